@@ -128,9 +128,10 @@ FAST_CLOCK = """#define _GNU_SOURCE
 #include <unistd.h>
 int clock_gettime(clockid_t id, struct timespec *t)
 {
+    static _Atomic long long readings;
     long code = syscall(SYS_clock_gettime, id, t);
     if (code == 0 && id == CLOCK_BOOTTIME) {
-        long long ns = (t->tv_sec % 100000 * 1000000000LL + t->tv_nsec) * 10000;
+        long long ns = t->tv_sec * 1000000000LL + t->tv_nsec + ++readings * 20000000;
         t->tv_sec = ns / 1000000000;
         t->tv_nsec = ns % 1000000000;
     }
@@ -140,7 +141,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
 
 
 def test_a_long_log_asks_for_more_time(single, manager, tmp_path):
-    """The clock of the process runs 10,000 times too fast, so to verify 2,000 entries takes many of its seconds."""
+    """Each reading moves the clock of the process by 20 ms, so 2,000 entries take 40 s on any machine."""
     (tmp_path / "fast.c").write_text(FAST_CLOCK)
     subprocess.run(["cc", "-shared", "-fPIC", "-o", "fast.so", "fast.c"], cwd=tmp_path, check=True)
     node = single[1]
