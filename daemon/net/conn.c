@@ -15,10 +15,8 @@
 
 void conn_env_init(struct conn_env *env, struct event_base *base, struct net_stats *stats)
 {
-    *env = (struct conn_env){.base = base,
-                             .stats = stats,
-                             .frame_ms = CONN_FRAME_MS,
-                             .tls_frame_ms = CONN_TLS_FRAME_MS};
+    *env = (struct conn_env){
+        .base = base, .stats = stats, .frame_ms = CONN_FRAME_MS, .tls_frame_ms = CONN_TLS_FRAME_MS};
     TAILQ_INIT(&env->waiting);
     TAILQ_INIT(&env->draining);
     TAILQ_INIT(&env->dead);

@@ -43,7 +43,7 @@ enum {
     CONN_FRAME_MS = 30000, /* time to complete a frame that was begun, also one of 8 MiB */
     /* the same with TLS: a peer that speaks it sends long frames in parts of 16 KiB */
     CONN_TLS_FRAME_MS = 10000,
-    CONN_SHAKES_MAX = 4,   /* 4 x 6 ms of the loop's time with an RSA key of 4096 bits */
+    CONN_SHAKES_MAX = 4, /* 4 x 6 ms of the loop's time with an RSA key of 4096 bits */
     CONN_WHY_SIZE = TLS_WHY_SIZE,
 };
 
