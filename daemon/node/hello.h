@@ -1,5 +1,5 @@
-/* hello.h - this node's own hello. The functions for it and for the hellos of others are in
- * node.h. */
+/* hello.h - detects changes of this node's hello, the first message on a connection. node.h
+ * declares the functions that build this hello and handle the hellos of other nodes. */
 #ifndef RAFTD_NODE_HELLO_H
 #define RAFTD_NODE_HELLO_H
 

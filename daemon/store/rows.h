@@ -5,7 +5,7 @@
  * daemon/state defines what a row means. The mark has a digest of the state, so rows that do
  * not match the mark are found when they are read.
  *
- * Threads:   loop thread.
+ * Threads:   the loop thread calls these functions. The state thread writes a submitted flush.
  * Ownership: as store.h says for flushes. */
 #ifndef RAFTD_STORE_ROWS_H
 #define RAFTD_STORE_ROWS_H

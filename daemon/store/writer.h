@@ -1,6 +1,6 @@
-/* writer.h - the job of the log thread: one batch, durable as a whole.
+/* writer.h - writes one batch at a time to the log. A batch becomes durable as a whole.
  *
- * Threads:   loop thread.
+ * Threads:   the loop thread calls these functions. The log thread writes a submitted batch.
  * Ownership: as store.h says for batches. */
 #ifndef RAFTD_STORE_WRITER_H
 #define RAFTD_STORE_WRITER_H

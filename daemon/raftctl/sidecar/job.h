@@ -1,5 +1,7 @@
-/* job.h - the program that `exec` runs, seen from raftctl: its guardian, its end, and what to do if
- * the guardian itself fails. Threads: one. */
+/* job.h - starts and stops the program that `exec` runs, and records how it ended.
+ *
+ * This code runs in raftctl. A separate process, the guardian (guard.h), enforces the program's
+ * deadline. If the guardian fails, raftctl ends the program itself. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_JOB_H
 #define RAFTD_RAFTCTL_SIDECAR_JOB_H
 
