@@ -14,11 +14,11 @@
 
 static bool find_group(const char *name, gid_t *out)
 {
-    char room[16384];
+    char space[16384];
     struct group entry;
     struct group *found = NULL;
 
-    if (getgrnam_r(name, &entry, room, sizeof room, &found) || !found) {
+    if (getgrnam_r(name, &entry, space, sizeof space, &found) || !found) {
         return false;
     }
     *out = entry.gr_gid;

@@ -63,8 +63,8 @@ enum {
 };
 
 /* What the administrator can do if a node's data is refused. */
-#define RD_MAKE_ANEW                                                                               \
-    "make this node anew: raftctl remove-server, reset --force, add-server; see raftd-recovery(7)"
+#define RD_REBUILD_NODE                                                                            \
+    "rebuild this node: raftctl remove-server, reset --force, add-server; see raftd-recovery(7)"
 
 /* Stable snake_case name of a code (0, -errno or negative RD_E...); never NULL. */
 const char *err_name(int code);

@@ -228,7 +228,7 @@ static void conn_connect_done(struct conn *c)
 
 /* Makes space for more bytes: for a stranger enough for a hello, for a large frame as much as
  * arrives. */
-static void conn_make_room(struct conn *c)
+static void conn_make_space(struct conn *c)
 {
     size_t least = c->frame_max < CONN_BUFFER_SIZE ? c->frame_max : CONN_BUFFER_SIZE;
     size_t target = c->in.capacity;
@@ -246,7 +246,7 @@ static void conn_make_room(struct conn *c)
 }
 
 /* Frees the buffer of a large frame. */
-static void conn_trim_room(struct conn *c)
+static void conn_trim_space(struct conn *c)
 {
     if (c->in.size == 0 && c->in.capacity > CONN_BUFFER_SIZE) {
         buf_done(&c->in);
@@ -307,7 +307,7 @@ static void conn_read(struct conn *c)
     bool more = true;
 
     while (more && c->state == CONN_OPEN) {
-        conn_make_room(c);
+        conn_make_space(c);
         size_t space = c->in.capacity - c->in.size;
         ssize_t n = conn_recv(c, c->in.data + c->in.size, space);
         if (n <= 0) {
@@ -323,7 +323,7 @@ static void conn_read(struct conn *c)
             conn_bad_frame(c, code);
         }
     }
-    conn_trim_room(c);
+    conn_trim_space(c);
 }
 
 /* What the peer sends after our last message is ignored. */

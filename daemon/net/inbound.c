@@ -75,7 +75,7 @@ struct inbound *inbound_find(const struct net *n, raft_id id)
 /* ---- Which list ---- */
 
 /* The oldest stranger gives way, because it is the least likely to be accepted still. */
-static void inbound_make_room_outside(struct net *n)
+static void inbound_make_space_outside(struct net *n)
 {
     if (n->strangers_count >= NET_STRANGERS_MAX) {
         struct inbound *oldest = TAILQ_FIRST(&n->strangers);
@@ -87,7 +87,7 @@ static void inbound_make_room_outside(struct net *n)
 
 /* A node that is not dialled gives way. There is one, because there are fewer dialled nodes than
  * places. */
-static void inbound_make_room_inside(struct net *n)
+static void inbound_make_space_inside(struct net *n)
 {
     struct inbound *in;
 
@@ -120,7 +120,7 @@ static void inbound_go_inside(struct inbound *in, struct inbound *older)
                   LOG_STR("address", in->conn->peer));
         inbound_close(older);
     }
-    inbound_make_room_inside(in->net);
+    inbound_make_space_inside(in->net);
     inbound_list_take(in);
     inbound_list_put(in, true);
     conn_set_deadline(in->conn, 0, "");
@@ -128,7 +128,7 @@ static void inbound_go_inside(struct inbound *in, struct inbound *older)
 
 static void inbound_go_outside(struct inbound *in)
 {
-    inbound_make_room_outside(in->net);
+    inbound_make_space_outside(in->net);
     inbound_list_take(in);
     inbound_list_put(in, false);
     conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
@@ -348,7 +348,7 @@ static const struct conn_ops inbound_ops = {
 
 void inbound_new(struct net *n, int fd, const struct sockaddr *from)
 {
-    inbound_make_room_outside(n);
+    inbound_make_space_outside(n);
     struct inbound *in = mem_zalloc(sizeof *in);
     in->net = n;
     in->conn = conn_accepted(&n->conns, fd, from, &inbound_ops, in);

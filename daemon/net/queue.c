@@ -102,8 +102,8 @@ static uint64_t lane_limit(enum queue_lane lane, uint64_t bytes_max)
     return lane == QUEUE_URGENT ? bytes_max + QUEUE_URGENT_RESERVE : bytes_max;
 }
 
-static bool lane_has_room(const struct queue *q, enum queue_lane lane, size_t added,
-                          uint64_t bytes_max)
+static bool lane_has_space(const struct queue *q, enum queue_lane lane, size_t added,
+                           uint64_t bytes_max)
 {
     size_t waiting = queue_bytes(q);
 
@@ -118,7 +118,7 @@ static bool lane_commit(struct queue *q, enum queue_lane lane, struct queue_bloc
     size_t added = block->bytes.size - before;
 
     frame_check_head(block->bytes.data + before);
-    if (!lane_has_room(q, lane, added, bytes_max)) {
+    if (!lane_has_space(q, lane, added, bytes_max)) {
         block->bytes.size = before;
         if (before == 0) {
             lane_retire(q, &q->lanes[lane], block);
@@ -148,7 +148,7 @@ static bool queue_put_cut(struct queue *q, const struct peer_msg *msg, uint64_t 
     struct buf whole = BUF_INIT;
 
     peer_encode(msg, &whole);
-    bool fits = lane_has_room(q, QUEUE_BULK, whole.size, bytes_max);
+    bool fits = lane_has_space(q, QUEUE_BULK, whole.size, bytes_max);
     bool is_long = whole.size > 2 * (size_t)QUEUE_PART_SIZE;
     size_t step = is_long ? QUEUE_PART_SIZE : whole.size;
     for (size_t at = 0; fits && at < whole.size; at += step) {

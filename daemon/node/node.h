@@ -251,7 +251,7 @@ struct node_space {             /* on the file system of the data directory */
 };
 /* While its disk is low, a leader hands over to a voter with disk space. If there is none, it
  * refuses transactions with a put; the others use the reserve. Hellos report the state. */
-void node_set_space(struct node *n, const struct node_space *room);
+void node_set_space(struct node *n, const struct node_space *space);
 /* How long this leader may commit nothing: raft_set_stall_timeout(). */
 void node_set_stall_timeout(struct node *n, uint32_t ms);
 

@@ -639,7 +639,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
 }
 
 /* Makes space for one more task, by dropping finished ones. */
-static bool make_room(struct node *n)
+static bool make_space(struct node *n)
 {
     for (uint32_t i = 0; i < n->tasks.count && n->tasks.count == TASKS_MAX; i++) {
         if (n->tasks.items[i].state == NODE_TASK_OVER) {
@@ -678,7 +678,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
         (void)snprintf(reply->why, sizeof reply->why, "node %" PRIu32 " is no member", from);
         return view->change_pending ? -RD_ENOT_READY : -RD_EREMOVED; /* its removal may be undone */
     }
-    return make_room(n) ? 0 : -RD_ENOT_READY;
+    return make_space(n) ? 0 : -RD_ENOT_READY;
 }
 
 void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change)

@@ -132,7 +132,7 @@ static bool disk_refuses(const struct node *n, const struct blob *txn)
 
 /* Is there space for it? 0; -RD_ENO_SPACE; -RD_ETRANSFER: not here, but another node will lead
  * soon. */
-static int check_room(const struct node *n, const struct blob *txn)
+static int check_space(const struct node *n, const struct blob *txn)
 {
     if (log_is_full(n, txn->size)) {
         return -RD_ENO_SPACE;
@@ -153,7 +153,7 @@ static int propose(struct node *n, const struct request_id *id, const struct blo
     if (n->writes.open_bytes > OPEN_BYTES_MAX) {
         return -RD_ENOT_READY;
     }
-    int code = check_room(n, txn);
+    int code = check_space(n, txn);
     if (code) {
         return code;
     }

@@ -4,7 +4,7 @@ raftctl_sources = files(
   # what commands share, and the commands that ask raftd
   'client/answer.c', 'client/batch.c', 'client/call.c', 'client/changes.c', 'client/client.c', 'client/command.c',
   'client/error.c', 'client/key_text.c', 'client/keys.c', 'client/many_keys.c', 'client/options.c', 'client/output.c',
-  'client/pipeline.c', 'client/progress.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
+  'client/pipeline.c', 'client/progress_line.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
   'client/verdict.c', 'client/watch.c', 'client/words.c',
   # programs that run beside raftd: exec, follow
   'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',

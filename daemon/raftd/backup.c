@@ -64,7 +64,7 @@ static struct slot *next_backup(const struct server *s, uint32_t *at)
     return NULL;
 }
 
-static bool has_room(const struct slot *slot)
+static bool has_space(const struct slot *slot)
 {
     return admin_call_unsent(slot->call) < UNSENT_BYTES;
 }
@@ -83,7 +83,7 @@ mono_ms server_backups_due(const struct server *s)
     uint32_t at = 0;
 
     for (const struct slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
-        mono_ms own = slot->backup->snapshot && has_room(slot) ? s->now : overdue_at(slot->backup);
+        mono_ms own = slot->backup->snapshot && has_space(slot) ? s->now : overdue_at(slot->backup);
         due = own < due ? own : due;
     }
     return due;
@@ -214,7 +214,7 @@ static void go_on(struct server *s, struct slot *slot)
 {
     const struct backup *b = slot->backup;
 
-    if (b->snapshot && has_room(slot)) {
+    if (b->snapshot && has_space(slot)) {
         (b->all_read ? finish : send_rows)(s, slot);
     } else if (!b->snapshot && node_flushed_to(s->node) >= b->wanted) {
         open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */

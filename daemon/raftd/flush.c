@@ -11,7 +11,7 @@
 enum {
     FLUSH_EVERY_MS = 1000,
     FLUSH_AGAIN_MS = 60000,        /* after a flush that did not fit into the map */
-    FLUSH_ROOM_MS = 5000,          /* or that did not fit on the file system */
+    FLUSH_SPACE_MS = 5000,         /* or that did not fit on the file system */
     FLUSH_BYTES = 8 * 1024 * 1024, /* flush earlier when there are this many changes */
     FLUSH_READERS_MS = 30000,      /* flush later while the rows are being read */
     FLUSH_LAST_MS = 5000,          /* time of a clean stop for a flush under way */
@@ -33,7 +33,7 @@ static int rebuild(struct server *s, const char *why)
         log_error("raftd",
                   "the state on disk cannot be used, and the log does not hold all entries",
                   LOG_STR("why", why), LOG_U64("first_index", s->info.base.index + 1),
-                  LOG_STR("do", RD_MAKE_ANEW));
+                  LOG_STR("do", RD_REBUILD_NODE));
         return -RD_ECORRUPT;
     }
     log_warning("raftd", "the state on disk cannot be used: rebuilding it from the log",
@@ -59,7 +59,7 @@ static int refuse_short_log(const struct server *s)
         "raftd", "the log ends before the state on disk: entries are lost",
         LOG_STR("path", s->config->data_dir), LOG_U64("index", s->info.last),
         LOG_U64("applied_index", s->mark.at.index),
-        LOG_STR("do", "put back the whole directory as it was; if you cannot, " RD_MAKE_ANEW));
+        LOG_STR("do", "put back the whole directory as it was; if you cannot, " RD_REBUILD_NODE));
     return -RD_ECORRUPT;
 }
 
@@ -190,7 +190,7 @@ void server_flush_take(struct server *s)
     s->flush_failed = code != 0;
     if (code) {
         node_flush_failed(s->node); /* store/ has logged the reason */
-        s->flush_at = s->now + (code == -RD_EDISK_FULL ? FLUSH_ROOM_MS : FLUSH_AGAIN_MS);
+        s->flush_at = s->now + (code == -RD_EDISK_FULL ? FLUSH_SPACE_MS : FLUSH_AGAIN_MS);
         s->flush_failures++;
         s->flush_wanted = 0;
     } else {

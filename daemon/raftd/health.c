@@ -41,12 +41,12 @@ void server_health_commit(struct server *s, uint64_t took_ms)
 /* Is the reserve all the space that is left for raftd? */
 static bool has_only_reserve(struct server *s)
 {
-    struct store_space room;
+    struct store_space space;
     struct store_stats stats;
 
-    store_space_get(s->store, &room);
+    store_space_get(s->store, &space);
     store_stats_get(s->store, &stats);
-    return stats.free_bytes < room.wanted_bytes / 2; /* the amount that is reserved next */
+    return stats.free_bytes < space.wanted_bytes / 2; /* the amount that is reserved next */
 }
 
 enum peer_disk server_disk(const struct server *s)

@@ -22,39 +22,40 @@ static void watch_log(struct server *s)
 }
 
 /* Other processes may have used the free space. The operator learns it before anything fails. */
-static void note_space(const struct store_space *room)
+static void note_space(const struct store_space *space)
 {
-    if (room->low) {
+    if (space->low) {
         log_warning(
             "raftd", "the disk is low: puts are refused while no other voter has space",
-            LOG_STR("path", room->path), LOG_U64("free_bytes", room->free_bytes),
-            LOG_U64("log_reserve_bytes", room->log_bytes),
-            LOG_U64("state_reserve_bytes", room->state_bytes),
-            LOG_U64("wanted_bytes", room->wanted_bytes),
+            LOG_STR("path", space->path), LOG_U64("free_bytes", space->free_bytes),
+            LOG_U64("log_reserve_bytes", space->log_bytes),
+            LOG_U64("state_reserve_bytes", space->state_bytes),
+            LOG_U64("wanted_bytes", space->wanted_bytes),
             LOG_STR(
                 "do",
                 "free space on this file system, or enlarge it; then raftd continues by itself"));
     } else {
-        log_notice("raftd", "the disk has space again", LOG_STR("path", room->path),
-                   LOG_U64("free_bytes", room->free_bytes),
-                   LOG_U64("log_reserve_bytes", room->log_bytes),
-                   LOG_U64("state_reserve_bytes", room->state_bytes));
+        log_notice("raftd", "the disk has space again", LOG_STR("path", space->path),
+                   LOG_U64("free_bytes", space->free_bytes),
+                   LOG_U64("log_reserve_bytes", space->log_bytes),
+                   LOG_U64("state_reserve_bytes", space->state_bytes));
     }
 }
 
 void server_space_turn(struct server *s)
 {
-    struct store_space room;
+    struct store_space space;
 
-    store_space_get(s->store, &room);
-    node_set_space(s->node, &(struct node_space){.low = room.low,
-                                                 .path = room.path,
-                                                 .free_bytes = room.free_bytes,
-                                                 .reserve_bytes = room.log_bytes + room.state_bytes,
-                                                 .log_reserve_bytes = room.log_bytes});
-    if (room.low != s->disk_low) {
-        s->disk_low = room.low;
-        note_space(&room);
+    store_space_get(s->store, &space);
+    node_set_space(s->node,
+                   &(struct node_space){.low = space.low,
+                                        .path = space.path,
+                                        .free_bytes = space.free_bytes,
+                                        .reserve_bytes = space.log_bytes + space.state_bytes,
+                                        .log_reserve_bytes = space.log_bytes});
+    if (space.low != s->disk_low) {
+        s->disk_low = space.low;
+        note_space(&space);
     }
 }
 

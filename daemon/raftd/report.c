@@ -483,7 +483,7 @@ int report_list(struct buf *out, const struct state *state, const struct report_
 
 /* ---- Refusals ---- */
 
-static void no_room_text(const struct node_answer *answer, char *text, size_t text_size)
+static void no_space_text(const struct node_answer *answer, char *text, size_t text_size)
 {
     char quota[80] = "more than storage.state_max_bytes of the leader";
 
@@ -510,7 +510,7 @@ void report_refusal(const struct node_answer *answer, char *text, size_t text_si
     } else if (code == -RD_ESTALE_FENCE) {
         (void)snprintf(text, text_size, "the term is %" PRIu64 " now", answer->result.actual);
     } else if (code == -RD_ENO_SPACE) {
-        no_room_text(answer, text, text_size);
+        no_space_text(answer, text, text_size);
     } else {
         (void)snprintf(text, text_size, "%s", err_text(code));
     }

@@ -189,15 +189,15 @@ static const struct process_view *view_process(mono_ms now)
 static void view_disk(const struct server *s, struct report_status *out)
 {
     struct store_stats stats;
-    struct store_space room;
+    struct store_space space;
 
     store_stats_get(s->store, &stats);
-    store_space_get(s->store, &room);
+    store_space_get(s->store, &space);
     out->disk_state = peer_disk_text(server_disk(s));
     out->log_commit_p50_us = stats.commit_p50_us;
     out->log_commit_p99_us = stats.commit_p99_us;
     out->free_bytes = stats.free_bytes == UINT64_MAX ? REPORT_UNKNOWN : stats.free_bytes;
-    out->reserve_bytes = room.log_bytes + room.state_bytes;
+    out->reserve_bytes = space.log_bytes + space.state_bytes;
     out->log_bytes = stats.log_bytes;
     out->state_bytes = stats.state_bytes;
     out->state_used_bytes = state_bytes(node_state(s->node));

@@ -9,7 +9,7 @@
 #include "base/err.h"
 
 /* Advice if pages or records were changed by something other than raftd. */
-#define STORE_FAULT_DAMAGED "check the disk; " RD_MAKE_ANEW
+#define STORE_FAULT_DAMAGED "check the disk; " RD_REBUILD_NODE
 
 /* The negative RD_E... code for `rc` while a store is being opened. Causes that an operator can
  * correct (permissions, a read-only file system, no memory for the map) are -RD_ECONFIG.

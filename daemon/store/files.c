@@ -12,10 +12,10 @@
 #include "store/fault.h"
 #include "store/rlog.h"
 
-#define ADVICE_MIXED "put back the whole directory as it was; without it, " RD_MAKE_ANEW
+#define ADVICE_MIXED "put back the whole directory as it was; without it, " RD_REBUILD_NODE
 #define ADVICE_AMNESIA                                                                             \
     "this node may have given votes that it does not know any more: it must not take part again "  \
-    "with this data; " RD_MAKE_ANEW
+    "with this data; " RD_REBUILD_NODE
 
 static int refuse_data(const struct store_env *env, const char *what, const char *why,
                        const char *advice)

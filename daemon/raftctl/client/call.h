@@ -3,7 +3,7 @@
 #define RAFTD_RAFTCTL_CLIENT_CALL_H
 
 #include "raftctl/client/command.h"
-#include "raftctl/client/progress.h"
+#include "raftctl/client/progress_line.h"
 
 /* Run a command to its end and print its result. Exit status, or a negative code to report. */
 int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e);

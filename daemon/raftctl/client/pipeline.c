@@ -225,7 +225,7 @@ static void hand_over(struct pipeline *p, struct admin_request *req, struct sent
     }
 }
 
-static int make_room(struct pipeline *p, const struct admin_request *req, struct ctl_error *e)
+static int make_space(struct pipeline *p, const struct admin_request *req, struct ctl_error *e)
 {
     size_t size = req->value ? req->value->size : 0;
     int code = drain(p, req->key && is_on_its_way(p, req->key) ? 0 : SENT_MAX - 1, e);
@@ -240,7 +240,7 @@ static int make_room(struct pipeline *p, const struct admin_request *req, struct
 static int take_on(struct pipeline *p, const struct command *command, struct admin_request *req,
                    uint64_t line, struct ctl_error *refused, struct ctl_error *e)
 {
-    int code = make_room(p, req, e);
+    int code = make_space(p, req, e);
 
     if (code) {
         return code;

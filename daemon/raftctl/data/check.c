@@ -197,7 +197,7 @@ static void put_bad_state(const struct look *l, struct buf *reason)
     buf_put_str(reason, look_is_whole_log(l)
                             ? "; the log is sound and holds all entries: raftd makes a new state "
                               "from it"
-                            : "; the log does not hold all entries: " RD_MAKE_ANEW);
+                            : "; the log does not hold all entries: " RD_REBUILD_NODE);
 }
 
 int check_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)

@@ -56,7 +56,7 @@ static void test_group_members_may_change(void **state)
 }
 
 /* Without an [admin] group, members of group 0 have no rights: they are not root. */
-static void test_no_group_is_nobodys_group(void **state)
+static void test_without_a_group_no_user_is_in_it(void **state)
 {
     const struct credentials in_group_0 = {.uid = 1000, .gid = 0};
 
@@ -108,7 +108,7 @@ int main(void)
         cmocka_unit_test(test_strangers_change_nothing),
         cmocka_unit_test(test_root_and_daemon_user_may_change),
         cmocka_unit_test(test_group_members_may_change),
-        cmocka_unit_test(test_no_group_is_nobodys_group),
+        cmocka_unit_test(test_without_a_group_no_user_is_in_it),
         cmocka_unit_test(test_missing_permission_is_refused_for_root),
         cmocka_unit_test(test_kernel_names_us),
         cmocka_unit_test(test_no_socket_is_an_error),

@@ -107,7 +107,7 @@ static void test_impossible_paths_are_refused(void **state)
     assert_int_equal(refused(f, f->directory), -RD_ECONFIG);
 }
 
-static void test_a_group_that_does_not_exist_is_nobody(void **state)
+static void test_a_group_that_does_not_exist_has_no_members(void **state)
 {
     struct fixture *f = *state;
     struct admin *a = NULL;
@@ -265,7 +265,7 @@ int main(void)
         SOCKET_TEST(test_a_stale_socket_is_replaced),
         SOCKET_TEST(test_a_file_that_is_no_socket_is_refused),
         SOCKET_TEST(test_impossible_paths_are_refused),
-        SOCKET_TEST(test_a_group_that_does_not_exist_is_nobody),
+        SOCKET_TEST(test_a_group_that_does_not_exist_has_no_members),
         SOCKET_TEST(test_the_group_owns_the_socket),
         SOCKET_TEST(test_close_leaves_a_foreign_file),
         SOCKET_TEST(test_a_turn_accepts_so_many),

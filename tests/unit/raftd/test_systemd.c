@@ -214,7 +214,7 @@ static void test_watchdog_of_another_process(void **state)
     systemd_done(&s);
 }
 
-static void test_nobody_listens(void **state)
+static void test_no_process_listens(void **state)
 {
     static const char *const names[] = {"", "/", "relative", "/nonexistent/notify"};
     struct systemd s;
@@ -260,7 +260,7 @@ int main(void)
         SYSTEMD_TEST(test_watchdog_pings_at_half_the_time),
         SYSTEMD_TEST(test_watchdogs_of_hours),
         SYSTEMD_TEST(test_watchdog_of_another_process),
-        SYSTEMD_TEST(test_nobody_listens),
+        SYSTEMD_TEST(test_no_process_listens),
         SYSTEMD_TEST(test_a_full_manager_does_not_block_us),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-#include "raftctl/client/progress.h"
+#include "raftctl/client/progress_line.h"
 #include "raftctl/client/answer.h"
 
 #include <ctype.h>

@@ -1,4 +1,4 @@
-/* progress.h - shows the progress of a command while it waits.
+/* progress_line.h - shows the progress of a command while it waits.
  *
  * Nothing is shown in the first PROGRESS_CALM_MS, so a quick command prints no progress. After
  * that, the reports of raftd are shown. If there is none within PROGRESS_UNHEARD_MS, a terminal
@@ -10,8 +10,8 @@
  *
  * Pure: the caller gives the time (mono_now_ms()), and text is appended to a buf. Threads: any.
  * Ownership: a progress owns its texts until progress_end(). */
-#ifndef RAFTD_RAFTCTL_CLIENT_PROGRESS_H
-#define RAFTD_RAFTCTL_CLIENT_PROGRESS_H
+#ifndef RAFTD_RAFTCTL_CLIENT_PROGRESS_LINE_H
+#define RAFTD_RAFTCTL_CLIENT_PROGRESS_LINE_H
 
 #include <stdbool.h>
 #include <stddef.h>
