@@ -124,8 +124,8 @@ static int listener_socket(const struct evutil_addrinfo *ai, uint32_t user_timeo
     return fd;
 }
 
-static int listener_resolve(const struct host_port *address, const char *option,
-                            struct evutil_addrinfo **out)
+/* 0, or an error of getaddrinfo(). */
+static int look_up(const struct host_port *address, struct evutil_addrinfo **out)
 {
     struct evutil_addrinfo hints = {.ai_family = AF_UNSPEC,
                                     .ai_socktype = SOCK_STREAM,
@@ -134,7 +134,14 @@ static int listener_resolve(const struct host_port *address, const char *option,
     char port[8];
 
     (void)snprintf(port, sizeof port, "%u", address->port);
-    int code = evutil_getaddrinfo(address->host, port, &hints, out);
+    return evutil_getaddrinfo(address->host, port, &hints, out);
+}
+
+static int listener_resolve(const struct host_port *address, const char *option,
+                            struct evutil_addrinfo **out)
+{
+    int code = look_up(address, out);
+
     if (code) {
         log_error("net",
                   "cannot listen: the host cannot be resolved (yet), write an address of this "
@@ -322,6 +329,28 @@ void listener_address(const struct listener *l, char *text, size_t size)
     }
 }
 
+static bool is_loopback(const union listener_place *place)
+{
+    return place->any.sa_family == AF_INET6
+               ? IN6_IS_ADDR_LOOPBACK(&place->in6.sin6_addr)
+               : ntohl(place->in.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
+bool listener_would_be_local(const struct host_port *address)
+{
+    struct evutil_addrinfo *list = NULL;
+    bool is_local = true;
+
+    if (look_up(address, &list)) {
+        return false;
+    }
+    for (const struct evutil_addrinfo *ai = list; ai; ai = ai->ai_next) {
+        is_local = is_local && is_loopback((const void *)ai->ai_addr);
+    }
+    evutil_freeaddrinfo(list);
+    return is_local;
+}
+
 bool listener_is_local(const struct listener *l)
 {
     bool is_local = true;
@@ -329,9 +358,7 @@ bool listener_is_local(const struct listener *l)
     for (int i = 0; i < l->count; i++) {
         union listener_place place;
         place_of(l->fds[i], &place);
-        is_local = is_local && (place.any.sa_family == AF_INET6
-                                    ? IN6_IS_ADDR_LOOPBACK(&place.in6.sin6_addr)
-                                    : ntohl(place.in.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET);
+        is_local = is_local && is_loopback(&place);
     }
     return is_local;
 }

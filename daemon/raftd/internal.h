@@ -210,6 +210,9 @@ struct server {
  * first state. */
 void server_introduce(struct server *s);
 
+/* addresses.c: appends a warning if `listen` is a loopback address that other hosts have to reach. */
+void server_address_advise(const struct config *config, const char *path, struct buf *out);
+
 /* log_disk.c */
 /* Tells the node of a batch that is durable, if there is one. 0, or the code to exit with */
 int server_commit_take(struct server *s);

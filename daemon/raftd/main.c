@@ -217,6 +217,7 @@ static int run(const struct options *o)
     if (o->check) {
         struct buf advice = BUF_INIT;
         server_certs_advise(&config, o->source.path, &advice);
+        server_address_advise(&config, o->source.path, &advice);
         print_errors(&advice);
         (void)printf("%s: valid\n", o->source.path);
         return printed();

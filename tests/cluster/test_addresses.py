@@ -1,9 +1,10 @@
 """Members that come back at another address."""
 import socket
+import subprocess
 
 import pytest
 
-from harness import wait_until
+from harness import RAFTD, wait_until
 
 
 def new_addresses(cluster, among=None):
@@ -136,3 +137,30 @@ def test_a_name_that_is_bound_to_loopback(make_cluster):
     assert node.status()["node"]["only_local"] and node.status()["node"]["listen"].endswith(f":{port}")
     assert "no other host reaches it" in node.run("status", text=True).stdout
     assert "no other host reaches this node" in node.log_text()
+
+
+def check_config(node):
+    node.write_conf()
+    return subprocess.run([*node.wrapper, RAFTD, "-c", node.conf, "--check-config"], capture_output=True, text=True,
+                          check=False, timeout=60)
+
+
+def with_debians_hosts(node):
+    hosts = node.dir / "hosts"
+    hosts.write_text("127.0.0.1 localhost\n127.0.1.1 n1\n")
+    node.wrapper = ["unshare", "--net", "--mount", "--fork", "--kill-child", "sh", "-c",
+                    f'ip link set lo up && mount --bind {hosts} /etc/hosts && exec "$@"', "sh"]
+    return node
+
+
+@pytest.mark.parametrize("listen, other, warns", [
+    ("127.0.1.1", "192.0.2.2", True), ("localhost", "192.0.2.2", True), ("[::1]", "192.0.2.2", True),
+    ("n1", "n2", True), ("n1", None, True),
+    ("localhost", None, False), ("127.0.1.1", "127.0.1.2", False), ("192.0.2.1", "192.0.2.2", False)])
+def test_check_config_warns_of_loopback(make_cluster, listen, other, warns):
+    node = with_debians_hosts(make_cluster(1)[1])
+    node.options["node.listen"] = f"{listen}:7400"
+    node.options["cluster.member"] = [f"1@{listen}:7400", f"2@{other}:7400"] if other else []
+    done = check_config(node)
+    assert done.returncode == 0 and done.stdout.endswith(": valid\n"), done
+    assert ("no other host reaches this node" in done.stderr) == warns, done

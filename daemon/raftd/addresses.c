@@ -1,0 +1,37 @@
+/* Checks of this node's address that need more than the configuration file.
+ *
+ * Debian's installer writes "127.0.1.1 HOSTNAME" into /etc/hosts. Then `listen = HOSTNAME:7400`
+ * is an address that only this host reaches. */
+#include "net/listener.h"
+#include "raftd/internal.h"
+
+static const char only_local[] =
+    "no other host reaches this node: it listens on a loopback address";
+static const char only_local_advice[] =
+    "set [node] listen to an address that other hosts reach, or "
+    "correct the name of this host in /etc/hosts";
+
+/* The node's own address counts, because a node that waits to be added knows no other one. */
+static bool advertises_beyond_loopback(const struct config *c)
+{
+    return c->advertise[0] && !units_is_loopback(c->advertise);
+}
+
+static bool has_founders_elsewhere(const struct config *c)
+{
+    for (uint32_t i = 0; i < c->members_count; i++) {
+        if (!units_is_loopback(c->members[i].address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void server_address_advise(const struct config *config, const char *path, struct buf *out)
+{
+    if ((advertises_beyond_loopback(config) || has_founders_elsewhere(config)) &&
+        listener_would_be_local(&config->listen)) {
+        buf_printf(out, "%s: warning: %s (%s); %s\n", path, only_local, config->listen.host,
+                   only_local_advice);
+    }
+}
