@@ -2,6 +2,7 @@
  *
  * Debian's installer writes "127.0.1.1 HOSTNAME" into /etc/hosts. Then `listen = HOSTNAME:7400`
  * is an address that only this host reaches. */
+#include "base/log.h"
 #include "net/listener.h"
 #include "raftd/internal.h"
 
@@ -33,5 +34,22 @@ void server_address_advise(const struct config *config, const char *path, struct
         listener_would_be_local(&config->listen)) {
         buf_printf(out, "%s: warning: %s (%s); %s\n", path, only_local, config->listen.host,
                    only_local_advice);
+    }
+}
+
+void server_address_review(struct server *s)
+{
+    const struct raft_membership *m = raft_membership(node_raft(s->node));
+    bool was_logged = s->only_local;
+    bool elsewhere = advertises_beyond_loopback(s->config) ||
+                     (m->members_count == 0 && has_founders_elsewhere(s->config));
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        elsewhere = elsewhere || !units_is_loopback(m->members[i].address);
+    }
+    s->only_local = elsewhere && net_is_local(s->net);
+    if (s->only_local && !was_logged) {
+        log_warning("raftd", only_local, LOG_STR("listen", s->bound),
+                    LOG_STR("do", only_local_advice));
     }
 }

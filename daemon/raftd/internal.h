@@ -170,7 +170,7 @@ struct server {
     bool stalled;
     struct stall stall;
     char bound[256];       /* the address on which it listens, in numbers */
-    bool only_local;       /* this is a loopback address, and members are on other hosts */
+    bool only_local;       /* this is a loopback address, and other hosts have to reach it */
     bool log_full;         /* the warning was logged */
     bool disk_low;         /* the warning was logged */
     mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
@@ -212,6 +212,8 @@ void server_introduce(struct server *s);
 
 /* addresses.c: appends a warning if `listen` is a loopback address that other hosts have to reach. */
 void server_address_advise(const struct config *config, const char *path, struct buf *out);
+/* Sets `only_local`, and logs that warning. At the start and when the membership changes. */
+void server_address_review(struct server *s);
 
 /* log_disk.c */
 /* Tells the node of a batch that is durable, if there is one. 0, or the code to exit with */

@@ -131,6 +131,7 @@ static void note_membership(struct server *s)
     buf_done(&text);
     s->seen_membership = m->index;
     note_address(s, m);
+    server_address_review(s);
 }
 
 void server_notes_turn(struct server *s, const struct node_out *out)

@@ -367,29 +367,6 @@ static void open_events(struct server *s)
     }
 }
 
-/* Debian's installer writes "127.0.1.1 HOSTNAME" into /etc/hosts. Then `listen = HOSTNAME:7400`
- * is an address that only this host reaches. */
-static void note_bound(struct server *s)
-{
-    const struct raft_membership *m = raft_membership(node_raft(s->node));
-    bool elsewhere = false;
-
-    net_bound(s->net, s->bound, sizeof s->bound);
-    for (uint32_t i = 0; i < m->members_count; i++) {
-        elsewhere = elsewhere || !units_is_loopback(m->members[i].address);
-    }
-    for (uint32_t i = 0; i < s->config->members_count; i++) {
-        elsewhere = elsewhere || !units_is_loopback(s->config->members[i].address);
-    }
-    s->only_local = elsewhere && net_is_local(s->net);
-    if (s->only_local) {
-        log_warning("raftd", "no other host reaches this node: it listens on a loopback address",
-                    LOG_STR("listen", s->bound),
-                    LOG_STR("do", "set [node] listen to an address that other hosts reach, or "
-                                  "correct the name of this host in /etc/hosts"));
-    }
-}
-
 static void log_started(const struct server *s)
 {
     char store[UUID_TEXT_SIZE];
@@ -448,8 +425,9 @@ int server_open(struct config *config, const struct server_source *source, struc
         return code;
     }
     s->ran = true;
+    net_bound(s->net, s->bound, sizeof s->bound);
     server_introduce(s);
-    note_bound(s);
+    server_address_review(s);
     log_started(s);
     systemd_ready(s->systemd);
     *out = s;

@@ -73,7 +73,7 @@ struct report_status {
     raft_id id;
     const char *name, *address, *uri;
     const char *listen; /* the address on which it listens, in numbers */
-    bool only_local;    /* this is a loopback address, and members are on other hosts */
+    bool only_local;    /* this is a loopback address, and other hosts have to reach it */
     const char *http[REPORT_HTTP_MAX]; /* HTTP addresses; NULL after the last */
     struct uuid store;
     struct node_public public;

@@ -128,7 +128,7 @@ def test_an_address_by_hand(trio):
 
 def test_a_name_that_is_bound_to_loopback(make_cluster):
     """On Debian the installer maps the host's name to 127.0.1.1, which no other host reaches."""
-    node = make_cluster(1, founding=False)[1]
+    node = with_debians_hosts(make_cluster(1, founding=False)[1])
     port = node.address.rsplit(":", 1)[1]
     node.options["node.listen"] = f"localhost:{port}"
     node.options["node.advertise"] = f"n1.example:{port}"
@@ -164,3 +164,28 @@ def test_check_config_warns_of_loopback(make_cluster, listen, other, warns):
     done = check_config(node)
     assert done.returncode == 0 and done.stdout.endswith(": valid\n"), done
     assert ("no other host reaches this node" in done.stderr) == warns, done
+
+
+def test_loopback_without_member_lines(make_cluster):
+    """No member can reach this node to add it, so the warning cannot wait for a membership."""
+    node = with_debians_hosts(make_cluster(1, founding=False)[1])
+    node.options["node.listen"] = "n1:7400"
+    node.start()
+    assert "listens on 127.0.1.1:7400: no other host reaches it" in node.run("status", text=True).stdout
+    assert "no other host reaches this node" in node.log_text()
+
+
+def test_loopback_when_a_member_is_added(make_cluster):
+    first, second = make_cluster(2, founding=False)
+    first.wrapper = ["unshare", "--net", "--fork", "--kill-child", "sh", "-c",
+                     'ip link set lo up && ip address add 192.0.2.2/32 dev lo && exec "$@"', "sh"]
+    first.start().ok("bootstrap")
+    second.network = first.pid
+    second.options["node.listen"] = "192.0.2.2:7400"
+    second.start()
+    assert not first.status()["node"]["only_local"]
+    first.ok("add-server", 2, "192.0.2.2:7400")
+    assert first.status()["node"]["only_local"]
+    first.ok("remove-server", 2)
+    assert not first.status()["node"]["only_local"]
+    assert first.log_text().count("no other host reaches this node") == 1

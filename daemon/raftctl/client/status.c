@@ -100,6 +100,18 @@ static void put_cluster(const json_t *status, struct buf *out)
     buf_printf(out, "%s\n", id);
 }
 
+static void put_bound(const json_t *node, struct buf *out)
+{
+    const char *bound = answer_text(node, "listen");
+    bool only_local = json_is_true(json_object_get(node, "only_local"));
+
+    if (bound && (only_local || strcmp(bound, text_or_dash(node, "address")) != 0)) {
+        buf_put_str(out, "; listens on ");
+        terminal_safe(out, bound);
+        buf_put_str(out, only_local ? ": no other host reaches it" : "");
+    }
+}
+
 static void put_node(const json_t *status, struct buf *out)
 {
     const json_t *node = json_object_get(status, "node");
@@ -121,11 +133,7 @@ static void put_node(const json_t *status, struct buf *out)
         buf_put_str(out, ", up ");
         human_duration(out, uptime);
     }
-    if (json_is_true(json_object_get(node, "only_local"))) {
-        buf_put_str(out, "; listens on ");
-        terminal_safe(out, text_or_dash(node, "listen"));
-        buf_put_str(out, ": no other host reaches it");
-    }
+    put_bound(node, out);
     buf_put_u8(out, '\n');
 }
 

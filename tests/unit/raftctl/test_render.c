@@ -442,9 +442,29 @@ static void wait_targets(void **state)
                      9);
 }
 
+static void status_shows_the_bound_address(void **state)
+{
+    static const char *const cases[][2] = {
+        {"{\"node\":{\"address\":\"n1:1\",\"listen\":\"10.0.0.1:1\"}}",
+         "  n1:1  -; listens on 10.0.0.1:1\n"},
+        {"{\"node\":{\"address\":\"10.0.0.1:1\",\"listen\":\"10.0.0.1:1\"}}", "  10.0.0.1:1  -\n"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct buf out = BUF_INIT;
+        json_t *value = parse(cases[i][0]);
+        render_status(&quiet, &none, value, &out);
+        assert_non_null(strstr(buf_str(&out), cases[i][1]));
+        json_decref(value);
+        buf_done(&out);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(status_shows_the_bound_address),
         cmocka_unit_test(status_is_one_screen),
         cmocka_unit_test(lines_fit_a_terminal),
         cmocka_unit_test(status_of_a_node_in_no_cluster),
