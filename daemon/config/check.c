@@ -130,17 +130,48 @@ static void check_pair(struct load *l, uint32_t first, uint32_t second)
     buf_done(&where);
 }
 
-static void check_own_member(struct load *l, uint32_t position)
+bool config_member_differs(const struct config *c, struct buf *why)
 {
-    const struct config *c = &l->config;
-    const char *address = c->members[position].address;
-
-    if (c->advertise[0] && strcmp(address, c->advertise) != 0) {
-        load_error(l, l->member_places[position],
+    for (uint32_t i = 0; i < c->members_count && c->advertise[0]; i++) {
+        const char *address = c->members[i].address;
+        if (c->members[i].id != c->node_id) {
+            continue;
+        }
+        if (strcmp(address, c->advertise) == 0) {
+            return false;
+        }
+        buf_printf(why,
                    "cluster.member lists this node as %s, but it advertises %s (node.advertise, or "
                    "node.listen when that is not set); make them the same",
                    address, c->advertise);
+        return true;
     }
+    return false;
+}
+
+/* Only the store knows whether the log has entries, and a running raftd has locked it. */
+static bool may_have_data(const struct config *c)
+{
+    char path[sizeof c->data_dir + sizeof "/log"];
+
+    (void)snprintf(path, sizeof path, "%s/log", c->data_dir);
+    return access(path, F_OK) == 0;
+}
+
+static void check_own_member(struct load *l, uint32_t position)
+{
+    struct buf why = BUF_INIT;
+
+    if (!config_member_differs(&l->config, &why)) {
+        return;
+    }
+    if (may_have_data(&l->config)) {
+        buf_put_str(&why, ", or raftd starts only if this node is in a cluster already");
+        load_warning(l, option_find("node", "advertise"), l->member_places[position], &why);
+    } else {
+        load_error(l, l->member_places[position], "%s", buf_str(&why));
+    }
+    buf_done(&why);
 }
 
 /* This node has to be in the member list, with the address that it advertises. Its line may be

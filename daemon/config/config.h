@@ -67,6 +67,11 @@ struct config {
 int config_load(const char *path, const char *const *overrides, uint32_t overrides_count,
                 struct config *out, struct buf *errors, struct buf *warnings);
 
+/* Does this node's member line differ from the address that it advertises? Then a sentence is
+ * appended to `why`. If the data directory has a log, config_load() only warns of this, and the
+ * caller has to refuse it if that log is empty. */
+bool config_member_differs(const struct config *c, struct buf *why);
+
 /* Writes the configuration in force as a raftd.conf, with every key and its description. Reading
  * it gives the same configuration. */
 void config_dump(const struct config *c, FILE *out);

@@ -45,8 +45,7 @@ void load_error(struct load *l, struct place place, const char *format, ...)
     l->errors_count++;
 }
 
-static void load_warning(struct load *l, const struct option *o, struct place place,
-                         const struct buf *why)
+void load_warning(struct load *l, const struct option *o, struct place place, const struct buf *why)
 {
     size_t start = l->warnings ? l->warnings->size : 0;
 

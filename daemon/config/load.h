@@ -36,6 +36,9 @@ struct load {
 
 void load_error(struct load *l, struct place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Does nothing if `why` is empty. */
+void load_warning(struct load *l, const struct option *o, struct place place,
+                  const struct buf *why);
 
 /* Checks and stores one value, as the user wrote it. */
 void load_value(struct load *l, const struct option *o, const char *typed, struct place place);

@@ -272,6 +272,19 @@ static int restore_all(struct server *s)
     return code;
 }
 
+/* Member lines count only while the log is empty. */
+static int check_founder(const struct server *s)
+{
+    struct buf why = BUF_INIT;
+
+    if (s->info.last > 0 || !config_member_differs(s->config, &why)) {
+        return 0;
+    }
+    log_error("raftd", "cannot start", LOG_STR("why", buf_str(&why)));
+    buf_done(&why);
+    return -RD_ECONFIG;
+}
+
 /* Opens the store and makes the node from it. */
 static int open_data(struct server *s)
 {
@@ -286,6 +299,9 @@ static int open_data(struct server *s)
     int code = store_open(&config, &s->store, &s->info);
     if (code == 0) {
         code = restore_all(s);
+    }
+    if (code == 0) {
+        code = check_founder(s);
     }
     if (code == 0) {
         code = store_start(s->store);

@@ -128,6 +128,10 @@ int server_reload(struct server *s, struct buf *said)
 
     server_config_warn(&warnings);
 
+    bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
+    if (code == 0 && is_outside && config_member_differs(fresh, said)) {
+        code = -RD_ECONFIG;
+    }
     code = code ? code : server_certs_reload(s, fresh, said, &certs);
     if (code) {
         said->size -= said->size > 0 && said->data[said->size - 1] == '\n';

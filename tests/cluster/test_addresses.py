@@ -189,3 +189,26 @@ def test_loopback_when_a_member_is_added(make_cluster):
     first.ok("remove-server", 2)
     assert not first.status()["node"]["only_local"]
     assert first.log_text().count("no other host reaches this node") == 1
+
+
+def test_a_founder_moves_with_its_old_member_lines(trio):
+    mover = trio.others(trio.leader())[0]
+    mover.stop()
+    mover.address = f"{trio.address}:{trio.new_ports(1)[0]}"
+    assert check_config(mover).returncode == 0
+    mover.start()
+    wait_until(lambda: addresses(trio.leader())[mover.id] == mover.address, 15, "the leader has the new address")
+    mover.ok("reload")
+    mover.ok("put", "k", "v")
+
+
+def test_member_lines_count_while_the_log_is_empty(make_cluster):
+    cluster = make_cluster(2)
+    node = cluster[1].start()
+    node.address = f"{cluster.address}:{cluster.new_ports(1)[0]}"
+    assert "cluster.member lists this node as" in check_config(node).stderr
+    assert "make them the same" in node.ctl("reload").message
+    node.stop()
+    mark = node.log_mark()
+    node.start(wait=False).wait_exit(expect=78)
+    assert "make them the same" in node.logged_since(mark)

@@ -162,6 +162,7 @@ static void an_error_names_the_override_with_the_first_value(void **state)
                         "cluster.member=1@a:1); give each node its own id, or delete one\n");
 }
 
+#define NO_DATA "[node]\ndata_dir=/nonexistent\n"
 #define NOT_A_MEMBER(value)                                                                        \
     "cluster.member: \"" value "\" is not a member; write ID@HOST:PORT with an id of "             \
     "1..4294967295, such as 1@10.0.0.1:7400\n"
@@ -180,7 +181,7 @@ static void members_that_can_be_read_are_checked(void **state)
                  "F:9: cluster.member lists the address b:1 twice (first: line 8, id 1); give "
                  "each node its own address, or delete one\n");
     assert_refused(
-        "[node]\nid=1\nlisten=z:1\n[cluster]\nmember=foo\nmember=1@a:1\n",
+        "[node]\nid=1\nlisten=z:1\n[cluster]\nmember=foo\nmember=1@a:1\n" NO_DATA,
         "F:5: " NOT_A_MEMBER(
             "foo") "F:6: cluster.member lists this node as a:1, but it advertises z:1 "
                    "(node.advertise, or node.listen when that is not set); make them the same\n");
@@ -198,7 +199,7 @@ static void members_include_this_node(void **state)
                    "list\n"
                    "F:4: cluster.member does not list this node, id 3; add \"member = "
                    "3@HOST:PORT\" on every node, or correct node.id\n");
-    assert_refused("[node]\nid=1\nadvertise=z:1\n[cluster]\nmember=2@b:1\nmember=1@a:1\n",
+    assert_refused("[node]\nid=1\nadvertise=z:1\n[cluster]\nmember=2@b:1\nmember=1@a:1\n" NO_DATA,
                    "F:6: cluster.member lists this node as a:1, but it advertises z:1 "
                    "(node.advertise, or node.listen when that is not set); make them the same\n");
     /* without a valid id, or with a member that could not be read, there is nothing to compare */
