@@ -345,7 +345,8 @@ const struct command command_table[] = {
          "a learner and becomes a voter when it has caught up. This may take longer than the "
          "usual --timeout; it continues after the command has ended.",
      .fill = fill_add_server,
-     .render = render_member},
+     .render = render_member,
+     .advise = advise_if_silent},
     {.name = "promote",
      .group = GROUP_MEMBERS,
      .args = "ID",
@@ -438,7 +439,8 @@ const struct command command_table[] = {
          "member that is not reached there, the two exchange their addresses. If no majority can "
          "connect any more, see raftctl recover --members.",
      .fill = fill_set_address,
-     .render = render_address},
+     .render = render_address,
+     .advise = advise_if_silent},
     {.name = "backup",
      .group = GROUP_DATA,
      .args = "FILE",

@@ -120,7 +120,7 @@ def test_an_address_by_hand(trio):
     assert (done["id"], done["address"]) == (gone.id, "127.0.0.1:9")
     assert addresses(leader)[gone.id] == "127.0.0.1:9"
     assert leader.ctl("set-address", gone.id, leader.address).code != 0
-    assert "is reached at" in leader.run("set-address", gone.id, "127.0.0.1:9", text=True).stdout
+    assert "has the address 127.0.0.1:9" in leader.run("set-address", gone.id, "127.0.0.1:9", text=True).stdout
     gone.start()
     wait_until(lambda: addresses(leader)[gone.id] == gone.address, 15, "its own address replaces the one set by hand")
     trio.settled()
@@ -212,3 +212,16 @@ def test_member_lines_count_while_the_log_is_empty(make_cluster):
     mark = node.log_mark()
     node.start(wait=False).wait_exit(expect=78)
     assert "make them the same" in node.logged_since(mark)
+
+
+def test_a_change_names_a_member_that_does_not_answer(trio):
+    leader = trio.leader()
+    gone, other = trio.others(leader)
+    gone.stop()
+    unused = f"{trio.address}:{trio.new_ports(1)[0]}"
+    for command, address in (("add-server", gone.address), ("set-address", unused)):
+        for asked in (leader, other):
+            done = asked.run(command, gone.id, address, text=True)
+            assert done.returncode == 0 and "reached" not in done.stdout, done
+            assert f"node {gone.id} does not answer at {address}: start raftd there" in done.stderr, done
+        assert "does not answer" not in leader.run(command, other.id, other.address, text=True).stderr

@@ -276,6 +276,9 @@ int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     if (code == 0) {
         code = ctl->json ? ctl_write_line(&answer, e) : print_text(ctl, inv, &answer, e);
     }
+    if (code == 0 && inv->command->advise && !ctl->quiet) {
+        inv->command->advise(ctl, inv, &answer);
+    }
     buf_done(&answer);
     return code ? code : status;
 }

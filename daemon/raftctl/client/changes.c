@@ -1,12 +1,16 @@
 #include "raftctl/client/changes.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <string.h>
 
 #include "base/human.h"
 #include "base/units.h"
 #include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
 
 /* ---- Requests ---- */
@@ -184,7 +188,7 @@ void render_address(const struct ctl *ctl, const struct invocation *inv, const j
     (void)ctl;
     (void)inv;
     put_node(answer, "id", out);
-    buf_put_str(out, " is reached at ");
+    buf_put_str(out, " has the address ");
     terminal_safe(out, address ? address : "-");
     put_index(answer, out);
     buf_put_u8(out, '\n');
@@ -246,5 +250,52 @@ void render_hand_over(const struct ctl *ctl, const struct invocation *inv, const
         buf_printf(out, "node %" PRIu64 " leads already\n", to);
     } else {
         put_handed_over(answer, out);
+    }
+}
+
+/* ---- Members that do not answer ---- */
+
+/* A member that was just added or moved needs a moment for its first answer. */
+enum { SILENT_RETRIES = 5, SILENT_PAUSE_MS = 100, SILENT_ASK_MS = 500 };
+
+/* False also if raftd does not say. */
+static bool is_silent(struct ctl *ctl, uint64_t id)
+{
+    struct admin_request req = {.timeout_ms = SILENT_ASK_MS};
+    struct ctl_error ignored = {0};
+    struct buf answer = BUF_INIT;
+    bool silent = false;
+    int code = command_ask(ctl, command_find(ctl->commands, "members"), &req, &answer, &ignored);
+    json_t *json = code ? NULL : json_loads(buf_str(&answer), 0, NULL);
+    const json_t *members = json_object_get(json, "members");
+
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *m = json_array_get(members, i);
+        if (answer_number(m, "id", 0) == id) {
+            silent = json_is_false(json_object_get(m, "answers"));
+        }
+    }
+    json_decref(json);
+    buf_done(&answer);
+    admin_request_done(&req);
+    return silent;
+}
+
+void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const struct buf *answer)
+{
+    json_t *json = json_loadb((const char *)answer->data, answer->size, 0, NULL);
+    uint64_t id = answer_number(json, "id", NONE);
+    bool silent = !inv->set[OPT_NO_WAIT] && is_silent(ctl, id);
+
+    json_decref(json);
+    for (int i = 0; i < SILENT_RETRIES && silent; i++) {
+        (void)poll(NULL, 0, SILENT_PAUSE_MS);
+        silent = is_silent(ctl, id);
+    }
+    if (silent) {
+        ctl_note(ctl,
+                 "node %" PRIu64 " does not answer at %s: start raftd there, or correct the "
+                 "address with raftctl set-address; raftctl status shows the cause",
+                 id, inv->args[1]);
     }
 }
