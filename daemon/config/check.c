@@ -31,7 +31,7 @@ static void check_id(struct load *l)
     if (l->config.node_id == 0 && !is_refused(l, "node", "id")) {
         load_error(l, (struct place){.line = l->node_line},
                    "node.id is missing; write \"id = N\" in [node], a number of 1..4294967295 that "
-                   "no other node of the cluster has or had");
+                   "no other node of the cluster has");
     }
 }
 

@@ -141,7 +141,7 @@ static void link_refused_by_peer(struct link *l, const struct peer_refusal *refu
 {
     char sentence[NET_WHY_SIZE];
 
-    link_set_why(l, "refused: %s by %s: %s", err_name(refusal->code), l->conn->peer, refusal->why);
+    link_set_why(l, "refused by %s (%s): %s", l->conn->peer, err_name(refusal->code), refusal->why);
     (void)snprintf(sentence, sizeof sentence, "refused by %s: %s", l->conn->peer, refusal->why);
     link_refused(l, refusal->code, sentence);
     l->net->ops.refused(l->net->ops.arg, l->id, refusal);

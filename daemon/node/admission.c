@@ -30,7 +30,8 @@ static bool is_later_life(const struct node *n, const struct peer_hello *hello,
     return admission_is_member(n, hello) && hello->session > member->session;
 }
 
-/* Each side must have the data directory that the other's membership lists for its id. */
+/* Each side must have the data directory that the other's membership lists for its id. The
+ * advice precedes the stores, because an answer that adds a long address cuts off the end. */
 static int check_stores(const struct node *n, const struct peer_hello *hello,
                         struct peer_refusal *refusal)
 {
@@ -43,20 +44,18 @@ static int check_stores(const struct node *n, const struct peer_hello *hello,
         uuid_text(&member->store, known);
         uuid_text(&hello->store, shown);
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
-                       "node %" PRIu32 " is bound to store %s but shows %s: its data directory was "
-                       "replaced; remove-server it and add-server it again: raftctl remove-server "
-                       "%" PRIu32,
-                       hello->id, known, shown, hello->id);
+                       "node %" PRIu32 "'s data directory was replaced; "
+                       "run raftctl remove-server %" PRIu32 ", then add-server (store %s, was %s)",
+                       hello->id, hello->id, shown, known);
         return -RD_EINVALID;
     }
     if (ours && !uuid_equal(ours, &n->config.raft.store) && !self_member(n)) {
         uuid_text(ours, known);
         uuid_text(&n->config.raft.store, shown);
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
-                       "the cluster binds node %" PRIu32 " to store %s, this directory is %s: "
-                       "restore the old one, or remove the node and add it again: raftctl "
-                       "remove-server %" PRIu32,
-                       n->config.raft.id, known, shown, n->config.raft.id);
+                       "node %" PRIu32 " lacks its data; put it back or "
+                       "run raftctl remove-server %" PRIu32 ", then add-server (store %s, was %s)",
+                       n->config.raft.id, n->config.raft.id, shown, known);
         return -RD_EINVALID;
     }
     return 0;

@@ -115,6 +115,10 @@ def test_directory_that_cannot_be_used(make_cluster, make):
     assert "data directory" in node.log_text()
 
 
+def advice(wiped):
+    return f"run raftctl remove-server {wiped.id}, then add-server"
+
+
 def test_a_wiped_node_without_a_member_list_gets_no_hint_to_bootstrap(trio):
     """Without a list it dials no member and refuses those that know it. A hint to run `bootstrap` would lead its
     operator to fork the cluster."""
@@ -124,7 +128,7 @@ def test_a_wiped_node_without_a_member_list_gets_no_hint_to_bootstrap(trio):
     shutil.rmtree(victim.data)
     victim.extra = [*victim.extra, "-o", "cluster.member="]
     victim.start()
-    reason = wait_until(lambda: "remove the node and add it again" in (victim.status()["reason"] or "") and
+    reason = wait_until(lambda: advice(victim) in (victim.status()["reason"] or "") and
                         victim.status()["reason"], 10, "status says what to do")
     assert "bootstrap" not in reason, reason
     assert victim.status()["state"] == "unconfigured"
@@ -146,9 +150,8 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
     line = next(x for x in leader.logged_since(mark).splitlines() if "was replaced" in x)
     new = victim.status()["node"]["store_id"]
     assert f"node {victim.id}" in line and old in line and new in line
-    assert "remove-server it and add-server it again" in line, "the message says what to do"
-    wait_until(lambda: "remove-server it and add-server it again" in victim.log_text() or
-               "remove the node and add it again" in victim.log_text(), 10, "the node itself says so")
+    assert advice(victim) in line, "the message says what to do"
+    wait_until(lambda: advice(victim) in victim.log_text(), 10, "the node itself says so")
     member = wait_until(lambda: next((m for m in leader.status()["members"] if m["id"] == victim.id and
                                       old in (m["trouble"] or "") and new in m["trouble"]), None), 10,
                         "status of the leader names both stores")
@@ -156,8 +159,7 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
     state = victim.status()
     assert state["state"] not in ("follower", "candidate", "leader") and state["last_index"] == 0
     assert state["term"] == 0
-    wait_until(lambda: "remove-server it and add-server it again" in (victim.status()["reason"] or "") or
-               "remove the node and add it again" in (victim.status()["reason"] or ""), 10,
+    wait_until(lambda: advice(victim) in (victim.status()["reason"] or ""), 10,
                "status of the node itself says what to do")
     reason = victim.status()["reason"]
     assert re.match(rf"(forming|joining): node \d at {re.escape(trio.address)}:\d+ refused this node: ",

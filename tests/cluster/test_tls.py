@@ -286,7 +286,7 @@ def test_a_tls_node_among_plain_ones(calm, certs):
     for other in (calm[1], calm[2]):
         said(other, marks[other], 'net: inbound connection refused .*'
              'why="speaks TLS; set .tls. here, or take it away there"')
-        said(other, marks[other], 'net: no link .*why="refused: .*this node takes TLS only')
+        said(other, marks[other], 'net: no link .*why="refused by .*this node takes TLS only')
         wait_until(lambda n=other: re.search(f'no link peer={n.id} .*speaks no TLS; set .tls. there, or take it away',
                                              node.logged_since(marks[node])), 5, "the line on the other side")
     calm[1].ok("put", "k", "v")

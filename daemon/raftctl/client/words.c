@@ -90,7 +90,7 @@ int words_split(const char *line, size_t size, struct words *out, const char **w
     struct words w = {0};
 
     if (memchr(line, 0, size)) {
-        *why = "the line holds a NUL byte, which no word can; save the file as UTF-8";
+        *why = "the line contains a NUL byte; save the file as UTF-8";
         return -RD_EINVALID;
     }
     if (size >= 3 && memcmp(line, "\xef\xbb\xbf", 3) == 0) {

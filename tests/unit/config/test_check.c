@@ -4,7 +4,7 @@ static void the_id_is_required(void **state)
 {
 #define ID_MISSING                                                                                 \
     "node.id is missing; write \"id = N\" in [node], a number of 1..4294967295 that no other "     \
-    "node of the cluster has or had\n"
+    "node of the cluster has\n"
     (void)state;
     assert_refused("\n[log]\n\n[node]\nname = x\n", "F:4: " ID_MISSING);
     assert_refused("[log]\n", "F:0: " ID_MISSING);

@@ -314,7 +314,7 @@ static void empty_files(void **state)
 {
     static const char missing[] =
         "F:0: node.id is missing; write \"id = N\" in [node], a number of 1..4294967295 that no "
-        "other node of the cluster has or had\n";
+        "other node of the cluster has\n";
 
     (void)state;
     assert_refused("", missing);

@@ -217,7 +217,8 @@ static void refusal_reaches_both_sides(void **state)
     world_target(&w, 2, 1, 0);
     until(&w, world_stats(&w, 1).refused_hellos >= 4);
     until(&w, strstr(net_trouble(one->net, 2), "refused: wrong_cluster: node 2 is not liked"));
-    until(&w, strstr(net_trouble(two->net, 1), "refused: wrong_cluster by 127.0.0.1:"));
+    until(&w, strstr(net_trouble(two->net, 1), "refused by 127.0.0.1:"));
+    assert_non_null(strstr(net_trouble(two->net, 1), " (wrong_cluster): "));
     assert_false(world_is_up(&w, 1, 2));
     assert_false(world_is_up(&w, 2, 1));
     assert_int_equal(one->hellos_count, 0);

@@ -207,9 +207,34 @@ static void bootstrap_is_refused_where_it_would_fork(void **state)
     rig_done(&g);
 }
 
+static void the_advice_for_a_wiped_node_fits_an_answer(void **state)
+{
+    static const char before[] =
+        "in no cluster: node 4294967295 at 192.168.100.101:17400 refused this node: ";
+    enum { LONGER_IDS = 2 * 9 }; /* the text has the id twice, and an id has up to 10 digits */
+    struct rig g;
+    struct peer_refusal why;
+    struct peer_hello hello;
+    struct node_config c = rig_config(1, 3);
+
+    (void)state;
+    rig_init(&g, 3, 3);
+    (void)rig_leader(&g);
+    c.raft.store.bytes[15] = 99;
+    rig_replace(&g, 1, &c);
+    for (raft_id from = 1; from <= 2; from++) {
+        node_hello_get(g.nodes[from], &hello);
+        assert_int_equal(node_hello_check(g.nodes[3 - from], &hello, &why), -RD_EINVALID);
+        assert_in_range(sizeof before + strlen(why.why) + LONGER_IDS, 0, NODE_MESSAGE_SIZE);
+        assert_non_null(strstr(why.why, "run raftctl remove-server 1, then add-server"));
+    }
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_advice_for_a_wiped_node_fits_an_answer),
         cmocka_unit_test(three_listed_nodes_form_one_cluster),
         cmocka_unit_test(no_cluster_forms_while_a_founder_is_missing),
         cmocka_unit_test(lists_must_be_the_same),

@@ -139,7 +139,7 @@ static void only_a_later_data_directory_is_accepted(void **state)
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &why), 0);
     hello.session -= 2;
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &why), -RD_EINVALID);
-    assert_non_null(strstr(why.why, "its data directory was replaced"));
+    assert_non_null(strstr(why.why, "node 3's data directory was replaced"));
     hello.session++; /* one membership entry cannot have made both of them */
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &why), -RD_EINVALID);
     rig_done(&g);
