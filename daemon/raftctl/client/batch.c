@@ -1,5 +1,6 @@
 #include "raftctl/client/batch.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -106,6 +107,18 @@ static int lines_next(struct lines *l, struct line *out, struct ctl_error *e)
     }
 }
 
+/* Call this after the first line. UTF-16 begins with a byte order mark, or every other byte is 0. */
+static bool lines_are_utf16(const struct lines *l)
+{
+    const uint8_t *p = l->in.data;
+
+    if (l->in.size >= 2 && ((p[0] == 0xff && p[1] == 0xfe) || (p[0] == 0xfe && p[1] == 0xff))) {
+        return true;
+    }
+    return l->in.size >= 4 &&
+           ((p[0] && !p[1] && p[2] && !p[3]) || (!p[0] && p[1] && !p[2] && p[3]));
+}
+
 /* ---- Commands ---- */
 
 static int parse(const struct command *commands, const struct words *words, struct invocation *inv,
@@ -123,6 +136,40 @@ static int parse(const struct command *commands, const struct words *words, stru
         return ctl_fail(e, -RD_EUSAGE, "%s cannot run in a batch", inv->command->name);
     }
     return 0;
+}
+
+/* Is this text a valid command? With `all_args`, it must also have its optional arguments. */
+static bool is_command(const struct command *commands, const char *text, size_t size, bool all_args)
+{
+    struct words words = {0};
+    struct invocation inv;
+    struct ctl_error ignored = {0};
+    const char *why;
+    bool valid = words_split(text, size, &words, &why) == 0 && words.count > 0 &&
+                 parse(commands, &words, &inv, &ignored) == 0 &&
+                 (!all_args || inv.args_count == inv.command->args_max);
+
+    words_done(&words);
+    return valid;
+}
+
+/* Keys and values may begin with ';'. So it begins a comment only if the line is invalid with that
+ * comment and valid without it. In place of an optional argument it also needs a blank after it. */
+static size_t size_without_comment(const struct command *commands, const char *text, size_t size)
+{
+    if (!memchr(text, ';', size) || memchr(text, 0, size) ||
+        is_command(commands, text, size, false)) {
+        return size;
+    }
+    size_t at = words_find_semicolon(text, size, 0);
+    for (int i = 0; i < WORDS_MAX && at < size; i++) {
+        bool alone = at + 1 == size || isspace((unsigned char)text[at + 1]);
+        if (is_command(commands, text, at, !alone)) {
+            return at;
+        }
+        at = words_find_semicolon(text, size, at);
+    }
+    return size;
 }
 
 struct batch {
@@ -190,7 +237,9 @@ static int run_line(struct batch *b, const struct line *line, uint64_t number, s
     if (line->too_long) {
         failed = ctl_fail(&why, -RD_ETOO_LARGE, "the line is longer than the limit, %d bytes",
                           LINE_SIZE_MAX);
-    } else if (words_split(line->text, line->size, &words, &split_why)) {
+    } else if (words_split(line->text,
+                           size_without_comment(b->ctl->commands, line->text, line->size), &words,
+                           &split_why)) {
         failed = ctl_fail(&why, -RD_EINVALID, "%s", split_why);
     }
     int code = failed ? pipeline_drain(b->pipeline, e) : 0;
@@ -204,6 +253,17 @@ static int run_line(struct batch *b, const struct line *line, uint64_t number, s
     return code;
 }
 
+static int refuse_utf16(struct batch *b, struct ctl_error *e)
+{
+    struct ctl_error why = {0};
+    struct buf out = BUF_INIT;
+    int failed = ctl_fail(&why, -RD_EINVALID, "the input is UTF-16; save it as UTF-8");
+    int code = answer(b, 1, failed, &why, &out, e);
+
+    buf_done(&out);
+    return code;
+}
+
 static int run_all(struct batch *b, struct lines *lines, struct ctl_error *e)
 {
     for (;;) {
@@ -213,6 +273,9 @@ static int run_all(struct batch *b, struct lines *lines, struct ctl_error *e)
         int found = code ? code : lines_next(lines, &line, e);
         if (found <= 0) {
             return found ? found : pipeline_drain(b->pipeline, e);
+        }
+        if (lines->number == 1 && !line.too_long && lines_are_utf16(lines)) {
+            return refuse_utf16(b, e);
         }
         code = run_line(b, &line, lines->number, e);
         if (code) {

@@ -114,3 +114,21 @@ void words_done(struct words *w)
     mem_free(w->storage);
     *w = (struct words){0};
 }
+
+size_t words_find_semicolon(const char *line, size_t size, size_t from)
+{
+    char *scratch = mem_alloc(size + 1);
+    struct splitter s = {.at = line + from, .end = line + size, .to = scratch};
+    size_t found = size;
+
+    while (found == size && s.at < s.end && *s.at != '#' && take_word(&s) == 0) {
+        while (s.at < s.end && is_blank(*s.at)) {
+            s.at++;
+        }
+        if (s.at < s.end && *s.at == ';') {
+            found = (size_t)(s.at - line);
+        }
+    }
+    mem_free(scratch);
+    return found;
+}

@@ -30,4 +30,8 @@ struct words {
 int words_split(const char *line, size_t size, struct words *out, const char **why);
 void words_done(struct words *w);
 
+/* The offset of the first word behind offset `from` that begins with an unquoted ';'. `size`: there
+ * is none. `from` is 0 or an earlier result. */
+size_t words_find_semicolon(const char *line, size_t size, size_t from);
+
 #endif

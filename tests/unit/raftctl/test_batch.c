@@ -211,9 +211,52 @@ static void long_lines(void **state)
     buf_done(&in);
 }
 
+static void utf16_is_one_error(void **state)
+{
+    static const char inputs[][11] = {"\xff\xfex\0\n\0y\0\n\0", "\xfe\xff\0x\0\n\0y\0\n",
+                                      "x\0x\0\n\0y\0\n\0", "\0x\0x\0\n\0y\0\n"};
+    struct run r;
+
+    (void)state;
+    fake_start("leader");
+    for (size_t i = 0; i < sizeof inputs / sizeof inputs[0]; i++) {
+        ctl_run_input(&r, "batch", inputs[i], sizeof inputs[i] - 1);
+        assert_string_equal(buf_str(&r.out), BAD("1", "the input is UTF-16; save it as UTF-8"));
+        assert_int_equal(r.status, 1);
+        run_done(&r);
+    }
+}
+
+static void a_semicolon_after_a_command_begins_a_comment(void **state)
+{
+    static const char *const cases[][2] = {
+        {"put c 2 ; comment\nget c", "\"value\":\"2\""},
+        {"put c 3 --timeout=5s ;it's a comment\nget c ;", "\"value\":\"3\""},
+        {"put k ;\nget k", "\"value\":\";\""},
+        {"put k ;v ; one ; two\nget k", "\"value\":\";v\""},
+        {"put k 'a ; b' ; c\nget k", "\"value\":\"a ; b\""},
+        {"put k ; comment", NULL},
+        {"put k v ';' x", NULL},
+        {"put k v\\ ; x", NULL},
+        {"list ;prefix --typo", NULL},
+    };
+    struct run r;
+
+    (void)state;
+    fake_start("leader");
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        ctl_run_input(&r, "batch", cases[i][0], strlen(cases[i][0]));
+        assert_int_equal(r.status, cases[i][1] ? 0 : 1);
+        assert_non_null(strstr(buf_str(&r.out), cases[i][1] ? cases[i][1] : "invalid"));
+        run_done(&r);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_semicolon_after_a_command_begins_a_comment),
+        cmocka_unit_test(utf16_is_one_error),
         cmocka_unit_test(each_line_is_answered_in_order),
         cmocka_unit_test(bad_lines_are_answered_too),
         cmocka_unit_test(no_input),
