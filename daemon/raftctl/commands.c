@@ -71,7 +71,8 @@ const struct command command_table[] = {
          "tolerates no failure, so it is not healthy: use --tolerates 0 for it. Each member "
          "reports the verdict of the leader, or its own if there is no leader. The exit status "
          "is 0 if the cluster is healthy. It is 1 if not, or if raftd cannot be reached or does "
-         "not answer within --timeout; the line says why.",
+         "not answer within --timeout; the line says why. On a terminal the line is wrapped, "
+         "and has colour unless NO_COLOR is set.",
      .examples = "  raftctl health || mail -s \"raftd: $(raftctl health)\" root\n"
                  "  raftctl health --tolerates 0 --timeout 2s\n",
      .run = health_run},

@@ -86,18 +86,19 @@ def test_an_outage_shows_the_members(trio):
     assert members_of(survivor)[1]["match_index"] is not None
 
 
-def on_terminal(node, *words, **environment):
+def on_terminal(node, *words, status=0, **environment):
     """What raftctl prints on a terminal of 80 columns."""
     ours, its = pty.openpty()
     with open(ours, "rb", buffering=0) as screen:
         done = subprocess.run(node.command(*words, as_json=False), stdout=its, stderr=subprocess.PIPE, check=False,
                               env={**os.environ, "TERM": "xterm", **environment}, timeout=60 * SLOWDOWN)
-        assert done.returncode == 0, done.stderr
+        assert done.returncode == status, done.stderr
+        os.write(its, b"\0")  # marks the end
         text = b""
-        while not text.endswith(b"\n"):
+        while not text.endswith(b"\0"):
             text += screen.read(65536)
         os.close(its)
-    return text.decode().replace("\r\n", "\n")
+    return text[:-1].decode().replace("\r\n", "\n")
 
 
 def test_terminals(make_cluster):
@@ -110,3 +111,16 @@ def test_terminals(make_cluster):
     sentences = plain.partition("\n\n")[0].splitlines()
     assert max(map(len, sentences)) <= 80 and any(line.startswith(10 * " ") for line in sentences)
     assert "\n          " not in cluster[1].run("status").stdout.decode()
+
+
+def test_health_on_a_terminal(make_cluster):
+    cluster = make_cluster(3, options={"node.name": "a-rather-long-name.example.org"}).formed()
+    node = cluster.leader()
+    cluster.others(node)[0].stop()
+    wait_until(lambda: node.ctl("health").code == 1, 10, "the cluster is degraded")
+    shown = on_terminal(node, "health", status=1, NO_COLOR="")
+    assert shown.startswith("\x1b[33mdegraded") and shown.endswith("\x1b[0m\n")
+    plain = on_terminal(node, "health", status=1, NO_COLOR="1")
+    assert "\x1b" not in plain and max(map(len, plain.splitlines())) <= 80
+    piped = node.run("health", text=True).stdout
+    assert "\x1b" not in piped and len(piped) > 81 and piped.count("\n") == 1

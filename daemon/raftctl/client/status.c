@@ -64,19 +64,12 @@ static bool is_outside(const char *state)
 
 static void put_health(const json_t *status, struct buf *out)
 {
-    static const char *const colours[HEALTH_STATUS_COUNT] = {[HEALTH_FRAGILE] = "33",
-                                                             [HEALTH_DEGRADED] = "33",
-                                                             [HEALTH_NO_LEADER] = "31",
-                                                             [HEALTH_NO_QUORUM] =
-                                                                 "31"}; /* yellow and red */
     struct buf line = BUF_INIT;
     struct health verdict = verdict_of(status, &line);
-    const char *colour = terminal_has_colour() ? colours[verdict.status] : NULL;
 
     buf_put_str(out, "health    ");
-    buf_printf(out, colour ? "\x1b[%sm" : "%s", colour ? colour : "");
-    terminal_safe(out, buf_str(&line));
-    buf_put_str(out, colour ? "\x1b[0m\n" : "\n");
+    verdict_put(&verdict, buf_str(&line), out);
+    buf_put_u8(out, '\n');
     buf_done(&line);
 }
 
@@ -324,12 +317,14 @@ static void put_members_table(const json_t *status, const json_t *members, struc
 {
     static const char *const heads[] = {"",    "ID",      "NAME",    "ROLE", "ADDRESS",
                                         "LAG", "CONTACT", "ANSWERS", "DISK", "VERSION"};
-    struct table t = {.columns = 10};
+    enum { ID = 1, LAG = 5, CONTACT = 6, VERSION = 9 };
+    struct table t = {
+        .columns = 10, .width_max = terminal_columns(), .spare = {CONTACT, VERSION, LAG}};
     const json_t *node = json_object_get(status, "node");
     uint64_t self = answer_number(node, "id", 0);
     uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
 
-    t.right[1] = t.right[5] = t.right[6] = true;
+    t.right[ID] = t.right[LAG] = t.right[CONTACT] = true;
     for (uint32_t i = 0; i < t.columns; i++) {
         table_cell(&t, "%s", heads[i]);
     }
@@ -399,7 +394,7 @@ void render_members(const struct ctl *ctl, const struct invocation *inv, const j
                     struct buf *out)
 {
     const json_t *members = json_object_get(answer, "members");
-    struct table t = {.columns = 7};
+    struct table t = {.columns = 7, .width_max = terminal_columns()};
 
     (void)inv;
     if (json_array_size(members) == 0) {

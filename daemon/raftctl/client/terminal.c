@@ -80,6 +80,25 @@ static void put_blanks(struct buf *out, size_t count)
     }
 }
 
+/* Marks the columns to leave out. Returns the gap between the others. */
+static size_t table_fit(const struct table *t, const size_t *widths, bool *hidden)
+{
+    size_t gaps = t->columns - 1;
+    size_t width = gaps;
+
+    for (uint32_t i = 0; i < t->columns; i++) {
+        width += widths[i];
+    }
+    if (t->width_max == 0 || width + gaps <= t->width_max) {
+        return 2;
+    }
+    for (uint32_t i = 0; i < t->columns && t->spare[i] && width > t->width_max; i++) {
+        hidden[t->spare[i]] = true;
+        width -= widths[t->spare[i]] + 1;
+    }
+    return 1;
+}
+
 void table_end(struct table *t, struct buf *out)
 {
     size_t widths[TABLE_COLUMNS_MAX] = {0};
@@ -91,19 +110,21 @@ void table_end(struct table *t, struct buf *out)
         widths[column] = width > widths[column] ? width : widths[column];
         column = (column + 1) % t->columns;
     }
+    bool hidden[TABLE_COLUMNS_MAX] = {0};
+    size_t gap = table_fit(t, widths, hidden);
     size_t owed = 0; /* blanks that are written only if text follows */
     for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
         size_t pad = widths[column] - width_of(cells + at);
-        if (t->right[column]) {
+        if (t->right[column] && !hidden[column]) {
             owed += pad;
             pad = 0;
         }
-        if (cells[at]) {
+        if (cells[at] && !hidden[column]) {
             put_blanks(out, owed);
             buf_put_str(out, cells + at);
             owed = 0;
         }
-        owed += pad + 2;
+        owed += hidden[column] ? 0 : pad + gap;
         column = (column + 1) % t->columns;
         if (column == 0) {
             buf_put_u8(out, '\n');

@@ -30,7 +30,10 @@ enum { TABLE_COLUMNS_MAX = 10 };
 struct table {
     uint32_t columns;
     bool right[TABLE_COLUMNS_MAX]; /* aligned right, for numbers */
-    struct buf cells;              /* row by row, each ends with a NUL */
+    /* 0: any width. A wider table gets narrow gaps, and then loses the columns in `spare`. */
+    size_t width_max;
+    uint8_t spare[TABLE_COLUMNS_MAX]; /* in this order; 0 ends the list */
+    struct buf cells;                 /* row by row, each ends with a NUL */
 };
 /* Add the next cell. Its text is made safe for a terminal. */
 void table_cell(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -107,7 +107,36 @@ struct health verdict_of(const json_t *status, struct buf *line)
     return judge(status, line);
 }
 
+static const char red[] = "\x1b[31m";
+static const char yellow[] = "\x1b[33m";
+
+static void put_coloured(const char *colour, const char *text, struct buf *out)
+{
+    bool coloured = colour && terminal_has_colour();
+
+    buf_put_str(out, coloured ? colour : "");
+    terminal_safe(out, text);
+    buf_put_str(out, coloured ? "\x1b[0m" : "");
+}
+
+void verdict_put(const struct health *h, const char *line, struct buf *out)
+{
+    static const char *const colours[HEALTH_STATUS_COUNT] = {[HEALTH_FRAGILE] = yellow,
+                                                             [HEALTH_DEGRADED] = yellow,
+                                                             [HEALTH_NO_LEADER] = red,
+                                                             [HEALTH_NO_QUORUM] = red};
+
+    put_coloured(colours[h->status], line, out);
+}
+
 /* ---- health ---- */
+
+static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
+{
+    buf_put_u8(out, '\n');
+    terminal_wrap(out, 0, 2, ctl->json ? 0 : terminal_columns());
+    return ctl_write(out, e);
+}
 
 /* With --tolerates N a degraded cluster is good enough if it tolerates N failures. */
 static bool is_good(const struct invocation *inv, const struct health *h)
@@ -144,9 +173,9 @@ static int print(const struct ctl *ctl, const struct invocation *inv, const json
     if (ctl->json) {
         put_json(status, &h, buf_str(&line), &out);
     } else {
-        terminal_safe(&out, buf_str(&line));
+        verdict_put(&h, buf_str(&line), &out);
     }
-    int code = ctl_write_line(&out, e);
+    int code = write_wrapped(ctl, &out, e);
     buf_done(&line);
     buf_done(&out);
     return code ? code : !is_good(inv, &h);
@@ -164,10 +193,11 @@ static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, 
         ctl_put_json(told, &out);
         json_decref(told);
     } else {
-        buf_printf(&out, "%s: ", name);
+        put_coloured(red, name, &out);
+        buf_put_str(&out, ": ");
         terminal_safe(&out, why->message);
     }
-    int code = ctl_write_line(&out, e);
+    int code = write_wrapped(ctl, &out, e);
     buf_done(&out);
     return code ? code : 1;
 }

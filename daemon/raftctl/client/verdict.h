@@ -10,6 +10,9 @@
  * verdict: then it is made here from the other fields. */
 struct health verdict_of(const json_t *status, struct buf *line);
 
+/* Append the sentence of a verdict, in colour if the terminal has colours. */
+void verdict_put(const struct health *h, const char *line, struct buf *out);
+
 run_fn health_run;
 
 #endif

@@ -1,8 +1,10 @@
+#include <pty.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -461,9 +463,33 @@ static void status_shows_the_bound_address(void **state)
     }
 }
 
+static void the_member_table_fits_a_terminal(void **state)
+{
+    struct buf out = BUF_INIT;
+    json_t *value = parse(status_json);
+    json_t *member = json_array_get(json_object_get(value, "members"), 0);
+    int saved = dup(STDOUT_FILENO);
+    int ends[2];
+
+    (void)state;
+    json_object_set_new(member, "address", json_string("192.168.100.101:17400"));
+    assert_int_equal(openpty(&ends[0], &ends[1], NULL, NULL, NULL), 0);
+    assert_int_equal(dup2(ends[1], STDOUT_FILENO), STDOUT_FILENO);
+    render_status(&quiet, &none, value, &out);
+    assert_int_equal(dup2(saved, STDOUT_FILENO), STDOUT_FILENO);
+    assert_int_equal(close(saved) | close(ends[0]) | close(ends[1]), 0);
+    assert_non_null(
+        strstr(buf_str(&out),
+               "\n  ID NAME     ROLE    ADDRESS               LAG ANSWERS      DISK    VERSION\n"
+               "*  2 n2       voter   192.168.100.101:17400   - yes          ok      0.1.0\n"));
+    json_decref(value);
+    buf_done(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_member_table_fits_a_terminal),
         cmocka_unit_test(status_shows_the_bound_address),
         cmocka_unit_test(status_is_one_screen),
         cmocka_unit_test(lines_fit_a_terminal),
