@@ -153,6 +153,15 @@ static bool is_command(const struct command *commands, const char *text, size_t 
     return valid;
 }
 
+/* A second command on the line must not be lost as a comment. */
+static bool begins_command(const struct command *commands, const char *text, size_t size)
+{
+    const char *end = memchr(text, ';', size);
+
+    return is_command(commands, text, size, false) ||
+           (end && is_command(commands, text, (size_t)(end - text), false));
+}
+
 /* Keys and values may begin with ';'. So it begins a comment only if the line is invalid with that
  * comment and valid without it. In place of an optional argument it also needs a blank after it. */
 static size_t size_without_comment(const struct command *commands, const char *text, size_t size)
@@ -165,7 +174,7 @@ static size_t size_without_comment(const struct command *commands, const char *t
     for (int i = 0; i < WORDS_MAX && at < size; i++) {
         bool alone = at + 1 == size || isspace((unsigned char)text[at + 1]);
         if (is_command(commands, text, at, !alone)) {
-            return at;
+            return begins_command(commands, text + at + 1, size - at - 1) ? size : at;
         }
         at = words_find_semicolon(text, size, at);
     }

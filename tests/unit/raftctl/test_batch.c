@@ -236,6 +236,8 @@ static void a_semicolon_after_a_command_begins_a_comment(void **state)
         {"put k ;v ; one ; two\nget k", "\"value\":\";v\""},
         {"put k 'a ; b' ; c\nget k", "\"value\":\"a ; b\""},
         {"put k ; comment", NULL},
+        {"put a 1 ; put b 2", NULL},
+        {"put a 1 ; put b 2 ; put c 3", NULL},
         {"put k v ';' x", NULL},
         {"put k v\\ ; x", NULL},
         {"list ;prefix --typo", NULL},
