@@ -36,6 +36,7 @@ enum { ADMIN_CONNECTIONS_MAX = 256, ADMIN_CALLS_MAX = 256 };
 enum admin_kind {
     ADMIN_ONCE = 1,
     ADMIN_WATCH,  /* sends replies until the client disconnects */
+    ADMIN_STREAM, /* the same, but the command limits their number itself */
     ADMIN_HOLDER, /* a client with a claim may also send it while raftd is stopping */
 };
 
@@ -81,6 +82,8 @@ void admin_close(struct admin *a); /* removes the socket file */
 void admin_drain(struct admin *a);
 /* All requests are answered, and the kernel has the answers. */
 bool admin_is_drained(const struct admin *a);
+/* Disconnects the clients that wait only for an ADMIN_STREAM, and whose socket is full. */
+void admin_drop_slow_streams(struct admin *a);
 
 /* The last reply to a call. Frees the call. */
 void admin_answer(struct admin_call *call, int code, uint32_t leader, const char *message,

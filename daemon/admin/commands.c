@@ -82,6 +82,20 @@ static uint32_t timeout_of(const struct admin_request *r)
     return r->timeout_ms < ADMIN_TIMEOUT_MAX_MS ? r->timeout_ms : ADMIN_TIMEOUT_MAX_MS;
 }
 
+/* NULL: the connection may open one more call of this kind. */
+static const char *limit_reached(const struct admin_conn *c, enum admin_kind kind)
+{
+    if (kind == ADMIN_WATCH && c->watches_open == ADMIN_WATCHES_MAX) {
+        return "4 watches are open on this connection, the limit";
+    }
+    if (kind == ADMIN_STREAM && c->streams_open == 0 &&
+        c->admin->conns_count > ADMIN_CONNECTIONS_MAX - ADMIN_CONNECTIONS_RESERVED) {
+        return "224 connections are open, and the rest is kept for other commands: watch a prefix "
+               "instead of many keys, or ask another member";
+    }
+    return NULL;
+}
+
 void admin_command_run(struct admin_conn *c, struct admin_request *request)
 {
     const struct admin_command *command = find(&c->admin->ops, request->command);
@@ -104,12 +118,11 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
         admin_conn_reply(c, request->id, -RD_EINVALID, wrong);
         return;
     }
-    bool is_watch = command->kind == ADMIN_WATCH;
-    if (is_watch && c->watches_open == ADMIN_WATCHES_MAX) {
-        admin_conn_reply(c, request->id, -RD_ETOO_LARGE,
-                         "4 watches are open on this connection, the limit");
+    const char *limit = limit_reached(c, command->kind);
+    if (limit) {
+        admin_conn_reply(c, request->id, -RD_ETOO_LARGE, limit);
         return;
     }
     request->timeout_ms = timeout_of(request);
-    command->run(c->admin->ops.server, admin_call_open(c, request->id, is_watch), request);
+    command->run(c->admin->ops.server, admin_call_open(c, request->id, command->kind), request);
 }

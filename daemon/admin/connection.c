@@ -16,7 +16,7 @@ static bool is_answered(const struct admin_conn *c)
 /* Watches end when the client closes its side, but not when this raftd does. */
 static bool goes_on(const struct admin_conn *c)
 {
-    return c->admin->draining && c->watches_open > 0;
+    return c->admin->draining && c->watches_open + c->streams_open > 0;
 }
 
 void admin_conns_turn(struct admin *a)
@@ -126,6 +126,17 @@ static bool hears_nothing_more(const struct admin_conn *c)
     const struct admin_ops *ops = &c->admin->ops;
 
     return c->input_ended || (c->spared && !ops->holds(ops->server, c->number));
+}
+
+void admin_drop_slow_streams(struct admin *a)
+{
+    struct admin_conn *c;
+
+    LIST_FOREACH (c, &a->conns, link) {
+        if (c->blocked && c->streams_open > 0 && c->calls_open == 0) {
+            admin_conn_doom(c);
+        }
+    }
 }
 
 bool admin_conns_are_drained(const struct admin *a)

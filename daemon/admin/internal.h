@@ -61,7 +61,7 @@ struct admin_conn {
     size_t out_sent;
     LIST_HEAD(, admin_call) calls;
     uint32_t calls_open; /* without watches */
-    uint32_t watches_open;
+    uint32_t watches_open, streams_open;
 };
 
 struct admin_call {
@@ -69,7 +69,7 @@ struct admin_call {
     struct admin_conn *conn;
     uint64_t id;    /* as the client numbered it */
     uint64_t token; /* as the server numbered it */
-    bool is_watch;
+    enum admin_kind kind;
 };
 
 struct admin {
@@ -104,7 +104,7 @@ struct admin {
 /* ---- replies.c ---- */
 
 /* Counts the new call against the limits. */
-struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, bool is_watch);
+struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind);
 void admin_call_close(struct admin_call *call);
 /* A reply to a request that has no call. */
 void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *message);

@@ -13,7 +13,7 @@
 
 /* ---- Calls ---- */
 
-struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, bool is_watch)
+struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind)
 {
     struct admin *a = c->admin;
     struct admin_call *call = LIST_FIRST(&a->calls_free);
@@ -23,10 +23,12 @@ struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, bool is_wa
     } else {
         call = mem_alloc(sizeof *call);
     }
-    *call = (struct admin_call){.conn = c, .id = id, .is_watch = is_watch};
+    *call = (struct admin_call){.conn = c, .id = id, .kind = kind};
     LIST_INSERT_HEAD(&c->calls, call, link);
-    if (is_watch) {
+    if (kind == ADMIN_WATCH) {
         c->watches_open++;
+    } else if (kind == ADMIN_STREAM) {
+        c->streams_open++;
     } else {
         c->calls_open++;
         a->calls_open++;
@@ -40,8 +42,10 @@ void admin_call_close(struct admin_call *call)
     struct admin *a = c->admin;
 
     LIST_REMOVE(call, link);
-    if (call->is_watch) {
+    if (call->kind == ADMIN_WATCH) {
         c->watches_open--;
+    } else if (call->kind == ADMIN_STREAM) {
+        c->streams_open--;
     } else {
         c->calls_open--;
         a->calls_open--;

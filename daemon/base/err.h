@@ -34,6 +34,10 @@
     X(RD_EREMOVED, 1024, "removed", 1, "was removed from the cluster")                             \
     X(RD_EUNCONFIGURED, 1025, "unconfigured", 1, "is in no cluster yet")                           \
     X(RD_EINVALID, 1026, "invalid", 1, "not valid")                                                \
+    X(RD_ENO_LEASE, 1027, "lease_not_found", 7, "no such lease")                                   \
+    X(RD_ELEASE_EXISTS, 1028, "lease_exists", 1, "the lease exists already")                       \
+    X(RD_ECOMPACTED, 1029, "compacted", 1, "the history no longer has the revision")               \
+    X(RD_EFUTURE, 1030, "future_revision", 1, "the revision does not exist yet")                   \
     /* Never sent to a client: why raftd ends, or closes a connection. */                          \
     X(RD_EUSAGE, 1100, "usage", 2, "bad command line")                                             \
     X(RD_ECONFIG, 1101, "bad_config", 1, "bad configuration or identity")                          \

@@ -51,6 +51,15 @@ char *mem_strdup(const char *s)
     return mem_dup(s, strlen(s) + 1);
 }
 
+void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size)
+{
+    if (count < *capacity) {
+        return items;
+    }
+    *capacity = *capacity ? *capacity * 2 : 16;
+    return mem_realloc(items, *capacity * item_size);
+}
+
 void mem_free(void *p)
 {
     free(p);

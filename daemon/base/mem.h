@@ -16,6 +16,8 @@ void *mem_zalloc(size_t size);             /* zeroed */
 void *mem_realloc(void *p, size_t size);   /* p may be NULL */
 void *mem_dup(const void *p, size_t size); /* copy */
 char *mem_strdup(const char *s);
+/* The array of `count` items, with space for one more. It may have moved. */
+void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size);
 void mem_free(void *p); /* NULL is allowed */
 
 /* Immutable bytes with a reference count. */

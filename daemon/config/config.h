@@ -37,6 +37,7 @@ struct config {
     uint64_t heartbeat_ms, election_timeout_ms, shutdown_transfer_timeout_ms;
     /* [storage] */
     uint64_t map_size, log_keep_entries, log_keep_bytes, stall_timeout_ms, state_max_bytes;
+    uint64_t history_bytes;
     /* [admin] */
     char admin_socket[108]; /* sun_path */
     uint32_t admin_mode;

@@ -87,6 +87,10 @@ const struct option option_table[OPTIONS] = {
      "Quota of the replicated state, which is kept in memory. Above it, writes that need more "
      "space are refused with no_space; deletes work. The same on all nodes.",
      KIB(4), GIB(64), FIELD(state_max_bytes), OPTION_SIZE, 0},
+    {"storage", "history_bytes", "16M",
+     "Memory for the latest changes of keys, once the cluster uses leases or watches. A watch that "
+     "falls further behind is cancelled.",
+     KIB(4), GIB(64), FIELD(history_bytes), OPTION_SIZE, 0},
 
     {"admin", "socket", "/run/raftd/raftd.sock",
      "Unix socket of raftctl. Its directory has to exist. If you change it, raftctl needs the "

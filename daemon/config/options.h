@@ -46,7 +46,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 28 };
+enum { OPTIONS = 29 };
 extern const struct option option_table[OPTIONS];
 
 /* Does the user mean this name? Case does not matter, and '-' or a blank stands for '_'. */

@@ -314,6 +314,7 @@ static void inbound_message(void *arg, struct peer_msg *msg)
     case PEER_PROGRESS:
     case PEER_CHANGE:
     case PEER_CHANGE_REPLY:
+    case PEER_LEASES:
         if (inbound_deliver(in, msg)) {
             return; /* the callee owns the message */
         }

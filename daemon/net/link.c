@@ -234,6 +234,7 @@ static void link_message(void *arg, struct peer_msg *msg)
     case PEER_PROGRESS:
     case PEER_CHANGE:
     case PEER_CHANGE_REPLY:
+    case PEER_LEASES:
         /* A node sends messages only on connections that it dialled. */
         l->net->stats.bad_frames++;
         link_set_why(l, "%s sends messages on a connection it did not dial", l->conn->peer);

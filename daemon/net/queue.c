@@ -62,6 +62,7 @@ enum queue_lane queue_lane_of(const struct peer_msg *msg)
     case PEER_PROGRESS:
     case PEER_CHANGE:
     case PEER_CHANGE_REPLY:
+    case PEER_LEASES:
         break;
     }
     return QUEUE_URGENT;

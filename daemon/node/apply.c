@@ -37,26 +37,39 @@ static void refuse_command(struct node *n, raft_index index)
     output_fail(n, -RD_EFORMAT, why);
 }
 
-static void apply_entry(struct node *n, const struct raft_entry *e)
+/* Returns the number of keys that it examined. */
+static uint32_t apply_command(struct node *n, const struct raft_entry *e)
 {
     struct state_command command;
-    struct state_result result = {0};
+    struct state_result result;
 
-    if (e->type != RAFT_ENTRY_COMMAND) {
-        state_skip(n->state, e->index, e->term);
-        if (e->type == RAFT_ENTRY_MEMBERSHIP) {
-            apply_membership(n, e);
-        }
-        return;
-    }
     rd_assert(e->data);
     if (state_command_decode(e->data->data, e->data->size, &command) ||
-        !state_txn_is_known(command.txn, command.txn_size)) {
+        state_txn_version(command.txn, command.txn_size) == 0) {
         refuse_command(n, e->index);
-        return;
+        return 0;
     }
-    state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result, flush_rows(n));
-    writes_applied(n, e, &command, &result);
+    struct node_write_slot *own = writes_find(n, e->index, &command.request);
+    state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result, flush_rows(n),
+                own ? own->found : NULL);
+    leases_applied(n);
+    proposals_applied(n, e, &command, &result);
+    if (own) {
+        writes_complete(n, own, &result, result.repeated ? 0 : command.quota);
+    }
+    return state_examined(n->state);
+}
+
+static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
+{
+    if (e->type == RAFT_ENTRY_COMMAND) {
+        return apply_command(n, e);
+    }
+    state_skip(n->state, e->index, e->term);
+    if (e->type == RAFT_ENTRY_MEMBERSHIP) {
+        apply_membership(n, e);
+    }
+    return 0;
 }
 
 /* Nothing is applied while a snapshot replaces the state. */
@@ -74,16 +87,17 @@ void apply_turn(struct node *n)
     struct raft_entry entries[APPLY_ENTRIES];
     struct raft_view view;
     uint32_t left = n->config.apply_max;
+    uint32_t keys = 0; /* few entries with many keys are enough for a turn, too */
 
     raft_view_get(n->raft, &view);
-    while (left > 0 && n->out.fatal == 0 && apply_is_behind(n)) {
+    while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {
         raft_index behind = view.commit - state_index(n->state);
         uint32_t count = behind < APPLY_ENTRIES ? (uint32_t)behind : APPLY_ENTRIES;
         count = count < left ? count : left;
         count = raft_entries(n->raft, state_index(n->state) + 1, count, APPLY_BYTES, entries);
         for (uint32_t i = 0; i < count; i++) {
-            if (n->out.fatal == 0) {
-                apply_entry(n, &entries[i]);
+            if (keys < STATE_DELETES_MAX && n->out.fatal == 0) {
+                keys += apply_entry(n, &entries[i]);
                 trim_count(n, &entries[i]);
             }
             blob_unref(entries[i].data);

@@ -95,6 +95,7 @@ const struct node_flush *node_flush_take(struct node *n)
         return &n->flush.hand;
     }
     n->flush.rows_limit = ROWS_BYTES;
+    n->flush.hand.level = state_level(n->state);
     n->flush.hand.anew = n->flush.flushed == 0;
     swap_rows(&n->flush.hand.rows, &n->flush.rows);
     n->flush.hand.mark =

@@ -18,7 +18,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         .incarnation = n->config.incarnation,
         .process = n->config.process,
         .session = self_member(n) ? self_member(n)->session : 0,
-        .protocol_min = PEER_PROTOCOL_MIN,
+        .protocol_min = level_protocol_min(n),
         .protocol_max = PEER_PROTOCOL_MAX,
         .empty = view.last == 0,
         .election_timeout_ms = n->config.raft.election_timeout_ms,
@@ -62,6 +62,7 @@ uint64_t hello_mark(const struct node *n)
     /* the entry at this index may have been replaced */
     mark = hash64_mix(mark, raft_term_at(n->raft, m->index));
     mark = hash64_mix(mark, view.saved > 0);
+    mark = hash64_mix(mark, level_protocol_min(n));
     mark = hash64_mix(mark, n->disk.space.low);
     mark = hash64_mix(mark, n->disk.state);
     /* Our hello stays the same, but node_hello_check() may give another result. */

@@ -226,6 +226,7 @@ void incoming_flush(struct node *n, struct node_flush *flush)
     flush->rows = in->rows;
     in->rows = (struct state_rows){0};
     flush->anew = true;
+    flush->level = state_level(in->state);
     flush->mark = in->mark; /* the reference stays here */
     (void)blob_ref(flush->mark.at.membership);
 }
@@ -235,7 +236,7 @@ void incoming_written(struct node *n)
 {
     struct incoming *in = &n->incoming;
 
-    state_free(n->state);
+    state_succeed(in->state, n->state);
     n->state = in->state;
     in->state = NULL;
     writes_installed(n, in->mark.at.index);

@@ -39,7 +39,12 @@
 #include "node/tasks.h"
 #include "node/changes.h"
 #include "node/reads.h"
+#include "node/level.h"
+#include "node/proposals.h"
 #include "node/writes.h"
+#include "node/timers.h"
+#include "node/leases.h"
+#include "node/keepalives.h"
 #include "node/admission.h"
 #include "node/hello.h"
 #include "node/targets.h"
@@ -87,7 +92,11 @@ struct node {
     struct handover handover;
     struct tasks tasks;
     struct changes changes;
+    struct level level;
+    struct proposals proposals;
     struct writes writes;
+    struct leases leases;
+    struct keepalives keepalives;
     struct reads reads;
     struct outgoing outgoing;
     struct incoming incoming;

@@ -7,6 +7,7 @@ void node_messages_lost(struct node *n, raft_id peer)
 {
     writes_lost(n, peer);
     report_lost(n, peer);
+    keepalives_lost(n, peer);
     changes_lost(n, peer);
     outgoing_lost(n, peer);
     core_step(n, &(struct raft_event){.type = RAFT_EV_LINK_DOWN, .peer = peer});

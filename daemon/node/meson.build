@@ -5,12 +5,14 @@ node_sources = files(
   # Members: their state, their addresses, the first start, changes of the leader
   'leader_report.c', 'health.c', 'address.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c',
   # Requests of clients
-  'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'writes.c',
+  'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'level.c', 'proposals.c', 'writes.c',
+  'timers.c', 'leases.c', 'keepalives.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',
   # The state
   'incoming.c', 'flush.c', 'apply.c',
   # The turn, and what others see of the node
   'view.c', 'node.c')
-node_lib = static_library('node', node_sources, include_directories: inc, c_args: warnings)
+node_lib = static_library('node', node_sources, include_directories: inc, dependencies: libbsd_headers,
+  c_args: warnings)
 node = declare_dependency(link_with: node_lib, include_directories: inc, dependencies: [base, raft, state])

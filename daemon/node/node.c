@@ -33,6 +33,8 @@ void node_free(struct node *n)
     }
     effects_done(&n->fx);
     writes_free(n);
+    leases_free(n);
+    keepalives_free(n);
     reads_free(n);
     changes_free(n);
     tasks_free(n);
@@ -63,12 +65,17 @@ int node_restore_base(struct node *n, const struct raft_point *base)
 int node_restore_entry(struct node *n, const struct raft_entry *entry)
 {
     trim_count(n, entry);
-    return raft_restore_entry(n->raft, entry);
+    int code = raft_restore_entry(n->raft, entry);
+    if (code == 0) {
+        level_note(n, entry);
+    }
+    return code;
 }
 
 void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
 {
     n->now = n->started = now;
+    state_set_history_bytes(n->state, n->config.history_bytes);
     formation_init(n, fresh_cluster);
     trim_forget_after(n, n->flush.flushed);
     raft_view_get(n->raft, &n->found);
@@ -87,10 +94,13 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
             promises_note(n, &msg->raft);
             contact_heard(n, from);
             core_step(n, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &msg->raft});
+            for (uint32_t i = 0; i < msg->raft.entries_count; i++) {
+                level_note(n, &msg->raft.entries[i]);
+            }
         }
         break;
     case PEER_FORWARD:
-        writes_on_forward(n, from, &msg->forward);
+        proposals_on_forward(n, from, &msg->forward);
         break;
     case PEER_FORWARD_REPLY:
         writes_on_reply(n, from, &msg->forward_reply);
@@ -106,6 +116,13 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
         break;
     case PEER_CHANGE_REPLY:
         changes_on_reply(n, from, msg->change_reply);
+        break;
+    case PEER_LEASES:
+        if (msg->leases->is_reply) {
+            keepalives_on_reply(n, msg->leases);
+        } else {
+            leases_on_ask(n, from, msg->leases);
+        }
         break;
     case PEER_HELLO:
     case PEER_REFUSAL:
@@ -125,6 +142,7 @@ static void hand_on_effects(struct node *n)
     }
     for (uint32_t i = 0; i < fx->reads_count; i++) {
         reads_on_index(n, &fx->reads[i]);
+        leases_on_index(n, &fx->reads[i]);
     }
     fx->reads_count = 0;
     if (fx->transfer_ended) {
@@ -161,7 +179,10 @@ static void hand_on(struct node *n)
 
 bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms)
 {
-    n->now = now > n->now ? now : n->now;
+    mono_ms gap = now > n->now ? now - n->now : 0;
+
+    leases_begin(n, gap);
+    n->now += gap;
     n->wall_ms = wall_ms;
     /* Much later than the deadline: the process was stopped meanwhile (trap 33). */
     bool paused =
@@ -231,7 +252,7 @@ void node_set_disk(struct node *n, enum peer_disk disk)
 void node_cancel(struct node *n, uint64_t token)
 {
     (void)(bootstrap_cancel(n, token) || writes_cancel(n, token) || reads_cancel(n, token) ||
-           changes_cancel(n, token) || report_cancel(n, token));
+           changes_cancel(n, token) || report_cancel(n, token) || keepalives_cancel(n, token));
     n->wake_by = node_deadline(n); /* the next turn may be later now, which is no pause */
 }
 
@@ -254,7 +275,8 @@ static void take_batch(struct node *n)
 
 bool node_is_retired(const struct node *n)
 {
-    bool has_requests = n->writes.open || n->reads.count || n->changes.count || n->report.count;
+    bool has_requests = n->writes.open || n->reads.count || n->changes.count || n->report.count ||
+                        n->keepalives.count;
 
     return n->handover.retiring &&
            ((handover_is_idle(n) && !has_requests) || n->now >= n->handover.retire_deadline);
@@ -316,16 +338,19 @@ static turn_step *const steps[] = {
     address_turn, /* only while no change is under way */
     handover_retire_turn,
     handover_space_turn,
-    writes_turn,   /* after hand-overs have begun, because these hold writes back */
-    reads_ask,     /* one question for all reads of this turn */
-    flush_core,    /* after all proposals, so they leave in one message */
-    outgoing_turn, /* after entries, which matter more than snapshots */
+    keepalives_turn, /* before leases expire: this node may be the leader */
+    leases_turn,     /* revocations go before the writes that wait */
+    writes_turn,     /* after hand-overs have begun, because these hold writes back */
+    reads_ask,       /* one question for all reads of this turn */
+    flush_core,      /* after all proposals, so they leave in one message */
+    outgoing_turn,   /* after entries, which matter more than snapshots */
     incoming_turn,
     trim_turn,     /* before the batch, which deletes the trimmed entries */
     take_batch,    /* the caller writes it after node_end() */
     apply_turn,    /* after incoming_turn(): a snapshot may replace the state */
     handover_turn, /* after the successor's first commit was applied */
     reads_serve,   /* from the state of this turn */
+    leases_serve,
     report_turn,
     bootstrap_turn,
     note_changes, /* last: compares this turn with the one before */
@@ -339,11 +364,6 @@ struct node_out *node_end(struct node *n)
     }
     n->wake_by = node_deadline(n);
     return &n->out;
-}
-
-static mono_ms earlier(mono_ms a, mono_ms b)
-{
-    return a < b ? a : b;
 }
 
 /* When the result of node_public_get() changes without an event: a lease expires, or the leader
@@ -368,14 +388,16 @@ mono_ms node_deadline(const struct node *n)
         return n->now;
     }
     mono_ms deadline = raft_deadline(n->raft);
-    deadline = earlier(deadline, writes_deadline(n));
-    deadline = earlier(deadline, reads_deadline(n));
-    deadline = earlier(deadline, report_deadline(n));
-    deadline = earlier(deadline, changes_deadline(n));
-    deadline = earlier(deadline, tasks_deadline(n));
-    deadline = earlier(deadline, handover_deadline(n));
-    deadline = earlier(deadline, outgoing_deadline(n));
-    deadline = earlier(deadline, bootstrap_deadline(n));
-    deadline = earlier(deadline, public_deadline(n));
+    deadline = mono_earlier(deadline, writes_deadline(n));
+    deadline = mono_earlier(deadline, reads_deadline(n));
+    deadline = mono_earlier(deadline, leases_deadline(n));
+    deadline = mono_earlier(deadline, keepalives_deadline(n));
+    deadline = mono_earlier(deadline, report_deadline(n));
+    deadline = mono_earlier(deadline, changes_deadline(n));
+    deadline = mono_earlier(deadline, tasks_deadline(n));
+    deadline = mono_earlier(deadline, handover_deadline(n));
+    deadline = mono_earlier(deadline, outgoing_deadline(n));
+    deadline = mono_earlier(deadline, bootstrap_deadline(n));
+    deadline = mono_earlier(deadline, public_deadline(n));
     return deadline > n->now ? deadline : n->now;
 }

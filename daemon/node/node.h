@@ -15,6 +15,7 @@
 
 #include "node/types.h"
 #include "raft/raft.h"
+#include "state/answer.h"
 #include "state/state.h"
 #include "state/stream.h"
 
@@ -31,6 +32,7 @@ struct node_config {
     uint64_t incarnation;      /* of this process, counted by the store */
     uint64_t process;          /* random number of this process; not 0 */
     uint64_t state_bytes_max;  /* quota written into entries while this node leads */
+    uint64_t history_bytes;    /* state_set_history_bytes() */
     uint32_t apply_max;        /* entries applied per turn */
     uint64_t batch_bytes_max;  /* payload of one batch */
     bool keeps_rows;           /* the caller stores the rows of the state: see node_flush_take() */
@@ -69,6 +71,8 @@ struct node_answer { /* each request gets exactly one final answer, unless it wa
      * leader knows it */
     uint64_t quota;
     struct peer_change_reply *change; /* a change: its result or its progress; else NULL */
+    struct state_answer *found;       /* node_transact(), if it was applied; else NULL */
+    struct peer_leases *leases;       /* node_renew_lease() and node_time_leases(), with code 0 */
     char message[NODE_MESSAGE_SIZE];  /* refusals: the reason, with numbers */
 };
 
@@ -127,6 +131,7 @@ struct node_mark {        /* the point and the sums of a state */
 };
 
 struct node_flush {
+    unsigned level;         /* of the state */
     bool anew;              /* `rows` is the whole state: delete all older rows */
     struct state_rows rows; /* of several rows with one key, the last one counts */
     struct node_mark mark;
@@ -260,8 +265,20 @@ void node_set_disk(struct node *n, enum peer_disk disk);
 
 /* Requests. `token` is the caller's and not 0. */
 
-/* A client's write. Takes `txn` (state_txn_encode()). Answered by the deadline at the latest. */
+/* A client's write. Takes `txn` (state_txn_encode()). Answered by the deadline at the latest. An
+ * operation with STATE_IN_PARTS is repeated until it has deleted all of its keys. */
 void node_write(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline);
+/* The same, and the answer has what the operations found, with one step for each part. Of these
+ * requests in one turn, revocations are proposed first: a client that gives up its lease often
+ * sends a last write at the same time, which should fail. */
+void node_transact(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline);
+/* The TTL for a new key lease: whole seconds, and long enough to outlast an election. */
+uint64_t node_lease_ttl_s(const struct node *n, uint64_t wanted_ms);
+/* A keepalive. If the answer has a TTL, the lease does not expire within one TTL from this call. */
+void node_renew_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline);
+/* Asks the leader for the remaining time of 1 to PEER_LEASES_MAX leases. */
+void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
+                      mono_ms deadline);
 /* A client's linearizable read. Answer code 0: read the state now, in this turn. */
 void node_read(struct node *n, uint64_t token, mono_ms deadline);
 /* Ask the leader for the progress of the members. Answer code 0: node_member_progress() is up to

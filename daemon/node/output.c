@@ -159,6 +159,8 @@ void node_out_clear(struct node *n)
     }
     for (uint32_t i = 0; i < out->answers_count; i++) {
         mem_free(out->answers[i].change);
+        mem_free(out->answers[i].leases);
+        answer_free(out->answers[i].found);
     }
     out->sends_count = 0;
     out->answers_count = 0;

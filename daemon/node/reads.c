@@ -1,6 +1,4 @@
 /* Clients' linearizable reads. */
-#include <stdio.h>
-
 #include "node/internal.h"
 
 enum { READS_MAX = 4096 };
@@ -84,15 +82,9 @@ void reads_serve(struct node *n)
             continue;
         }
         if (n->now >= s->deadline) {
-            if (self_known_leader(n, n->now) == 0) {
-                requests_refuse(n, s->token,
-                                "nothing was read; get and list with --stale read this node's own "
-                                "state");
-            } else {
-                struct node_answer *a = output_answer(n, s->token, -RD_ETIMEOUT);
-                (void)snprintf(a->message, sizeof a->message,
-                               "no answer from the leader by the deadline");
-            }
+            requests_time_out(
+                n, s->token,
+                "nothing was read; get and list with --stale read this node's own state");
             continue;
         }
         mono_ms alarm = s->retry_at < s->deadline ? s->retry_at : s->deadline;

@@ -42,3 +42,12 @@ void requests_refuse(struct node *n, uint64_t token, const char *consequence)
                    health.reachable, health.voters, health.need, consequence,
                    quorum ? "" : "; if voters are lost for good: " NODE_RECOVERY_PAGE);
 }
+
+void requests_time_out(struct node *n, uint64_t token, const char *consequence)
+{
+    if (self_known_leader(n, n->now) == 0) {
+        requests_refuse(n, token, consequence);
+    } else {
+        output_refuse(n, token, -RD_ETIMEOUT, "no answer from the leader by the deadline");
+    }
+}

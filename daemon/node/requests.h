@@ -12,5 +12,7 @@ bool requests_are_taken(struct node *n, uint64_t token);
 /* Refuse a request that no leader took: no_quorum or no_leader, with the number of voters.
  * `consequence`: what that means for the request. */
 void requests_refuse(struct node *n, uint64_t token, const char *consequence);
+/* A question to the leader has reached its deadline: the same, or a time-out if there is a leader. */
+void requests_time_out(struct node *n, uint64_t token, const char *consequence);
 
 #endif

@@ -50,6 +50,10 @@ void peer_msg_done(struct peer_msg *m)
         mem_free(m->change_reply);
         m->change_reply = NULL;
         break;
+    case PEER_LEASES:
+        mem_free(m->leases);
+        m->leases = NULL;
+        break;
     case PEER_FORWARD_REPLY: /* owns nothing */
     case PEER_PROGRESS_ASK:
         break;

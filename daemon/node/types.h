@@ -19,12 +19,14 @@ enum {
  * one that both offer. */
 enum {
     PEER_PROTOCOL_MIN = 2,
-    PEER_PROTOCOL_MAX = 3,
+    PEER_PROTOCOL_MAX = 4,
     /* From this version on, a node accepts long frames in parts. */
     PEER_PROTOCOL_PARTS = 3,
     /* From this version on, a node can change the address of a member, and reports the addresses
      * at which it found the others. */
     PEER_PROTOCOL_ADDRESSES = 3,
+    /* From this version on, a node applies transactions of version 2, and knows key leases. */
+    PEER_PROTOCOL_LEVEL_2 = 4,
 };
 
 /* What a data directory has promised to another node, as that node remembers it. It holds for
@@ -108,7 +110,14 @@ struct peer_forward {
     struct blob *txn; /* state_txn_encode(); one reference owned */
 };
 
-/* The leader's answer to it. */
+enum { PEER_LACKING_MAX = 8 };
+
+struct peer_lacking { /* the first members that are not known to read level 2 */
+    uint32_t count;
+    raft_id ids[PEER_LACKING_MAX];
+};
+
+/* The leader's answer to a forwarded write. */
 struct peer_forward_reply {
     uint64_t incarnation; /* of the origin's process that sent the request */
     uint64_t seq;
@@ -116,7 +125,33 @@ struct peer_forward_reply {
     /* -RD_ENO_SPACE with index 0: the leader's disk is low. Its free space and reserve. */
     bool disk_low;
     uint64_t free_bytes, reserve_bytes;
+    struct peer_lacking lacking; /* -RD_ENOT_READY: the write needs level 2 */
 };
+
+enum { PEER_LEASES_MAX = 1024 };
+
+struct peer_lease {
+    uint64_t seq; /* counts the requests of the asking process; one request may have many items */
+    uint64_t id;
+    bool keep; /* renew it */
+    /* The leader fills in the rest: */
+    bool is_ending; /* not renewed: it has expired, and its revocation is not committed yet */
+    uint64_t ttl_s; /* 0: there is no such lease */
+    uint64_t remaining_ms;
+};
+
+/* Asks the leader about key leases. The reply has the same items. Since PEER_PROTOCOL_LEVEL_2. */
+struct peer_leases {
+    uint64_t process; /* that asks */
+    bool is_reply;
+    uint32_t count;            /* 1 to PEER_LEASES_MAX */
+    struct peer_lease items[]; /* by ascending seq */
+};
+
+static inline size_t peer_leases_size(uint32_t count)
+{
+    return sizeof(struct peer_leases) + count * sizeof(struct peer_lease);
+}
 
 enum peer_msg_type {
     PEER_HELLO = 1,
@@ -128,6 +163,7 @@ enum peer_msg_type {
     PEER_PROGRESS = 7,
     PEER_CHANGE = 8,
     PEER_CHANGE_REPLY = 9,
+    PEER_LEASES = 10,
 };
 
 /* Sent before a connection is closed because the hello does not fit. */
@@ -232,6 +268,7 @@ struct peer_msg {
         struct peer_progress *progress;         /* owned */
         struct peer_change *change;             /* owned */
         struct peer_change_reply *change_reply; /* owned */
+        struct peer_leases *leases;             /* owned */
     };
 };
 

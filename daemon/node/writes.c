@@ -3,14 +3,13 @@
  * The node that a client talks to is responsible for the write. It sends the write to each new
  * leader until it is answered. Each write has a request id in its entry, so it is applied only
  * once. The answer is the leader's reply, or the result when this node applies the entry,
- * whichever comes first. */
+ * whichever comes first. A write of version 2, or one whose client wants to know what it found, is
+ * answered only when this node applies it. */
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/units.h"
 #include "node/internal.h"
-
-enum { DELETE_BYTES = 1024 }; /* more than any delete of one key */
+#include "state/walk.h"
 
 void writes_init(struct node *n)
 {
@@ -23,6 +22,7 @@ void writes_free(struct node *n)
 {
     for (uint32_t i = 0; n->writes.slots && i < STATE_WINDOW_MAX; i++) {
         blob_unref(n->writes.slots[i].txn);
+        answer_free(n->writes.slots[i].found);
     }
     mem_free(n->writes.slots);
 }
@@ -65,8 +65,11 @@ static void close_slot(struct node *n, struct node_write_slot *w)
     n->writes.held_bytes -= w->txn->size;
     blob_unref(w->txn);
     w->txn = NULL;
+    answer_free(w->found);
+    w->found = NULL;
     w->open = false;
     n->writes.open--;
+    n->writes.revocations -= w->revokes;
     while (n->writes.floor < n->writes.next_seq && !slot_of(n, n->writes.floor)->open) {
         n->writes.floor++;
     }
@@ -80,225 +83,14 @@ static struct request_id request_id_of(const struct node *n, uint64_t seq)
                                .floor = n->writes.floor};
 }
 
-/* ---- The leader's side ---- */
+/* ---- Sending ---- */
 
 enum {
     HELD_BYTES_MAX = 64 * 1024 * 1024,     /* clients' writes that wait for an answer */
     FORWARDED_BYTES_MAX = 8 * 1024 * 1024, /* the part of them that is on its way to the leader */
     FORWARD_TIMEOUTS = 32, /* election timeouts until a write is sent again to a silent leader */
-    OPEN_BYTES_MAX = 32 * 1024 * 1024, /* proposed by this leader and not applied yet */
+    LEVEL_TIMEOUTS = 2,    /* election timeouts in which members may still connect for level 2 */
 };
-
-/* The size of the log with one more entry: what is on disk, entries on their way there, and the
- * new one. Entries count as on their way until they are applied, which is a little too long. */
-static uint64_t log_use_with(const struct node *n, size_t size)
-{
-    return n->disk.log_used + n->writes.open_bytes + size;
-}
-
-static bool log_is_full(const struct node *n, size_t size)
-{
-    return n->disk.log_limit > 0 &&
-           log_use_with(n, size) > n->disk.log_limit / 100 * NODE_LOG_FULL_PERCENT;
-}
-
-/* Can it make the state larger? */
-static bool grows(const struct blob *txn)
-{
-    struct state_txn *t = mem_alloc(sizeof *t); /* 14 KiB */
-    bool puts = state_txn_decode(txn->data, txn->size, t) != 0;
-
-    for (uint32_t i = 0; !puts && i < t->ops_count; i++) {
-        puts = t->ops[i].type == STATE_OP_PUT;
-    }
-    for (uint32_t i = 0; !puts && i < t->else_count; i++) {
-        puts = t->else_ops[i].type == STATE_OP_PUT;
-    }
-    mem_free(t);
-    return puts;
-}
-
-/* The last part of the reserve is kept for terms, votes, no-ops and memberships. */
-static bool is_reserve_used_up(const struct node *n, size_t size)
-{
-    return n->disk.space.log_reserve_bytes < n->writes.open_bytes + size + NODE_SPACE_KEPT_BYTES;
-}
-
-/* Deletes are accepted until the rest of the reserve is needed. */
-static bool disk_refuses(const struct node *n, const struct blob *txn)
-{
-    return n->disk.space.low && (is_reserve_used_up(n, txn->size) || grows(txn));
-}
-
-/* Is there space for it? 0; -RD_ENO_SPACE; -RD_ETRANSFER: not here, but another node will lead
- * soon. */
-static int check_space(const struct node *n, const struct blob *txn)
-{
-    if (log_is_full(n, txn->size)) {
-        return -RD_ENO_SPACE;
-    }
-    if (disk_refuses(n, txn)) {
-        return handover_finds_space(n) ? -RD_ETRANSFER : -RD_ENO_SPACE;
-    }
-    return 0;
-}
-
-static int propose(struct node *n, const struct request_id *id, const struct blob *txn,
-                   raft_term term)
-{
-    if (n->writes.open_term != term) {
-        n->writes.open_term = term;
-        n->writes.open_bytes = 0;
-    }
-    if (n->writes.open_bytes > OPEN_BYTES_MAX) {
-        return -RD_ENOT_READY;
-    }
-    int code = check_space(n, txn);
-    if (code) {
-        return code;
-    }
-    struct state_command command = {.request = *id,
-                                    .time_ms = n->wall_ms,
-                                    .quota = n->config.state_bytes_max,
-                                    .txn = txn->data,
-                                    .txn_size = txn->size};
-    n->scratch.size = 0;
-    state_command_encode(&command, &n->scratch);
-    struct blob *data = blob_copy(n->scratch.data, n->scratch.size);
-    core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE, .propose = {.data = data}});
-    n->writes.open_bytes += n->fx.propose_code ? 0 : data->size;
-    blob_unref(data);
-    return n->fx.propose_code;
-}
-
-static struct peer_forward_reply *reply_to(struct node *n, raft_id origin,
-                                           const struct request_id *id,
-                                           const struct state_result *result)
-{
-    struct peer_msg *msg = output_send(n, origin);
-
-    *msg = (struct peer_msg){
-        .type = PEER_FORWARD_REPLY,
-        .forward_reply = {.incarnation = id->incarnation, .seq = id->seq, .result = *result}};
-    return &msg->forward_reply;
-}
-
-/* Says what is full, with the numbers. */
-static void reply_no_space(struct node *n, raft_id origin, const struct peer_forward *f)
-{
-    struct state_result result = {.code = -RD_ENO_SPACE};
-    bool by_log = log_is_full(n, f->txn->size);
-
-    result.actual = by_log ? log_use_with(n, f->txn->size) : 0;
-    struct peer_forward_reply *reply = reply_to(n, origin, &f->request, &result);
-    reply->disk_low = !by_log;
-    reply->free_bytes = by_log ? 0 : n->disk.space.free_bytes;
-    reply->reserve_bytes = by_log ? 0 : n->disk.space.reserve_bytes;
-}
-
-/* Is the result of this request known? Until this node has applied the entry that added the
- * origin, its state may hold results of an earlier member with the same id (trap 12). */
-static bool recall(const struct node *n, const struct peer_forward *f, struct state_result *result)
-{
-    return state_index(n->state) >= f->session && state_recall(n->state, &f->request, result);
-}
-
-void writes_on_forward(struct node *n, raft_id from, struct peer_forward *f)
-{
-    struct raft_view view;
-    struct state_result result = {0};
-
-    const struct raft_member *origin = membership_find(raft_membership(n->raft), from);
-    if (f->request.node != from || (origin && origin->session != f->session)) {
-        return; /* from an earlier member with this id (trap 12) */
-    }
-    raft_view_get(n->raft, &view);
-    if (view.state != RAFT_LEADER) {
-        result.code = -RD_ENOT_LEADER;
-    } else if (!origin) {
-        /* The origin is removed, but that may be undone. If not, its write would come after its
-         * removal. */
-        result.code = view.change_pending ? -RD_ENOT_READY : -RD_EREMOVED;
-    } else if (!state_txn_is_known(f->txn->data, f->txn->size)) {
-        result.code = -RD_EINVALID; /* all members have to know every command in the log */
-    } else if (!recall(n, f, &result)) {
-        result.code = propose(n, &f->request, f->txn, view.term);
-        if (result.code == 0) {
-            return; /* answered when applied */
-        }
-        if (result.code == -RD_ENO_SPACE) {
-            reply_no_space(n, from, f);
-            return;
-        }
-    }
-    (void)reply_to(n, from, &f->request, &result);
-}
-
-/* ---- The origin's side ---- */
-
-static void log_refusal(const struct node *n, const struct blob *txn, char *text, size_t size)
-{
-    uint64_t percent = n->disk.log_limit / 100;
-    char limit[32];
-
-    units_size_text(n->disk.log_limit, limit, sizeof limit);
-    (void)snprintf(text, size,
-                   "the log fills %" PRIu64 "%% of storage.map_size (%s), with this write %" PRIu64
-                   "%%, and at most %d%% are for writes: raise it",
-                   n->disk.log_used / percent, limit, log_use_with(n, txn->size) / percent,
-                   NODE_LOG_FULL_PERCENT);
-}
-
-static const char *what_still_works(bool deletes)
-{
-    return deletes ? "deletes still work" : "the rest is kept for elections";
-}
-
-static void disk_refusal(const struct node *n, const struct blob *txn, char *text, size_t size)
-{
-    bool deletes = grows(txn) && !is_reserve_used_up(n, DELETE_BYTES);
-
-    (void)snprintf(text, size,
-                   "the disk is low, and no reachable voter has space: %" PRIu64
-                   " bytes are free at %.80s, %" PRIu64 " in reserve: free space there; %s",
-                   n->disk.space.free_bytes, n->disk.space.path, n->disk.space.reserve_bytes,
-                   what_still_works(deletes));
-}
-
-/* This node leads and has no space for the write. */
-static void refuse_here(struct node *n, struct node_write_slot *w)
-{
-    struct node_answer *a = output_answer(n, w->token, -RD_ENO_SPACE);
-
-    if (log_is_full(n, w->txn->size)) {
-        log_refusal(n, w->txn, a->message, sizeof a->message);
-    } else {
-        disk_refusal(n, w->txn, a->message, sizeof a->message);
-    }
-    close_slot(n, w);
-}
-
-/* The leader has no space for the write. */
-static void refuse_there(struct node *n, struct node_write_slot *w, raft_id leader,
-                         const struct peer_forward_reply *reply)
-{
-    struct node_answer *a = output_answer(n, w->token, -RD_ENO_SPACE);
-
-    if (reply->disk_low) {
-        (void)snprintf(a->message, sizeof a->message,
-                       "node %" PRIu32
-                       " leads, its disk is low, and no voter that it reaches has space: %" PRIu64
-                       " bytes are free there, %" PRIu64 " in reserve: free space there; %s",
-                       leader, reply->free_bytes, reply->reserve_bytes,
-                       what_still_works(grows(w->txn)));
-    } else {
-        (void)snprintf(a->message, sizeof a->message,
-                       "node %" PRIu32 " leads and its log with this write, %" PRIu64
-                       " bytes, fills more than %d%% of storage.map_size: raise it there",
-                       leader, reply->result.actual, NODE_LOG_FULL_PERCENT);
-    }
-    close_slot(n, w);
-}
 
 /* Not all writes are sent at once. A waiting write fails as "not applied", one on its way as
  * "unknown", and those on their way have to be sent again when the leader changes. */
@@ -333,24 +125,74 @@ static void forward(struct node *n, struct node_write_slot *w, const struct raft
         .forward = {.request = *id, .session = n->writes.session, .txn = blob_ref(w->txn)}};
 }
 
+static void retry_soon(struct node *n, struct node_write_slot *w)
+{
+    forward_ended(n, w);
+    w->sent_to = 0;
+    w->resend_at = n->now + n->config.raft.heartbeat_ms;
+    alarm_by(n, w->resend_at);
+}
+
+/* These members keep the cluster at level 1. True: the write has waited for them long enough, and
+ * was refused. */
+static bool refuse_if_lacking(struct node *n, struct node_write_slot *w,
+                              const struct peer_lacking *lacking)
+{
+    mono_ms patience = mono_earlier(LEVEL_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms,
+                                    (w->deadline - w->began) / 2);
+    bool may_retry =
+        n->now < w->began + patience && n->now + n->config.raft.heartbeat_ms < w->deadline;
+
+    if (lacking->count == 0 || w->handed > 0 || may_retry) {
+        return false;
+    }
+    level_refuse(n, w->token, lacking);
+    close_slot(n, w);
+    return true;
+}
+
+static bool is_version_2(const struct blob *txn)
+{
+    return state_txn_version(txn->data, txn->size) == 2;
+}
+
+/* If the leader cannot take the write's version, the write waits or is refused. */
+static bool passes_gate(struct node *n, struct node_write_slot *w, const struct raft_view *view)
+{
+    struct peer_lacking lacking = {1, {view->leader}};
+
+    if (view->state == RAFT_LEADER ? level_allows(n, w->txn, &lacking)
+                                   : !is_version_2(w->txn) || level_is_read_by(n, view->leader)) {
+        return true;
+    }
+    if (!refuse_if_lacking(n, w, &lacking)) {
+        w->sent_term = view->term;
+        retry_soon(n, w);
+    }
+    return false;
+}
+
 static void hand_over(struct node *n, struct node_write_slot *w, const struct raft_view *view)
 {
     struct request_id id = request_id_of(n, w->seq);
 
+    if (!passes_gate(n, w, view)) {
+        return;
+    }
     n->writes.session = self_member(n) ? self_member(n)->session : n->writes.session;
     if (view->state != RAFT_LEADER) {
         forward(n, w, view, &id);
         return;
     }
-    int code = propose(n, &id, w->txn, view->term);
+    int code = proposals_add(n, &id, w->txn, view->term);
     w->sent_term = view->term;
     w->sent_to = code ? 0 : view->leader;
     w->handed += code == 0;
     if (code == -RD_ENO_SPACE && w->handed == 0) {
-        refuse_here(n, w);
+        proposals_refuse(n, w->token, w->txn);
+        close_slot(n, w);
     } else if (code) {
-        w->resend_at = n->now + n->config.raft.heartbeat_ms;
-        alarm_by(n, w->resend_at);
+        retry_soon(n, w);
     }
 }
 
@@ -373,47 +215,128 @@ static void refuse_full(struct node *n, uint64_t token)
                    STATE_WINDOW_MAX, HELD_BYTES_MAX);
 }
 
-void node_write(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline)
+/* Takes `txn`. */
+static struct node_write_slot *open_slot(struct node *n, uint64_t token, struct blob *txn,
+                                         mono_ms deadline)
 {
-    struct raft_view view;
-
-    if (!requests_are_taken(n, token)) {
-        blob_unref(txn);
-        return;
-    }
-    if (window_is_full(n, txn)) {
-        refuse_full(n, token);
-        blob_unref(txn);
-        return;
-    }
     if (!n->writes.slots) {
         n->writes.slots = mem_zalloc(STATE_WINDOW_MAX * sizeof *n->writes.slots);
     }
     uint64_t seq = n->writes.next_seq++;
     struct node_write_slot *w = slot_of(n, seq);
-    *w = (struct node_write_slot){
-        .open = true, .token = token, .seq = seq, .txn = txn, .deadline = deadline};
+    *w = (struct node_write_slot){.open = true,
+                                  .token = token,
+                                  .seq = seq,
+                                  .txn = txn,
+                                  .began = n->now,
+                                  .deadline = deadline};
     n->writes.open++;
     n->writes.held_bytes += txn->size;
     alarm_by(n, deadline);
+    return w;
+}
+
+/* The same for a new request. NULL: it was refused. */
+static struct node_write_slot *admit(struct node *n, uint64_t token, struct blob *txn,
+                                     mono_ms deadline)
+{
+    if (requests_are_taken(n, token)) {
+        if (!window_is_full(n, txn)) {
+            return open_slot(n, token, txn, deadline);
+        }
+        refuse_full(n, token);
+    }
+    blob_unref(txn);
+    return NULL;
+}
+
+static void send_now(struct node *n, struct node_write_slot *w)
+{
+    struct raft_view view;
+
     raft_view_get(n->raft, &view);
     if (!n->writes.forwards_wait && self_reaches_leader(n, &view)) {
         hand_over(n, w, &view);
     }
 }
 
-/* `quota`: the one under which the write was applied; 0: not known. */
-static void complete(struct node *n, uint64_t seq, const struct state_result *result,
-                     uint64_t quota)
+void node_write(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline)
 {
-    struct node_write_slot *w = find_open(n, seq);
+    struct node_write_slot *w = admit(n, token, txn, deadline);
+
+    if (w) {
+        send_now(n, w);
+    }
+}
+
+void node_transact(struct node *n, uint64_t token, struct blob *txn, mono_ms deadline)
+{
+    struct node_write_slot *w = admit(n, token, txn, deadline);
+    struct state_survey survey;
 
     if (!w) {
         return;
     }
+    w->found = mem_zalloc(sizeof *w->found);
+    if (state_txn_survey(txn->data, txn->size, &survey) == 0 && survey.revokes) {
+        w->revokes = true;
+        n->writes.revocations++;
+        send_now(n, w);
+    } else {
+        n->writes.has_new_txn = true;
+        alarm_by(n, n->now); /* writes_turn() sends it */
+    }
+}
+
+/* ---- Results ---- */
+
+static void end_unknown(struct node *n, struct node_write_slot *w, const char *why)
+{
+    output_refuse(n, w->token, -RD_EUNKNOWN_OUTCOME, why);
+    close_slot(n, w);
+}
+
+/* The operation has left keys, so the client's request continues as a new write. That one cannot
+ * fail as "not applied". */
+static void write_next_part(struct node *n, struct node_write_slot *w,
+                            const struct state_result *result)
+{
+    struct state_txn txn;
+
+    rd_assert(state_txn_decode(w->txn->data, w->txn->size, &txn) == 0);
+    if (window_is_full(n, w->txn)) {
+        end_unknown(n, w, "too many writes are open, and only some keys were deleted: try again");
+        return;
+    }
+    struct state_op op = *state_txn_op(&txn, 0);
+    op.granted_by = result->index;
+    struct node_write_slot *next = open_slot(n, w->token, state_txn_of(NULL, &op), w->deadline);
+    next->handed = 1;
+    next->deleted = w->deleted + result->deleted;
+    next->found = w->found;
+    w->found = NULL;
+    close_slot(n, w);
+    alarm_by(n, n->now);
+}
+
+void writes_complete(struct node *n, struct node_write_slot *w, const struct state_result *result,
+                     uint64_t quota)
+{
+    if (result->code == 0 && result->actual > 0 && is_version_2(w->txn)) {
+        write_next_part(n, w, result);
+        return;
+    }
     struct node_answer *a = output_answer(n, w->token, result->code);
     a->result = *result;
+    a->result.deleted += w->deleted;
+    if (w->deleted > 0 && result->code == -RD_ENO_LEASE) { /* the leader revoked the rest */
+        a->code = a->result.code = 0;
+        a->result.succeeded = true;
+        a->result.actual = 0;
+    }
     a->quota = quota;
+    a->found = w->found;
+    w->found = NULL;
     close_slot(n, w);
 }
 
@@ -434,12 +357,20 @@ void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_rep
         return;
     }
     if (!is_refused(&reply->result)) {
-        complete(n, reply->seq, &reply->result, 0);
+        if (reply->result.code != -RD_EINVALID && (w->found || is_version_2(w->txn))) {
+            forward_ended(n, w); /* the entry comes soon */
+        } else {
+            writes_complete(n, w, &reply->result, 0);
+        }
         return;
     }
     w->handed -= w->handed > 0; /* another attempt may still succeed */
     if (reply->result.code == -RD_ENO_SPACE && w->handed == 0) {
-        refuse_there(n, w, from, reply);
+        proposals_refused(n, w->token, w->txn, from, reply);
+        close_slot(n, w);
+        return;
+    }
+    if (refuse_if_lacking(n, w, &reply->lacking)) {
         return;
     }
     bool removed = reply->result.code == -RD_EREMOVED || self_is_removed(n);
@@ -449,36 +380,18 @@ void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_rep
         return;
     }
     if (w->sent_to == from) {
-        forward_ended(n, w);
-        w->sent_to = 0;
-        w->resend_at = n->now + n->config.raft.heartbeat_ms;
-        alarm_by(n, w->resend_at);
+        retry_soon(n, w);
     }
 }
 
-void writes_applied(struct node *n, const struct raft_entry *e, const struct state_command *c,
-                    const struct state_result *result)
+/* Entries before the one that added us are from an earlier data directory, whose processes and
+ * requests have the same numbers. */
+struct node_write_slot *writes_find(struct node *n, raft_index index, const struct request_id *id)
 {
-    struct raft_view view;
+    bool is_ours = id->node == n->config.raft.id && id->incarnation == n->config.incarnation &&
+                   n->writes.session && index > n->writes.session;
 
-    if (e->term == n->writes.open_term) {
-        n->writes.open_bytes -=
-            e->data->size < n->writes.open_bytes ? e->data->size : n->writes.open_bytes;
-    }
-    if (c->request.node == n->config.raft.id) {
-        /* Entries before the one that added us are from an earlier data directory, whose
-         * processes and requests have the same numbers. */
-        if (c->request.incarnation == n->config.incarnation && n->writes.session &&
-            e->index > n->writes.session) {
-            complete(n, c->request.seq, result, result->repeated ? 0 : c->quota);
-        }
-        return;
-    }
-    raft_view_get(n->raft, &view);
-    /* For entries of earlier terms, the origins ask again when they see the new leader. */
-    if (view.state == RAFT_LEADER && e->term == view.term) {
-        (void)reply_to(n, c->request.node, &c->request, result);
-    }
+    return is_ours ? find_open(n, id->seq) : NULL;
 }
 
 /* A snapshot replaced the entries up to `index`, so they will not be applied one by one. The
@@ -488,14 +401,19 @@ void writes_installed(struct node *n, raft_index index)
 {
     for (uint64_t seq = n->writes.floor;
          seq < n->writes.next_seq && n->writes.session && index > n->writes.session; seq++) {
-        const struct node_write_slot *w = slot_of(n, seq);
+        struct node_write_slot *w = slot_of(n, seq);
         const struct request_id id = {.node = n->config.raft.id,
                                       .incarnation = n->config.incarnation,
                                       .seq = seq,
                                       .floor = seq};
         struct state_result result;
-        if (w->open && w->handed > 0 && state_recall(n->state, &id, &result)) {
-            complete(n, seq, &result, 0);
+        if (!w->open || w->handed == 0 || !state_recall(n->state, &id, &result)) {
+            continue;
+        }
+        if (w->found) {
+            end_unknown(n, w, "this node got a snapshot instead of the write, and has no answer");
+        } else {
+            writes_complete(n, w, &result, 0);
         }
     }
 }
@@ -505,7 +423,10 @@ void writes_removed(struct node *n, bool applied)
     for (uint64_t seq = n->writes.floor; seq < n->writes.next_seq; seq++) {
         struct node_write_slot *w = slot_of(n, seq);
         /* If a leader got the write, its answer or the log may still arrive. */
-        if (w->open && (applied || w->handed == 0)) {
+        if (w->open && applied && w->deleted > 0) {
+            end_unknown(n, w,
+                        "this node was removed, and only some keys were deleted: ask another");
+        } else if (w->open && (applied || w->handed == 0)) {
             output_refuse(n, w->token, -RD_EREMOVED, self_removed_text);
             close_slot(n, w);
         }
@@ -546,15 +467,11 @@ bool writes_cancel(struct node *n, uint64_t token)
 
 static void expire(struct node *n, struct node_write_slot *w)
 {
-    uint64_t token = w->token;
-    bool handed = w->handed > 0;
-
-    close_slot(n, w);
-    if (handed) {
-        output_refuse(n, token, -RD_EUNKNOWN_OUTCOME,
-                      "no answer by the deadline: the write may still be applied");
+    if (w->handed > 0) {
+        end_unknown(n, w, "no answer by the deadline: the write may still be applied");
     } else {
-        requests_refuse(n, token, "the write was not applied");
+        requests_refuse(n, w->token, "the write was not applied");
+        close_slot(n, w);
     }
 }
 
@@ -590,6 +507,22 @@ static void turn_slot(struct node *n, struct node_write_slot *w, const struct ra
     }
 }
 
+/* A revocation that a leader refused is retried early if a new transaction would overtake it. */
+static void turn_revocations(struct node *n, const struct raft_view *view, bool reachable)
+{
+    for (uint64_t seq = n->writes.floor; n->writes.revocations && seq < n->writes.next_seq; seq++) {
+        struct node_write_slot *w = slot_of(n, seq);
+        if (!w->open || !w->revokes) {
+            continue;
+        }
+        if (n->writes.has_new_txn && w->sent_to == 0) {
+            w->resend_at = n->now;
+        }
+        turn_slot(n, w, view, reachable);
+    }
+    n->writes.has_new_txn = false;
+}
+
 void writes_turn(struct node *n)
 {
     struct raft_view view;
@@ -607,6 +540,7 @@ void writes_turn(struct node *n)
     n->writes.alarm = UINT64_MAX;
     n->writes.forwards_wait = false;
     bool reachable = self_reaches_leader(n, &view);
+    turn_revocations(n, &view, reachable);
     for (uint64_t seq = n->writes.floor; seq < n->writes.next_seq; seq++) {
         struct node_write_slot *w = slot_of(n, seq);
         if (w->open) {

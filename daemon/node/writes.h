@@ -14,7 +14,10 @@ struct node_write_slot { /* a client's write, until it is answered or cancelled 
     uint64_t token;
     uint64_t seq;
     struct blob *txn;
-    mono_ms deadline;
+    struct state_answer *found; /* NULL: the client wants only the result */
+    uint32_t deleted;           /* by the earlier parts of the request */
+    bool revokes;               /* a revocation of node_transact(): it goes before other writes */
+    mono_ms began, deadline;
     raft_id sent_to; /* the leader that got it last; 0: none yet, or it refused */
     raft_term sent_term;
     bool is_forwarded; /* counted in forwarded_bytes */
@@ -27,6 +30,8 @@ struct writes {
     uint64_t next_seq;             /* of the next write */
     uint64_t floor;                /* lowest seq of an open write, or next_seq */
     uint32_t open;
+    uint32_t revocations; /* open writes with `revokes` */
+    bool has_new_txn;     /* node_transact() left a write for writes_turn() */
     uint64_t held_bytes;
     uint64_t forwarded_bytes; /* writes on their way to the leader */
     bool forwards_wait;       /* more writes wait until some of them are answered */
@@ -36,17 +41,17 @@ struct writes {
         raft_term term;
         raft_index session; /* of this node at that time; 0: it was not a member */
     } last;
-    raft_index session;  /* this node's session when it last sent a write to a leader; 0: never */
-    uint64_t open_bytes; /* proposed by this leader in open_term, and not applied yet */
-    raft_term open_term;
+    raft_index session; /* this node's session when it last sent a write to a leader; 0: never */
 };
 
 void writes_init(struct node *n);
 void writes_free(struct node *n);
 void writes_turn(struct node *n);
-void writes_applied(struct node *n, const struct raft_entry *e, const struct state_command *c,
-                    const struct state_result *result);
-void writes_on_forward(struct node *n, raft_id from, struct peer_forward *f);
+/* The open write that the entry at this index has, or NULL. */
+struct node_write_slot *writes_find(struct node *n, raft_index index, const struct request_id *id);
+/* The write was applied. `quota`: the one of its entry; 0: not known. */
+void writes_complete(struct node *n, struct node_write_slot *w, const struct state_result *result,
+                     uint64_t quota);
 void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_reply *reply);
 void writes_lost(struct node *n, raft_id peer);
 void writes_link_up(struct node *n); /* a link is up: the leader may be reachable now */

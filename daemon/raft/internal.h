@@ -82,6 +82,7 @@ struct progress {
     raft_index snapshot;    /* SNAPSHOT: index of the snapshot that is being sent; 0: none */
     raft_index commit_sent; /* newest commit index sent to it */
     bool commit_urgent;     /* it needs the commit index for a read */
+    raft_index awaited;     /* a client there waits until this entry is committed */
     uint64_t ack_seq;       /* newest message that it answered */
     mono_ms ack_stamp;      /* send time of that message; 0: none */
     mono_ms contact;        /* time of its last answer; 0: none in this term */

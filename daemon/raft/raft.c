@@ -216,6 +216,10 @@ static int on_propose(struct raft *r, const struct raft_event *e)
         return 0;
     }
     replication_append(r, RAFT_ENTRY_COMMAND, e->propose.data);
+    struct progress *waiting = peers_find(r, e->propose.awaited_by);
+    if (waiting) {
+        waiting->awaited = r->log.last;
+    }
     r->fx->propose_code = 0;
     r->fx->propose_index = r->log.last;
     r->fx->propose_term = r->term;

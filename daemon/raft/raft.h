@@ -106,7 +106,8 @@ struct raft_event {
     union {
         const struct raft_msg *message;
         struct {
-            struct blob *data; /* borrowed; the core takes its own reference */
+            struct blob *data;  /* borrowed; the core takes its own reference */
+            raft_id awaited_by; /* a member that gets the commit index without delay; 0: none */
         } propose;
         struct {
             uint64_t token; /* chosen by the caller, echoed */

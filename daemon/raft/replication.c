@@ -188,7 +188,7 @@ void replication_send(struct raft *r)
             send_entries(r, p);
         }
         if (commit_is_news(r, p)) {
-            if (notice_due || p->commit_urgent) {
+            if (notice_due || p->commit_urgent || p->commit_sent < p->awaited) {
                 send_heartbeat(r, p);
             } else {
                 waiting = true;

@@ -5,11 +5,13 @@
 #include "raftctl/client/changes.h"
 #include "raftctl/client/error.h"
 #include "raftctl/client/keys.h"
+#include "raftctl/client/leases.h"
 #include "raftctl/client/many_keys.h"
 #include "raftctl/client/settings.h"
 #include "raftctl/client/status.h"
 #include "raftctl/client/verdict.h"
 #include "raftctl/client/watch.h"
+#include "raftctl/client/watch_key.h"
 #include "raftctl/data/backup.h"
 #include "raftctl/data/check.h"
 #include "raftctl/data/recover.h"
@@ -25,6 +27,10 @@
 #define CHECK_LEADER                                                                               \
     "It may or may not have been done: check which node leads, repeating it may move leadership "  \
     "again"
+
+#define LEVEL_2                                                                                    \
+    "The first lease or watch raises the cluster to level 2. That needs all members, and "         \
+    "afterwards no member can go back to a raftd without leases."
 
 #define OPTIONS(...) ((const enum option_id[]){__VA_ARGS__})
 
@@ -184,14 +190,17 @@ const struct command command_table[] = {
      .args = "KEY VALUE",
      .args_min = 2,
      .args_max = 2,
-     .options = OPTIONS(OPT_IF_REVISION, OPT_FENCE, OPT_END),
+     .options = OPTIONS(OPT_IF_REVISION, OPT_FENCE, OPT_TTL, OPT_LEASE, OPT_END),
      .required = OPT_END,
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_FIRST,
      .in_batch = true,
      .help = "store a value; VALUE - reads standard input",
-     .details = "Keys have 1 to 480 bytes, values at most 1 MiB. Write -- before a value that "
-                "begins with -, unless it is a number.",
+     .details =
+         "Keys have 1 to 480 bytes, values at most 1 MiB. Write -- before a value that "
+         "begins with -, unless it is a number. With --ttl or --lease, the key is deleted when its "
+         "lease ends; see add-lease. A put without them makes the key permanent again.\n\n" LEVEL_2,
+     .examples = "  raftctl put maintenance on --ttl 15m\n",
      .fill = fill_put,
      .render = render_put},
     {.name = "get",
@@ -240,6 +249,84 @@ const struct command command_table[] = {
          "keys, a note says how to continue (`more` and `next` with --json).",
      .fill = fill_list,
      .render = render_list},
+    {.name = "watch-key",
+     .group = GROUP_KEYS,
+     .args = "KEY",
+     .args_min = 1,
+     .args_max = 1,
+     .options = OPTIONS(OPT_PREFIX, OPT_AFTER, OPT_END),
+     .required = OPT_END,
+     .needs = NEEDS_OPERATOR,
+     .help = "each change of a key, until interrupted",
+     .details = "One line for each change, with tabs between the revision, put or delete, the key "
+                "and the value. Each change is printed once and in order. If raftd restarts, the "
+                "command waits for it and continues. If this node no longer has a change that the "
+                "watch needs, the command fails with `compacted`: list the keys again, and watch "
+                "after the revision that list --json prints.\n\n" LEVEL_2,
+     .examples = "  raftctl watch-key --prefix workers/\n"
+                 "  raftctl watch-key app/limit --after 9102 --json\n",
+     .run = watch_key_run},
+    {.name = "leases",
+     .group = GROUP_KEYS,
+     .args = "[LEASE]",
+     .args_max = 1,
+     .options = OPTIONS(OPT_END),
+     .required = OPT_END,
+     .needs = NEEDS_OPERATOR,
+     .in_batch = true,
+     .help = "leases, their remaining time and their keys",
+     .details = "Shows the first three keys of each lease. With LEASE or --json, it shows up to "
+                "1000. The exit status is 7 if LEASE does not exist.",
+     .call = leases_list,
+     .render = render_leases},
+    {.name = "add-lease",
+     .group = GROUP_KEYS,
+     .args = "",
+     .options = OPTIONS(OPT_TTL, OPT_END),
+     .required = OPT_TTL,
+     .needs = NEEDS_OPERATOR,
+     .unanswered = "Repeat the command: a lease that is not used expires by itself",
+     .in_batch = true,
+     .help = "create a lease for keys, and print its id",
+     .details =
+         "When a lease expires or is removed, its keys are deleted. It expires one TTL after its "
+         "last renewal. A change of the leader extends it, and never ends it early. raftd raises "
+         "the TTL to whole seconds, and to at least 2s and four election timeouts.\n\n" LEVEL_2,
+     .examples = "  lease=$(raftctl add-lease --ttl 10s)\n"
+                 "  raftctl put workers/a up --lease $lease\n"
+                 "  while sleep 3; do raftctl renew-lease $lease; [ $? != 7 ] || break; done\n",
+     .fill = fill_lease,
+     .render = render_add_lease},
+    {.name = "renew-lease",
+     .group = GROUP_KEYS,
+     .args = "LEASE",
+     .args_min = 1,
+     .args_max = 1,
+     .options = OPTIONS(OPT_END),
+     .required = OPT_END,
+     .needs = NEEDS_OPERATOR,
+     .in_batch = true,
+     .help = "give a lease its full TTL again; exit 7 if it has ended",
+     .details =
+         "If the command succeeds, the lease does not expire within one TTL from the start of the "
+         "command. Renew it after a third of the TTL. A renewal writes nothing to disk.",
+     .fill = fill_lease,
+     .render = render_renew_lease},
+    {.name = "remove-lease",
+     .group = GROUP_KEYS,
+     .args = "LEASE",
+     .args_min = 1,
+     .args_max = 1,
+     .options = OPTIONS(OPT_END),
+     .required = OPT_END,
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .in_batch = true,
+     .help = "end a lease now, and delete its keys",
+     .details = "Up to 10000 keys are deleted in one revision, more in several. The exit status is "
+                "7 if the lease does not exist.",
+     .fill = fill_lease,
+     .render = render_del},
     {.name = "export",
      .group = GROUP_KEYS,
      .args = "[PREFIX]",
@@ -251,7 +338,8 @@ const struct command command_table[] = {
      .details =
          "One line for each key: the key, a tab, the value. \\n, \\t, \\\\ and \\xHH stand for "
          "bytes, and \"\" for an empty value, so any value can be imported again. The keys are "
-         "read in parts and may change meanwhile. Use backup for a consistent copy.",
+         "read in parts and may change meanwhile. The text has no leases, so import makes each key "
+         "permanent. Use backup for a consistent copy.",
      .examples = "  raftctl export app/ > keys.txt\n"
                  "  raftctl import < keys.txt\n",
      .run = export_run},

@@ -64,6 +64,15 @@ void server_answer(struct server *s, const struct node_answer *answers, uint32_t
     }
 }
 
+void server_continue(struct server *s, uint64_t token)
+{
+    struct slot *slot = server_slot_find(s, token);
+
+    if (slot) {
+        answer(s, slot, NULL);
+    }
+}
+
 /* ---- Queries ---- */
 
 void server_query(struct server *s, uint64_t token)
@@ -82,10 +91,7 @@ void server_queries_run(struct server *s)
     }
     server_view_now(s);
     for (uint32_t i = 0; i < s->queries_count; i++) {
-        struct slot *slot = server_slot_find(s, s->queries[i]);
-        if (slot) {
-            answer(s, slot, NULL);
-        }
+        server_continue(s, s->queries[i]);
     }
     s->queries_count = 0;
 }
@@ -111,6 +117,7 @@ void server_answers_free(struct server *s)
 {
     server_slots_free(s);
     mem_free(s->queries);
+    mem_free(s->key_watches.blocked);
     holders_done(&s->holders);
     buf_done(&s->watch_seen);
     buf_done(&s->txn);

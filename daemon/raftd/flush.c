@@ -162,6 +162,7 @@ static void submit(struct server *s)
     const struct node_flush *f = node_flush_take(s->node);
 
     s->flush_snapshot = f->mark.installed ? f->mark.at.index : 0;
+    s->flush_format = f->level;
     rows_reserve(s, f->rows.count);
     for (uint32_t i = 0; i < f->rows.count; i++) {
         const struct state_row *row = &f->rows.rows[i];
@@ -172,12 +173,23 @@ static void submit(struct server *s)
                                               .deleted = row->deleted};
     }
     const struct store_flush flush = {
+        .format = f->level,
         .anew = f->anew,
         .rows = s->flush_rows,
         .rows_count = f->rows.count,
         .mark = {f->mark.at, f->mark.revision, f->mark.digest, f->mark.installed}};
     store_state_submit(s->store, &flush);
     s->flush_at = s->now + FLUSH_EVERY_MS;
+}
+
+static void note_format(struct server *s)
+{
+    if (s->flush_format > s->info.format) {
+        s->info.format = s->flush_format;
+        log_notice("raftd",
+                   "the cluster is at level 2: a raftd without leases cannot use this data",
+                   LOG_U64("format", s->info.format));
+    }
 }
 
 void server_flush_take(struct server *s)
@@ -195,6 +207,7 @@ void server_flush_take(struct server *s)
         s->flush_wanted = 0;
     } else {
         node_flushed(s->node);
+        note_format(s);
     }
     if (s->flush_snapshot && code == 0) {
         s->counts.snapshots_received++;
@@ -237,11 +250,14 @@ void server_flush_want(struct server *s, raft_index index)
     s->flush_wanted = index > s->flush_wanted ? index : s->flush_wanted;
 }
 
-void server_flush_turn(struct server *s)
+bool server_flush_turn(struct server *s)
 {
-    if (server_flush_due(s) <= s->now) {
+    bool is_due = server_flush_due(s) <= s->now;
+
+    if (is_due) {
         submit(s);
     }
+    return is_due;
 }
 
 /* ---- A clean stop: the next start has nothing to replay ---- */

@@ -9,6 +9,7 @@
 #include <event2/event.h>
 
 #include "admin/admin.h"
+#include "base/prng.h"
 #include "http/http.h"
 #include "net/net.h"
 #include "node/node.h"
@@ -47,17 +48,18 @@ enum inbox_kind {
     INBOX_LINK_DOWN,
     INBOX_REFUSED,
     INBOX_UNREACHABLE,
-    INBOX_WEB, /* `status` or `members` over HTTP */
+    INBOX_WEB,      /* `status` or `members` over HTTP */
+    INBOX_CONTINUE, /* the answer function of a slot has another request for the node */
 };
 
 struct inbox_item {
     enum inbox_kind kind;
-    raft_id from; /* not WEB */
+    raft_id from; /* unless it has a token */
     union {
         struct peer_msg message;      /* owned */
         struct peer_hello *hello;     /* owned */
         struct peer_refusal *refusal; /* owned; UNREACHABLE uses code and why */
-        uint64_t token;               /* WEB */
+        uint64_t token;               /* WEB, CONTINUE */
     };
 };
 
@@ -75,6 +77,21 @@ struct backup {        /* a backup that a client receives */
     bool all_read;
 };
 
+struct key_watch {
+    bool is_counted; /* in server_watches */
+    bool is_prefix, wants_progress;
+    bool is_blocked;
+    struct watch *open; /* NULL: it has not begun yet */
+    uint64_t told;      /* the revision in the last reply */
+};
+
+struct server_watches {
+    uint32_t count;
+    uint64_t *blocked; /* tokens of those that wait until their client reads */
+    uint32_t blocked_count, blocked_capacity;
+    mono_ms resumed_at; /* when one of them last continued, or when the stop began */
+};
+
 /* Answers the request with server_reply() or server_reply_error(), or sends one of several
  * replies. `answer` is the node's; NULL if the node was not asked. `s->json` is empty. */
 typedef void server_answer_fn(struct server *s, struct slot *slot,
@@ -85,16 +102,22 @@ struct slot {                 /* one open request of a client */
     enum metrics_request counts_as;
     uint32_t generation; /* a token of an earlier request does not find the slot */
     uint32_t next_free;
-    bool is_view;               /* is answered even if the node reports an error */
-    bool is_watching;           /* watch: the first line was sent */
-    struct admin_call *call;    /* the client's request on the admin socket, */
-    struct http_call *web;      /* or over HTTP */
-    struct blob *key;           /* get: the key; list: the prefix, or NULL */
-    struct blob *from;          /* list: the first key, or NULL */
-    uint64_t limit;             /* list */
-    bool keys_only;             /* list */
-    struct report_asked change; /* changes of the membership or the leader */
-    struct backup *backup;      /* backup; owned */
+    bool is_view;                  /* is answered even if the node reports an error */
+    bool is_watching;              /* watch: the first line was sent */
+    struct admin_call *call;       /* the client's request on the admin socket, */
+    struct http_call *web;         /* or over HTTP */
+    struct blob *key;              /* get: the key; list: the prefix, or NULL */
+    struct blob *from;             /* list: the first key, or NULL */
+    uint64_t limit;                /* list */
+    bool keys_only;                /* list */
+    struct report_asked change;    /* changes of the membership or the leader */
+    struct backup *backup;         /* backup; owned */
+    uint64_t lease, ttl_ms;        /* commands with a lease */
+    uint64_t start;                /* leases: the first id. watch-key: the first revision, or 0 */
+    server_answer_fn *next, *last; /* leases.c: the later steps of the request */
+    struct blob *txn;              /* a write that waits for its read */
+    mono_ms deadline;              /* leases */
+    struct key_watch watch;        /* watch-key */
 };
 
 /* Rendered once for all clients that are answered at the same time. Empty in between. */
@@ -161,6 +184,8 @@ struct server {
     uint64_t *queries;   /* tokens */
     uint32_t queries_count, queries_capacity;
     uint32_t watches;
+    struct server_watches key_watches;
+    struct prng lease_ids;
     uint32_t backups;
     struct holders holders;
 
@@ -185,6 +210,7 @@ struct server {
     uint32_t rows_readers;   /* open snapshots and backups */
     /* the flush under way installs a snapshot as of this entry; 0: it does not */
     raft_index flush_snapshot;
+    uint32_t flush_format; /* of the flush under way */
 
     bool ran;      /* server_open() succeeded */
     bool draining; /* stopping: no new requests are accepted, open ones are finished */
@@ -237,6 +263,8 @@ extern const struct admin_command server_status_commands[];        /* status.c *
 extern const struct admin_command server_claim_commands[];         /* claims.c */
 extern const struct admin_command server_membership_commands[];    /* membership.c */
 extern const struct admin_command server_key_commands[];           /* keys.c */
+extern const struct admin_command server_lease_commands[];         /* leases.c */
+extern const struct admin_command server_watch_commands[];         /* key_watches.c */
 extern const struct admin_command server_backup_commands[];        /* backup.c */
 extern const struct admin_command server_config_commands[];        /* reload.c */
 void server_commands_get(struct server *s, struct admin_ops *out); /* commands.c: all of them */
@@ -266,6 +294,7 @@ void server_reply_error(struct server *s, struct slot *slot, int code, raft_id l
 void server_text_reset(struct buf *text); /* empties it */
 /* Answers the requests that the node has finished. */
 void server_answer(struct server *s, const struct node_answer *answers, uint32_t answers_count);
+void server_continue(struct server *s, uint64_t token); /* calls its answer function */
 /* The request needs only the state of this node: it is answered at the end of the turn, */
 void server_query(struct server *s, uint64_t token);
 void server_queries_run(struct server *s);  /* here */
@@ -275,6 +304,18 @@ void server_answers_free(struct server *s);
 /* claims.c: tells watchers what has changed for them. Call it before server_queries_run(), which
  * answers new watchers. */
 void server_watchers_run(struct server *s);
+
+/* leases.c: gives the request the id of a new lease, and raises its TTL to a valid one. */
+void server_lease_draw(struct server *s, struct admin_request *r);
+/* As node_write(), for a transaction that needs the existing lease of its slot. */
+void server_lease_write(struct server *s, uint64_t token, struct blob *txn, mono_ms deadline);
+
+/* key_watches.c */
+void server_key_watches_turn(struct server *s); /* sends events, as many as fit into a turn */
+bool server_key_watches_have_work(struct server *s);
+/* Tells idle watches the current revision. Call it for each flush: after a restart the history
+ * begins with the flushed revision, so a client can resume only if it knows that one. */
+void server_key_watches_tell(struct server *s);
 
 /* status.c: the node has changed, so `status` and `members` are rendered again. */
 void server_status_forget(struct server *s);
@@ -345,8 +386,8 @@ void server_set_source(struct server *s);   /* snapshots for members are read fr
 void *server_snapshot_open(struct server *s, struct node_mark *mark);
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);
 void server_snapshot_close(void *server, void *snapshot);
-void server_flush_take(struct server *s);         /* within a turn: ends a flush that is done */
-void server_flush_turn(struct server *s);         /* after the turn: starts the next one */
+void server_flush_take(struct server *s); /* within a turn: ends a flush that is done */
+bool server_flush_turn(struct server *s); /* after the turn. True: the next one has started */
 mono_ms server_flush_due(const struct server *s); /* UINT64_MAX: there is nothing to flush */
 /* a flush as of this entry is needed soon */
 void server_flush_want(struct server *s, raft_index index);

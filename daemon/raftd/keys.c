@@ -16,8 +16,15 @@ static void ask_write(struct server *s, struct admin_call *call, const struct ad
                      NULL, 0);
         return;
     }
-    node_write(s->node, server_slot_open(s, METRICS_WRITE, answer, call),
-               blob_copy(s->txn.data, s->txn.size), s->now + r->timeout_ms);
+    uint64_t token = server_slot_open(s, METRICS_WRITE, answer, call);
+    struct blob *txn = blob_copy(s->txn.data, s->txn.size);
+
+    server_slot_find(s, token)->lease = r->lease;
+    if (type == STATE_OP_PUT && r->lease && !r->ttl_ms) {
+        server_lease_write(s, token, txn, s->now + r->timeout_ms);
+    } else {
+        node_write(s->node, token, txn, s->now + r->timeout_ms);
+    }
 }
 
 static void answer_put(struct server *s, struct slot *slot, const struct node_answer *answer)
@@ -29,6 +36,22 @@ static void answer_put(struct server *s, struct slot *slot, const struct node_an
 static void run_put(void *server, struct admin_call *call, struct admin_request *r)
 {
     ask_write(server, call, r, STATE_OP_PUT, answer_put);
+}
+
+static void answer_leased(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    report_put_leased(&s->json, node_state(s->node), slot->lease, &answer->result);
+    server_reply(s, slot, &s->json);
+}
+
+/* This is not a part of `put`, because an earlier raftd ignores unknown fields, and would store a
+ * key that never ends. */
+static void run_put_leased(void *server, struct admin_call *call, struct admin_request *r)
+{
+    if (r->ttl_ms) {
+        server_lease_draw(server, r);
+    }
+    ask_write(server, call, r, STATE_OP_PUT, answer_leased);
 }
 
 static void answer_del(struct server *s, struct slot *slot, const struct node_answer *answer)
@@ -105,6 +128,7 @@ static void run_list(void *server, struct admin_call *call, struct admin_request
 
 const struct admin_command server_key_commands[] = {
     {"put", ADMIN_CHANGE, ADMIN_ONCE, request_check_put, run_put},
+    {"put-leased", ADMIN_CHANGE, ADMIN_ONCE, request_check_put_leased, run_put_leased},
     {"get", ADMIN_CHANGE, ADMIN_ONCE, request_check_key, run_get},
     {"del", ADMIN_CHANGE, ADMIN_ONCE, request_check_key, run_del},
     {"list", ADMIN_CHANGE, ADMIN_ONCE, request_check_prefix, run_list},

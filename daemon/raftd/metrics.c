@@ -49,6 +49,14 @@ PUT(put_applied, status->applied)
 PUT(put_first, status->first)
 PUT(put_last, status->last)
 PUT(put_revision, status->revision)
+PUT(put_level, status->level)
+PUT(put_keys, status->keys)
+PUT(put_key_leases, status->leases)
+PUT(put_key_watches, status->key_watches)
+PUT(put_key_watches_cancelled, counts->watches_cancelled)
+PUT(put_history_oldest_revision, status->history.oldest)
+PUT(put_history_bytes, status->history.bytes)
+PUT(put_history_max_bytes, status->history_max_bytes)
 PUT(put_pending, status->members.pending)
 PUT(put_voters, status->voters)
 PUT(put_need, status->need)
@@ -223,6 +231,14 @@ static const struct metric metrics[] = {
     {"raftd_first_index", GAUGE, "Index of the first log entry that is kept.", put_first},
     {"raftd_last_index", GAUGE, "Index of the last log entry.", put_last},
     {"raftd_revision", GAUGE, "Revision of the replicated state.", put_revision},
+    {"raftd_level", GAUGE, "1, or 2 since the cluster first used leases or watches.", put_level},
+    {"raftd_keys", GAUGE, "Keys in the replicated state.", put_keys},
+    {"raftd_key_leases", GAUGE, "Key leases in the replicated state.", put_key_leases},
+    {"raftd_key_watches", GAUGE, "Watches of keys on this node.", put_key_watches},
+    {"raftd_key_watches_cancelled_total", COUNTER, "Watches of keys that needed a revision which the history no longer had.", put_key_watches_cancelled},
+    {"raftd_history_oldest_revision", GAUGE, "The first revision that can be watched on this node; 0 at level 1.", put_history_oldest_revision},
+    {"raftd_history_bytes", GAUGE, "Memory of the history of changes.", put_history_bytes},
+    {"raftd_history_max_bytes", GAUGE, "storage.history_bytes of this node.", put_history_max_bytes},
     {"raftd_member_connected", GAUGE, "1 while the link of this node to a member is up.", put_connected},
     {"raftd_member_answers", GAUGE, "1 while a member answers the leader; without a leader, while this node can reach it.", put_answers},
     {"raftd_member_match_index", GAUGE, "Last log entry that a member is known to have.", put_match},
@@ -237,7 +253,7 @@ static const struct metric metrics[] = {
     {"raftd_log_commit_p99_seconds", GAUGE, "99th percentile of the latest log commits.", put_commit_p99},
     {"raftd_log_bytes", GAUGE, "Size of the log on disk.", put_log_bytes},
     {"raftd_state_bytes", GAUGE, "Size of the state on disk.", put_state_bytes},
-    {"raftd_state_used_bytes", GAUGE, "Size of the state as storage.state_max_bytes limits it: keys, values and 128 bytes for each key.", put_state_used},
+    {"raftd_state_used_bytes", GAUGE, "Size of the state as storage.state_max_bytes limits it: keys, values and 128 bytes for each key and lease.", put_state_used},
     {"raftd_state_max_bytes", GAUGE, "storage.state_max_bytes of this node, which counts while it leads.", put_state_max},
     {"raftd_disk_free_bytes", GAUGE, "Free space on the file system of data_dir.", put_free_bytes},
     {"raftd_disk_reserve_bytes", GAUGE, "Space reserved for the log and the state.", put_reserve_bytes},

@@ -23,6 +23,7 @@ struct metrics_counts { /* since the process started */
     uint64_t handovers, handovers_failed;
     uint64_t snapshots_sent, snapshots_received;
     uint64_t disk_stalls;
+    uint64_t watches_cancelled;
 };
 
 struct metrics_view {

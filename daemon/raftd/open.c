@@ -202,6 +202,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
                  .cache_bytes_max = SERVER_CACHE_BYTES},
         .incarnation = s->info.incarnation,
         .state_bytes_max = c->state_max_bytes,
+        .history_bytes = c->history_bytes,
         .apply_max = SERVER_APPLY_MAX,
         .batch_bytes_max = SERVER_BATCH_BYTES,
         .keeps_rows = true,
@@ -311,6 +312,7 @@ static int open_data(struct server *s)
         return code;
     }
     random_bytes(&fresh, sizeof fresh);
+    random_bytes(&s->lease_ids, sizeof s->lease_ids);
     s->now = mono_now_ms();
     node_set_log_use(s->node, store_log_bytes(s->store), s->config->map_size);
     node_start(s->node, s->now, &fresh);
@@ -482,6 +484,7 @@ void server_close(struct server *s)
     }
     close_signals(s);
     if (s->admin) {
+        server_key_watches_tell(s);
         server_answers_stop(s);
         admin_flush(s->admin);
         admin_close(s->admin);

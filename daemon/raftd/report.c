@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/err.h"
 #include "base/jw.h"
 #include "base/units.h"
 
@@ -111,7 +110,7 @@ static void put_identity(struct jw *j, const struct report_status *s)
     }
     jw_array_end(j);
     jw_object(j, "protocol");
-    jw_u64(j, "min", PEER_PROTOCOL_MIN);
+    jw_u64(j, "min", s->level > 1 ? PEER_PROTOCOL_LEVEL_2 : PEER_PROTOCOL_MIN);
     jw_u64(j, "max", PEER_PROTOCOL_MAX);
     jw_object_end(j);
     jw_object_end(j);
@@ -185,6 +184,20 @@ static void put_tls(struct jw *j, const struct report_tls *tls)
     jw_object_end(j);
 }
 
+static void put_data(struct jw *j, const struct report_status *s)
+{
+    jw_u64(j, "level", s->level);
+    jw_u64(j, "keys", s->keys);
+    jw_u64(j, "key_leases", s->leases);
+    jw_u64(j, "key_watches", s->key_watches);
+    jw_object(j, "history");
+    put_known(j, "oldest_revision", s->level > 1 ? s->history.oldest : REPORT_UNKNOWN);
+    jw_u64(j, "changes", s->history.changes);
+    jw_u64(j, "bytes", s->history.bytes);
+    jw_u64(j, "max_bytes", s->history_max_bytes);
+    jw_object_end(j);
+}
+
 static void put_process(struct jw *j, const struct report_status *s)
 {
     jw_object(j, "disk");
@@ -217,6 +230,7 @@ void report_status(struct buf *out, const struct report_status *s)
     put_public(&j, s);
     put_health(&j, &s->health);
     put_progress(&j, s);
+    put_data(&j, s);
     put_member_list(&j, &s->members);
     put_tls(&j, &s->tls);
     put_process(&j, s);
@@ -314,19 +328,6 @@ void report_web(struct buf *out, const struct node_public *p, const struct repor
 
 /* ---- Data ---- */
 
-/* The most frequent reply. Three numbers need no escaping, so one format is enough. */
-void report_put(struct buf *out, const struct state_result *r)
-{
-    buf_printf(out, "{\"revision\":%" PRIu64 ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 "}",
-               r->revision, r->index, r->term);
-}
-
-void report_del(struct buf *out, const struct state_result *r)
-{
-    buf_printf(out, "{\"deleted\":%" PRIu32 ",\"revision\":%" PRIu64 ",\"index\":%" PRIu64 "}",
-               r->deleted, r->revision, r->index);
-}
-
 void report_bootstrap(struct buf *out, const struct uuid *cluster)
 {
     struct jw j = jw_begin(out);
@@ -405,113 +406,4 @@ void report_progress(struct buf *out, const struct report_asked *asked,
     }
     jw_object_end(&j);
     jw_object_end(&j);
-}
-
-/* ---- Keys and values ---- */
-
-static void put_kv(struct jw *j, const struct state_kv *kv, bool key_only)
-{
-    jw_object(j, NULL);
-    jw_bytes(j, "key", kv->key, kv->key_size);
-    if (key_only) {
-        jw_u64(j, "size", kv->value_size);
-    } else {
-        jw_bytes(j, "value", kv->value, kv->value_size);
-    }
-    jw_u64(j, "create_revision", kv->create_revision);
-    jw_u64(j, "mod_revision", kv->mod_revision);
-    jw_u64(j, "version", kv->version);
-    jw_object_end(j);
-}
-
-void report_get(struct buf *out, const struct state_kv *kv)
-{
-    struct jw j = jw_begin(out);
-
-    put_kv(&j, kv, false);
-}
-
-struct list_run {
-    struct jw j;
-    size_t begin; /* where the result begins in the buffer */
-    uint64_t left;
-    bool keys_only;
-    bool more;
-    struct state_kv next; /* if `more`: the first key that was left out */
-    bool too_large;
-};
-
-static bool list_kv(void *arg, const struct state_kv *kv)
-{
-    struct list_run *run = arg;
-
-    if (run->left == 0) {
-        run->more = true;
-        run->next = *kv;
-        return false;
-    }
-    run->left--;
-    put_kv(&run->j, kv, run->keys_only);
-    run->too_large = run->j.out->size - run->begin > REPORT_JSON_MAX;
-    return !run->too_large;
-}
-
-int report_list(struct buf *out, const struct state *state, const struct report_listed *listed)
-{
-    struct list_run run = {.j = jw_begin(out),
-                           .begin = out->size,
-                           .left = listed->limit ? listed->limit : UINT64_MAX,
-                           .keys_only = listed->keys_only};
-
-    jw_object(&run.j, NULL);
-    jw_u64(&run.j, "revision", state_revision(state));
-    jw_array(&run.j, "kvs");
-    state_each(state, listed->prefix, listed->prefix_size, listed->from, listed->from_size, list_kv,
-               &run);
-    jw_array_end(&run.j);
-    jw_bool(&run.j, "more", run.more);
-    if (run.more) {
-        jw_bytes(&run.j, "next", run.next.key, run.next.key_size);
-    }
-    jw_object_end(&run.j);
-    if (run.too_large) {
-        out->size = run.begin;
-        return -RD_ETOO_LARGE;
-    }
-    return 0;
-}
-
-/* ---- Refusals ---- */
-
-static void no_space_text(const struct node_answer *answer, char *text, size_t text_size)
-{
-    char quota[80] = "more than storage.state_max_bytes of the leader";
-
-    if (answer->quota) {
-        (void)snprintf(quota, sizeof quota, "storage.state_max_bytes of the leader is %" PRIu64,
-                       answer->quota);
-    }
-    (void)snprintf(text, text_size,
-                   "the state would have %" PRIu64 " bytes, %s; deletes still work",
-                   answer->result.actual, quota);
-}
-
-void report_refusal(const struct node_answer *answer, char *text, size_t text_size)
-{
-    int code = answer->code ? answer->code : answer->result.code;
-
-    if (answer->message[0]) {
-        (void)snprintf(text, text_size, "%s", answer->message);
-    } else if (code == -RD_ECONFLICT && answer->result.actual == 0) {
-        (void)snprintf(text, text_size, "the key does not exist");
-    } else if (code == -RD_ECONFLICT) {
-        (void)snprintf(text, text_size, "the key's mod_revision is %" PRIu64,
-                       answer->result.actual);
-    } else if (code == -RD_ESTALE_FENCE) {
-        (void)snprintf(text, text_size, "the term is %" PRIu64 " now", answer->result.actual);
-    } else if (code == -RD_ENO_SPACE) {
-        no_space_text(answer, text, text_size);
-    } else {
-        (void)snprintf(text, text_size, "%s", err_text(code));
-    }
 }

@@ -6,8 +6,10 @@
 #ifndef RAFTD_RAFTD_REPORT_H
 #define RAFTD_RAFTD_REPORT_H
 
+#include "base/jw.h"
 #include "health/health.h"
 #include "node/node.h"
+#include "state/watch.h"
 #include "wire/admin.h"
 
 #define REPORT_SCHEMA "raftd/1"
@@ -80,6 +82,10 @@ struct report_status {
     struct report_leader leader;
     raft_index commit, applied, first, last;
     uint64_t revision;
+    unsigned level;
+    uint64_t keys, leases, key_watches;
+    struct state_history history;
+    uint64_t history_max_bytes;
     raft_index digest_index;
     uint64_t digest;
     uint32_t voters, need, reachable;
@@ -143,6 +149,22 @@ struct report_listed {  /* the keys to list */
 };
 /* 0, or -RD_ETOO_LARGE if the result is longer than REPORT_JSON_MAX; then nothing is appended. */
 int report_list(struct buf *out, const struct state *state, const struct report_listed *listed);
+
+void report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
+                       const struct state_result *r);
+void report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);
+/* The leader's times, and the keys that this node's state has. */
+void report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease);
+void report_leases(struct buf *out, const struct state *state, const struct peer_lease *leases,
+                   uint32_t count);
+void report_no_lease(uint64_t id, char *text, size_t text_size);
+
+void report_watching(struct buf *out, const char *cluster, uint64_t revision); /* its first reply */
+/* One reply of a watch. It has all remaining events up to `revision`. */
+struct jw report_events_begin(struct buf *out);
+void report_event(struct jw *j, const struct watch_event *event);
+void report_events_end(struct jw *j, uint64_t revision);
+void report_compacted(struct buf *out, uint64_t oldest);
 
 /* Writes why a write was refused. Never empty, even if the node gave no message. */
 void report_refusal(const struct node_answer *answer, char *text, size_t text_size);

@@ -54,10 +54,13 @@ uint64_t server_slot_open(struct server *s, enum metrics_request counts_as,
 void server_slot_close(struct server *s, struct slot *slot)
 {
     s->watches -= slot->is_watching;
+    s->key_watches.count -= slot->watch.is_counted;
+    watch_close(slot->watch.open);
     s->backups -= slot->backup != NULL;
     backup_free(s, slot->backup);
     blob_unref(slot->key);
     blob_unref(slot->from);
+    blob_unref(slot->txn);
     *slot = (struct slot){.generation = slot->generation, .next_free = s->slots_free};
     s->slots_free = (uint32_t)(slot - s->slots + 1);
 }
@@ -67,6 +70,7 @@ void server_slots_free(struct server *s)
     for (uint32_t i = 0; i < s->slots_count; i++) {
         blob_unref(s->slots[i].key);
         blob_unref(s->slots[i].from);
+        blob_unref(s->slots[i].txn);
     }
     mem_free(s->slots);
 }

@@ -5,7 +5,7 @@
  *   3  pass everything queued on to the node
  *   4  the node decides. The batch goes to the log thread, then messages to the members, then
  *      answers to the clients
- *   5  work that can wait: flushes, backups, certificates, health
+ *   5  work that can wait: watches, flushes, backups, certificates, health
  *   6  send the remaining output, free closed connections */
 #include <errno.h>
 
@@ -40,6 +40,13 @@ void server_introduce(struct server *s)
 
 /* ---- Signals ---- */
 
+/* The history is lost at a stop, so watches get their remaining events. But a client that reads
+ * nothing must not delay the restart, during which local clients cannot renew their leases. */
+static mono_ms slow_watches_end(const struct server *s)
+{
+    return s->key_watches.resumed_at + s->config->election_timeout_ms;
+}
+
 /* After SIGTERM the open requests are finished, a leader hands over, and the process ends. */
 static void drain_if_wanted(struct server *s)
 {
@@ -48,13 +55,18 @@ static void drain_if_wanted(struct server *s)
         s->drain_until = s->now + s->config->shutdown_transfer_timeout_ms;
         node_retire(s->node, s->drain_until);
         admin_drain(s->admin);
+        s->key_watches.resumed_at = s->now;
+    }
+    if (s->draining && s->now >= slow_watches_end(s)) {
+        admin_drop_slow_streams(s->admin);
     }
 }
 
-static bool is_drained(const struct server *s)
+static bool is_drained(struct server *s)
 {
     return s->draining &&
-           (s->now >= s->drain_until || (node_is_retired(s->node) && admin_is_drained(s->admin)));
+           (s->now >= s->drain_until || (node_is_retired(s->node) && admin_is_drained(s->admin) &&
+                                         !server_key_watches_have_work(s)));
 }
 
 static void reload_if_wanted(struct server *s)
@@ -127,7 +139,10 @@ static int turn(struct server *s)
     if (code) {
         return code;
     }
-    server_flush_turn(s); /* 5 */
+    server_key_watches_turn(s); /* 5 */
+    if (server_flush_turn(s)) {
+        server_key_watches_tell(s);
+    }
     server_backups_turn(s);
     server_certs_turn(s);
     server_health_turn(s);
@@ -166,8 +181,10 @@ static mono_ms next_turn(struct server *s)
     if (s->draining) {
         at = mono_earlier(at, holders_due(&s->holders, s->now));
         at = mono_earlier(at, s->drain_until);
+        at = mono_earlier(at, slow_watches_end(s) > s->now ? slow_watches_end(s) : UINT64_MAX);
     }
-    bool has_work = net_has_work(s->net) || admin_has_work(s->admin);
+    bool has_work =
+        net_has_work(s->net) || admin_has_work(s->admin) || server_key_watches_have_work(s);
     return s->inbox_count || s->queries_count || has_work ? s->now : at;
 }
 

@@ -204,6 +204,18 @@ static void view_disk(const struct server *s, struct report_status *out)
     out->state_max_bytes = s->config->state_max_bytes;
 }
 
+static void view_data(const struct server *s, struct report_status *out)
+{
+    const struct state *state = node_state(s->node);
+
+    out->level = state_level(state);
+    out->keys = state_keys(state);
+    out->leases = state_leases(state);
+    out->key_watches = watch_count(state_watches(state));
+    out->history = state_history(state);
+    out->history_max_bytes = s->config->history_bytes;
+}
+
 static void view_raft(const struct server *s, struct report_status *out)
 {
     const struct state *state = node_state(s->node);
@@ -308,6 +320,7 @@ void server_view_status(struct server *s, struct report_status *out)
     server_view_leader(s, &out->public, &out->leader);
     view_raft(s, out);
     view_disk(s, out);
+    view_data(s, out);
     server_certs_view(s, &out->tls);
     view_verdict(s, out);
 }

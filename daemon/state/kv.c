@@ -7,68 +7,105 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-enum { VALUE_SLACK = 64 }; /* unused bytes that a value may keep when it gets smaller */
-
 static const uint64_t KEY_SEED = 0x6b65792d726f7731U; /* never change it: the digest is stored */
 
-int kv_compare(const void *a, size_t a_size, const void *b, size_t b_size)
-{
-    size_t common = a_size < b_size ? a_size : b_size;
-    int order = common ? memcmp(a, b, common) : 0; /* an empty prefix may be NULL */
+/* ---- Items ---- */
 
-    if (order != 0) {
-        return order;
+const uint8_t *kv_value(const struct kv_item *item)
+{
+    return item->key + item->key_size;
+}
+
+static uint64_t hash_of(const struct state_kv *kv)
+{
+    uint64_t hash = hash64(KEY_SEED, kv->key, kv->key_size);
+
+    hash = hash64_mix(hash, kv->create_revision);
+    hash = hash64_mix(hash, kv->mod_revision);
+    hash = hash64_mix(hash, kv->version);
+    hash = hash64(hash, kv->value, kv->value_size);
+    return kv->lease ? hash64_mix(hash, kv->lease) : hash;
+}
+
+struct kv_item *kv_item_new(const struct state_kv *kv)
+{
+    struct kv_item *item = mem_alloc(sizeof *item + kv->key_size + kv->value_size);
+
+    *item = (struct kv_item){.create_revision = kv->create_revision,
+                             .mod_revision = kv->mod_revision,
+                             .version = kv->version,
+                             .lease = kv->lease,
+                             .hash = hash_of(kv),
+                             .refs = 1,
+                             .value_size = kv->value_size,
+                             .key_size = kv->key_size};
+    memcpy(item->key, kv->key, kv->key_size);
+    if (kv->value_size) {
+        memcpy(item->key + kv->key_size, kv->value, kv->value_size);
     }
-    return (a_size > b_size) - (a_size < b_size);
+    return item;
 }
 
-static int item_compare(struct kv_item *a, struct kv_item *b)
+struct kv_item *kv_ref(struct kv_item *item)
 {
-    return kv_compare(a->key, a->key_size, b->key, b->key_size);
+    if (item) {
+        item->refs++;
+    }
+    return item;
 }
 
-/* RB_GENERATE_STATIC uses BSD's __unused, which is the name of a field in Linux headers. */
-#define KV_TREE_LOCAL __attribute__((unused)) static
+void kv_unref(struct kv_item *item)
+{
+    if (item && --item->refs == 0) {
+        mem_free(item);
+    }
+}
+
+struct state_kv kv_view(const struct kv_item *item)
+{
+    return (struct state_kv){
+        .key = item->key,
+        .key_size = item->key_size,
+        .value = kv_value(item),
+        .value_size = item->value_size,
+        .create_revision = item->create_revision,
+        .mod_revision = item->mod_revision,
+        .version = item->version,
+        .lease = item->lease,
+    };
+}
+
+uint64_t kv_cost(const struct kv_item *item)
+{
+    return item ? (uint64_t)item->key_size + item->value_size + STATE_KEY_COST : 0;
+}
+
+/* ---- The map ---- */
+
+static int by_key(const struct kv_item *a, const struct kv_item *b)
+{
+    return span_order(a->key, a->key_size, b->key, b->key_size);
+}
+
+static int by_lease(const struct kv_item *a, const struct kv_item *b)
+{
+    return a->lease == b->lease ? by_key(a, b) : TREE_ORDER(a->lease, b->lease);
+}
+
 /* cppcheck-suppress unknownMacro */
-RB_GENERATE_INTERNAL(kv_tree, kv_item, link, item_compare, KV_TREE_LOCAL)
+TREE_FUNCTIONS(kv_tree, kv_item, link, by_key)
+TREE_FUNCTIONS(kv_leased, kv_item, lease_link, by_lease)
+TREE_CLEAR(kv_tree, kv_item, link, kv_unref)
 
 void kv_map_init(struct kv_map *m)
 {
-    *m = (struct kv_map){.tree = RB_INITIALIZER(&m->tree)};
-}
-
-static void item_free(struct kv_item *item)
-{
-    mem_free(item->value);
-    mem_free(item);
+    *m = (struct kv_map){0};
 }
 
 void kv_map_done(struct kv_map *m)
 {
-    struct kv_item *item = RB_ROOT(&m->tree);
-
-    /* Leaves first, because the tree need not stay balanced. */
-    while (item) {
-        struct kv_item *left = RB_LEFT(item, link), *right = RB_RIGHT(item, link);
-
-        if (left || right) {
-            RB_LEFT(item, link) = NULL;
-            if (!left) {
-                RB_RIGHT(item, link) = NULL;
-            }
-            item = left ? left : right;
-            continue;
-        }
-        struct kv_item *parent = RB_PARENT(item, link);
-        item_free(item);
-        item = parent;
-    }
+    kv_tree_clear(&m->tree);
     kv_map_init(m);
-}
-
-uint64_t kv_cost(size_t key_size, size_t value_size)
-{
-    return (uint64_t)key_size + value_size + STATE_KEY_COST;
 }
 
 struct kv_item *kv_find(const struct kv_map *m, const void *key, size_t key_size)
@@ -76,7 +113,7 @@ struct kv_item *kv_find(const struct kv_map *m, const void *key, size_t key_size
     struct kv_item *item = RB_ROOT(&m->tree);
 
     while (item) {
-        int order = kv_compare(key, key_size, item->key, item->key_size);
+        int order = span_order(key, key_size, item->key, item->key_size);
 
         if (order == 0) {
             return item;
@@ -92,7 +129,7 @@ struct kv_item *kv_lower_bound(const struct kv_map *m, const void *key, size_t k
     struct kv_item *found = NULL;
 
     while (item) {
-        if (kv_compare(item->key, item->key_size, key, key_size) >= 0) {
+        if (span_order(item->key, item->key_size, key, key_size) >= 0) {
             found = item;
             item = RB_LEFT(item, link);
         } else {
@@ -107,80 +144,77 @@ struct kv_item *kv_next(struct kv_item *item)
     return RB_NEXT(kv_tree, , item);
 }
 
-static uint64_t item_hash(const struct kv_item *item)
+static struct kv_item *if_in(struct kv_item *item, const struct span *span)
 {
-    uint64_t hash = hash64(KEY_SEED, item->key, item->key_size);
-
-    hash = hash64_mix(hash, item->create_revision);
-    hash = hash64_mix(hash, item->mod_revision);
-    hash = hash64_mix(hash, item->version);
-    return hash64(hash, item->value, item->value_size);
+    return item && span_has(span, item->key, item->key_size) ? item : NULL;
 }
 
-/* Add the item to the totals of the map, or remove it. The tree is not changed. */
-static void item_count(struct kv_map *m, struct kv_item *item)
+struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span)
 {
-    item->hash = item_hash(item);
-    m->digest += item->hash;
-    m->bytes += kv_cost(item->key_size, item->value_size);
-    m->count++;
+    return if_in(kv_lower_bound(m, span->key, span->key_size), span);
 }
 
-static void item_discount(struct kv_map *m, const struct kv_item *item)
+struct kv_item *kv_next_in(struct kv_item *item, const struct span *span)
 {
-    m->digest -= item->hash;
-    m->bytes -= kv_cost(item->key_size, item->value_size);
-    m->count--;
+    return span->end_size ? if_in(kv_next(item), span) : NULL;
 }
 
-static void value_set(struct kv_item *item, const void *value, uint32_t size)
+struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease)
 {
-    bool fits = size <= item->value_capacity;
+    struct kv_leased tree = m->leased; /* the search changes nothing, but takes no const */
+    struct kv_item lowest = {.lease = lease};
+    struct kv_item *item = RB_NFIND(kv_leased, &tree, &lowest);
 
-    if (!fits || item->value_capacity / 2 > size + VALUE_SLACK) {
-        mem_free(item->value);
-        item->value = size ? mem_alloc(size) : NULL;
-        item->value_capacity = size;
-    }
-    if (size) {
-        memcpy(item->value, value, size);
-    }
-    item->value_size = size;
+    return item && item->lease == lease ? item : NULL;
 }
 
-static struct kv_item *item_new(struct kv_map *m, const void *key, uint16_t key_size)
+struct kv_item *kv_next_leased(struct kv_item *item)
 {
-    struct kv_item *item = mem_alloc(sizeof *item + key_size);
+    struct kv_item *next = RB_NEXT(kv_leased, , item);
 
-    *item = (struct kv_item){.key_size = key_size};
-    memcpy(item->key, key, key_size);
-    struct kv_item *existing = RB_INSERT(kv_tree, &m->tree, item);
-    rd_assert(existing == NULL);
-    return item;
+    return next && next->lease == item->lease ? next : NULL;
 }
 
-struct kv_item *kv_put(struct kv_map *m, const struct state_op *op, uint64_t revision)
+/* The keys are equal, so the tree needs neither a search nor a new balance. */
+static void take_place(struct kv_tree *tree, const struct kv_item *old, struct kv_item *item)
 {
-    struct kv_item *item = kv_find(m, op->key, op->key_size);
+    struct kv_item *parent = RB_PARENT(old, link);
 
-    if (item) {
-        item_discount(m, item);
+    item->link = old->link;
+    if (!parent) {
+        RB_ROOT(tree) = item;
+    } else if (RB_LEFT(parent, link) == old) {
+        RB_LEFT(parent, link) = item;
     } else {
-        item = item_new(m, op->key, op->key_size);
-        item->create_revision = revision;
+        RB_RIGHT(parent, link) = item;
     }
-    value_set(item, op->value, op->value_size);
-    item->mod_revision = revision;
-    item->version++;
-    item_count(m, item);
-    return item;
+    if (RB_LEFT(item, link)) {
+        RB_PARENT(RB_LEFT(item, link), link) = item;
+    }
+    if (RB_RIGHT(item, link)) {
+        RB_PARENT(RB_RIGHT(item, link), link) = item;
+    }
 }
 
-void kv_remove(struct kv_map *m, struct kv_item *item)
+void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item)
 {
-    item_discount(m, item);
-    RB_REMOVE(kv_tree, &m->tree, item);
-    item_free(item);
+    if (old && item) {
+        take_place(&m->tree, old, item);
+    } else if (old) {
+        RB_REMOVE(kv_tree, &m->tree, old);
+        m->count--;
+    } else {
+        rd_assert(item && RB_INSERT(kv_tree, &m->tree, item) == NULL);
+        m->count++;
+    }
+    if (old && old->lease) {
+        RB_REMOVE(kv_leased, &m->leased, old);
+    }
+    if (item && item->lease) {
+        RB_INSERT(kv_leased, &m->leased, item);
+    }
+    m->digest += (item ? item->hash : 0) - (old ? old->hash : 0);
+    m->bytes += kv_cost(item) - kv_cost(old);
 }
 
 int kv_restore(struct kv_map *m, const struct state_kv *kv)
@@ -188,11 +222,6 @@ int kv_restore(struct kv_map *m, const struct state_kv *kv)
     if (kv_find(m, kv->key, kv->key_size)) {
         return -RD_ECORRUPT;
     }
-    struct kv_item *item = item_new(m, kv->key, kv->key_size);
-    value_set(item, kv->value, kv->value_size);
-    item->create_revision = kv->create_revision;
-    item->mod_revision = kv->mod_revision;
-    item->version = kv->version;
-    item_count(m, item);
+    kv_replace(m, NULL, kv_item_new(kv));
     return 0;
 }

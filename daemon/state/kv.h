@@ -1,63 +1,68 @@
 /* kv.h - the ordered map behind the state: keys in byte order, with their values and revisions.
  *
- * It is a red-black tree: a write takes O(log n), and to list k keys takes O(log n + k). Each write
- * also updates two sums: the size of the map, which the quota limits, and the digest of all keys,
- * which is a part of the state's digest. The map knows nothing about transactions. Only for this
- * room.
+ * It is a red-black tree: a write takes O(log n), and to list k keys takes O(log n + k). A second
+ * tree finds the keys of a lease. Each write also updates two sums: the size of the map, which the
+ * quota limits, and the digest of all keys. Only for this directory.
  *
- * Threads: one map, one thread. Ownership: the map owns its items, and copies what it is given. */
+ * Threads: one map, one thread. Ownership: an item is one version of a key, and never changes. The
+ * map, the history and answers share it by counting references. */
 #ifndef RAFTD_STATE_KV_H
 #define RAFTD_STATE_KV_H
 
-#include <bsd/sys/tree.h>
-
 #include "state/state.h"
+#include "state/tree.h"
 
 struct kv_item {
-    RB_ENTRY(kv_item) link;
+    RB_ENTRY(kv_item) lease_link;
     uint64_t create_revision, mod_revision;
     uint64_t version;
-    uint64_t hash; /* its part of the digest */
-    uint8_t *value;
-    uint32_t value_size, value_capacity;
+    uint64_t lease;         /* 0: none */
+    uint64_t hash;          /* its part of the digest */
+    RB_ENTRY(kv_item) link; /* close to the key, because a search reads both */
+    uint32_t refs;
+    uint32_t value_size;
     uint16_t key_size;
-    uint8_t key[];
+    uint8_t key[]; /* the value follows it */
 };
 
+struct kv_item *kv_item_new(const struct state_kv *kv); /* copies; one reference */
+struct kv_item *kv_ref(struct kv_item *item);           /* NULL returns NULL */
+void kv_unref(struct kv_item *item);                    /* NULL is allowed */
+const uint8_t *kv_value(const struct kv_item *item);
+struct state_kv kv_view(const struct kv_item *item);
+uint64_t kv_cost(const struct kv_item *item); /* its part of kv_map.bytes; NULL: 0 */
+
 RB_HEAD(kv_tree, kv_item);
+RB_HEAD(kv_leased, kv_item);
 
 struct kv_map {
     struct kv_tree tree;
+    struct kv_leased leased; /* keys that have a lease: by lease, then by key */
     uint64_t count;
     uint64_t bytes;  /* keys and values, and STATE_KEY_COST for each key */
     uint64_t digest; /* sum of the items' hashes, so their order does not matter */
 };
 
 void kv_map_init(struct kv_map *m);
-void kv_map_done(struct kv_map *m); /* frees every item */
+void kv_map_done(struct kv_map *m); /* it is empty afterwards */
 
-/* The part of kv_map.bytes that one key takes. */
-uint64_t kv_cost(size_t key_size, size_t value_size);
-
-/* The item with that key, or NULL. */
+/* Each of these returns NULL if there is no such item. */
 struct kv_item *kv_find(const struct kv_map *m, const void *key, size_t key_size);
-
-/* Compares two keys: negative, 0 or positive. An empty key may be NULL. */
-int kv_compare(const void *a, size_t a_size, const void *b, size_t b_size);
-
-/* The first item with this key or a higher one, or NULL. */
+/* The first item with this key or a higher one, and the next item in key order. */
 struct kv_item *kv_lower_bound(const struct kv_map *m, const void *key, size_t key_size);
-
-/* The next item in key order, or NULL. */
 struct kv_item *kv_next(struct kv_item *item);
+/* The items of a span, and those of a lease, in key order. */
+struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span);
+struct kv_item *kv_next_in(struct kv_item *item, const struct span *span);
+struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease);
+struct kv_item *kv_next_leased(struct kv_item *item);
 
-/* Sets a value at a revision. A new key gets version 1, an existing one the next version.
- * Returns the item. */
-struct kv_item *kv_put(struct kv_map *m, const struct state_op *op, uint64_t revision);
+/* Replaces one version of a key by another. `old` is NULL for a new key, and `item` is NULL for a
+ * deletion. The map takes the caller's reference to `item`, and gives the caller its reference to
+ * `old`. */
+void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item);
 
-void kv_remove(struct kv_map *m, struct kv_item *item);
-
-/* Adds an item with its former revisions. -RD_ECORRUPT: the key exists already. */
+/* Adds a copy. -RD_ECORRUPT: the key exists already. */
 int kv_restore(struct kv_map *m, const struct state_kv *kv);
 
 #endif

@@ -1,5 +1,6 @@
 #include "state/rows.h"
 
+#include <endian.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -7,7 +8,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-enum { ROW_FORMAT = 1 };
+enum { ROW_FORMAT = 1, ROW_FORMAT_LEASED = 2 };
 
 void state_rows_clear(struct state_rows *rows)
 {
@@ -113,11 +114,12 @@ void state_rows_done(struct state_rows *rows)
 
 /* ---- Writing ---- */
 
-static struct state_row *row_begin_key(struct state_rows *rows, const void *key, uint16_t key_size)
+static struct state_row *row_begin(struct state_rows *rows, enum row_kind kind, const void *key,
+                                   uint16_t key_size)
 {
     struct state_row *row = row_add(rows);
 
-    buf_put_u8(&rows->bytes, ROW_KEY);
+    buf_put_u8(&rows->bytes, (uint8_t)kind);
     buf_put(&rows->bytes, key, key_size);
     row->key_size = rows->bytes.size - row->key_at;
     row->value_at = rows->bytes.size;
@@ -127,19 +129,53 @@ static struct state_row *row_begin_key(struct state_rows *rows, const void *key,
 void rows_put_key(struct state_rows *rows, const struct kv_item *item)
 {
     struct buf *b = &rows->bytes;
-    struct state_row *row = row_begin_key(rows, item->key, item->key_size);
+    struct state_row *row = row_begin(rows, ROW_KEY, item->key, item->key_size);
 
-    buf_put_u8(b, ROW_FORMAT);
+    buf_put_u8(b, item->lease ? ROW_FORMAT_LEASED : ROW_FORMAT);
     buf_put_u64(b, item->create_revision);
     buf_put_u64(b, item->mod_revision);
     buf_put_u64(b, item->version);
-    buf_put(b, item->value, item->value_size);
+    if (item->lease) {
+        buf_put_u64(b, item->lease);
+    }
+    buf_put(b, kv_value(item), item->value_size);
     row->value_size = b->size - row->value_at;
 }
 
 void rows_delete_key(struct state_rows *rows, const void *key, uint16_t key_size)
 {
-    row_begin_key(rows, key, key_size)->deleted = true;
+    row_begin(rows, ROW_KEY, key, key_size)->deleted = true;
+}
+
+void rows_put_level(struct state_rows *rows, unsigned level)
+{
+    row_begin(rows, ROW_LEVEL, NULL, 0)->value_size = 1;
+    buf_put_u8(&rows->bytes, (uint8_t)level);
+}
+
+void rows_set_lease(struct state_rows *rows, const struct state_lease *lease)
+{
+    struct buf *b = &rows->bytes;
+    uint64_t id = htobe64(lease->id);
+    struct state_row *row = row_begin(rows, ROW_LEASE, &id, sizeof id);
+
+    row->deleted = lease->ttl_s == 0;
+    buf_put_u8(b, ROW_FORMAT);
+    buf_put_u8(b, lease->ended);
+    buf_put_u64(b, lease->ttl_s);
+    buf_put_u64(b, lease->granted);
+    row->value_size = b->size - row->value_at;
+}
+
+void rows_set_deleted(struct state_rows *rows, const struct kv_map *names, bool put)
+{
+    for (struct kv_item *item = kv_lower_bound(names, NULL, 0); item; item = kv_next(item)) {
+        struct state_row *row = row_begin(rows, ROW_DELETED, item->key, item->key_size);
+
+        row->deleted = !put;
+        row->value_size = 1;
+        buf_put_u8(&rows->bytes, ROW_FORMAT);
+    }
 }
 
 static uint16_t request_slot(uint64_t seq)
@@ -196,27 +232,63 @@ void rows_put_request(struct state_rows *rows, const struct request_id *id, uint
 
 /* ---- Reading ---- */
 
+static bool take_key(enum row_kind kind, const void *key, size_t key_size, struct state_kv *kv)
+{
+    struct cursor k = cursor_over(key, key_size);
+    bool fits = cursor_u8(&k) == kind && k.left > 0 && k.left <= STATE_KEY_MAX;
+
+    *kv = (struct state_kv){.key = k.data, .key_size = (uint16_t)k.left};
+    return fits;
+}
+
+static bool is_one_byte(const void *data, size_t size, uint8_t byte)
+{
+    return size == 1 && *(const uint8_t *)data == byte;
+}
+
+static bool is_lease_id(uint64_t id)
+{
+    return id > 0 && id <= STATE_LEASE_ID_MAX;
+}
+
 int rows_parse_key(const void *key, size_t key_size, const void *value, size_t value_size,
                    struct state_kv *out)
 {
-    struct cursor k = cursor_over(key, key_size), v = cursor_over(value, value_size);
-    struct state_kv kv = {0};
+    struct cursor v = cursor_over(value, value_size);
+    struct state_kv kv;
 
-    if (cursor_u8(&k) != ROW_KEY || k.left == 0 || k.left > STATE_KEY_MAX) {
+    if (!take_key(ROW_KEY, key, key_size, &kv)) {
         return -RD_ECORRUPT;
     }
-    kv.key = k.data;
-    kv.key_size = (uint16_t)k.left;
     uint8_t format = cursor_u8(&v);
     kv.create_revision = cursor_u64(&v);
     kv.mod_revision = cursor_u64(&v);
     kv.version = cursor_u64(&v);
-    if (v.bad || format != ROW_FORMAT || v.left > STATE_VALUE_MAX) {
+    kv.lease = format == ROW_FORMAT_LEASED ? cursor_u64(&v) : 0;
+    if (v.bad || (format != ROW_FORMAT && !is_lease_id(kv.lease)) || v.left > STATE_VALUE_MAX) {
         return -RD_ECORRUPT;
     }
     kv.value = v.data;
     kv.value_size = (uint32_t)v.left;
     *out = kv;
+    return 0;
+}
+
+int rows_parse_deleted(const void *key, size_t key_size, const void *value, size_t value_size,
+                       struct state_kv *out)
+{
+    bool fits = take_key(ROW_DELETED, key, key_size, out);
+
+    return fits && is_one_byte(value, value_size, ROW_FORMAT) ? 0 : -RD_ECORRUPT;
+}
+
+int rows_parse_level(const void *key, size_t key_size, const void *value, size_t value_size,
+                     unsigned *level)
+{
+    if (!is_one_byte(key, key_size, ROW_LEVEL) || !is_one_byte(value, value_size, 2)) {
+        return -RD_ECORRUPT;
+    }
+    *level = 2;
     return 0;
 }
 
@@ -228,6 +300,26 @@ static uint32_t take_big_endian(struct cursor *c, unsigned bytes)
         v = v << 8 | cursor_u8(c);
     }
     return v;
+}
+
+int rows_parse_lease(const void *key, size_t key_size, const void *value, size_t value_size,
+                     struct state_lease *out)
+{
+    struct cursor k = cursor_over(key, key_size), v = cursor_over(value, value_size);
+    uint8_t kind = cursor_u8(&k);
+    uint8_t format = cursor_u8(&v);
+    uint8_t ended = cursor_u8(&v);
+    struct state_lease lease = {.id = (uint64_t)take_big_endian(&k, 4) << 32, .ended = ended};
+
+    lease.id |= take_big_endian(&k, 4);
+    lease.ttl_s = cursor_u64(&v);
+    lease.granted = cursor_u64(&v);
+    if (k.bad || k.left > 0 || v.bad || v.left > 0 || kind != ROW_LEASE || format != ROW_FORMAT ||
+        ended > 1 || !is_lease_id(lease.id) || lease.ttl_s == 0 || lease.ttl_s > STATE_TTL_MAX_S) {
+        return -RD_ECORRUPT;
+    }
+    *out = lease;
+    return 0;
 }
 
 int rows_parse_request(const void *key, size_t key_size, const void *value, size_t value_size,

@@ -2,193 +2,163 @@
 
 #include <string.h>
 
-#include "base/check.h"
 #include "base/crc.h"
-#include "base/err.h"
-#include "base/mem.h"
-#include "state/kv.h"
+#include "state/internal.h"
 #include "state/rows.h"
-#include "state/window.h"
+#include "state/watch.h"
 
 static const uint64_t DIGEST_SEED = 0x73746174652d2d31U; /* never change it: the digest is stored */
-
-struct state {
-    struct kv_map map;
-    struct window_set windows;
-    uint64_t revision;
-    uint64_t index, term;
-    struct state_txn txn; /* the decoded transaction: 14 KiB, allocated once and never cleared */
-};
 
 struct state *state_new(void)
 {
     struct state *s = mem_zalloc(sizeof *s);
 
     kv_map_init(&s->map);
+    kv_map_init(&s->deleted);
     window_set_init(&s->windows);
+    s->level = 1;
+    s->history = mem_zalloc(sizeof *s->history);
+    s->watches = watch_set_new(s->history);
+    s->run = mem_zalloc(sizeof *s->run);
+    s->run->state = s;
     return s;
 }
 
 void state_free(struct state *s)
 {
     if (s) {
+        run_free(s->run);
+        watch_set_free(s->watches);
+        history_reset(s->history, 0);
+        mem_free(s->history);
         kv_map_done(&s->map);
+        kv_map_done(&s->deleted);
+        lease_set_done(&s->leases);
         window_set_done(&s->windows);
         mem_free(s);
     }
 }
 
-/* ---- One transaction ---- */
-
-static bool key_equal(const struct state_op *a, const struct state_op *b)
+void state_set_history_bytes(struct state *s, uint64_t bytes)
 {
-    return a->key_size == b->key_size && memcmp(a->key, b->key, a->key_size) == 0;
+    s->history_bytes_max = bytes;
+    history_trim(s->history, bytes);
 }
 
-/* `actual` is set to the value that was compared with its number. */
-static bool compare_holds(const struct state *s, const struct state_compare *compare,
-                          uint64_t *actual)
+void state_succeed(struct state *s, struct state *old)
 {
-    const struct kv_item *item;
+    struct watch_set *unused = s->watches;
+    struct history *rebuilt = s->history;
 
-    switch (compare->type) {
-    case STATE_COMPARE_MOD_REVISION:
-        item = kv_find(&s->map, compare->key, compare->key_size);
-        *actual = item ? item->mod_revision : 0;
-        break;
-    case STATE_COMPARE_VERSION:
-        item = kv_find(&s->map, compare->key, compare->key_size);
-        *actual = item ? item->version : 0;
-        break;
-    case STATE_COMPARE_TERM:
-        *actual = s->term;
-        break;
+    s->watches = old->watches;
+    old->watches = unused;
+    s->history_bytes_max = old->history_bytes_max;
+    if (s->history->newest == old->history->newest) { /* the old history lacks nothing */
+        s->history = old->history;
+        old->history = rebuilt;
+    } else {
+        watch_set_move(s->watches, s->history);
     }
-    return *actual == compare->number;
+    state_free(old);
 }
 
-/* The first compare that does not hold, or NULL. */
-static const struct state_compare *txn_failed_compare(const struct state *s, uint64_t *actual)
+/* ---- What a transaction has changed ---- */
+
+static void write_rows(const struct state *s, struct state_rows *rows)
 {
-    for (uint32_t i = 0; i < s->txn.compares_count; i++) {
-        if (!compare_holds(s, &s->txn.compares[i], actual)) {
-            return &s->txn.compares[i];
+    const struct run *r = s->run;
+
+    for (uint32_t i = 0; i < r->changes_count; i++) {
+        const struct change *change = &r->changes[i];
+
+        if (change->after) {
+            rows_put_key(rows, change->after);
+        } else {
+            rows_delete_key(rows, change->before->key, change->before->key_size);
         }
     }
-    return NULL;
+    for (uint32_t i = 0; i < r->leases_count; i++) {
+        const struct state_lease gone = {.id = r->leases[i].id};
+        const struct state_lease *lease = lease_find(&s->leases, gone.id);
+
+        rows_set_lease(rows, lease ? lease : &gone);
+    }
 }
 
-/* Does a later operation on the same key replace this one? */
-static bool op_is_overruled(const struct state_op *ops, uint32_t count, uint32_t at)
+static void note_deleted(struct state *s, struct state_rows *rows)
 {
-    for (uint32_t i = at + 1; i < count; i++) {
-        if (key_equal(&ops[at], &ops[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static uint64_t op_cost(const struct state_op *op)
-{
-    return op->type == STATE_OP_PUT ? kv_cost(op->key_size, op->value_size) : 0;
-}
-
-/* The value of state_bytes() after the operations. */
-static uint64_t ops_bytes_after(const struct state *s, const struct state_op *ops, uint32_t count)
-{
-    uint64_t bytes = s->map.bytes;
-
-    for (uint32_t i = 0; i < count; i++) {
-        if (op_is_overruled(ops, count, i)) {
-            continue;
-        }
-        const struct kv_item *item = kv_find(&s->map, ops[i].key, ops[i].key_size);
-        bytes += op_cost(&ops[i]);
-        bytes -= item ? kv_cost(item->key_size, item->value_size) : 0;
-    }
-    return bytes;
-}
-
-/* Growth beyond the quota is refused. Operations that do not increase the size are always
- * allowed. */
-static bool ops_fit(const struct state *s, const struct state_op *ops, uint32_t count,
-                    uint64_t quota, uint64_t *bytes)
-{
-    uint64_t most = s->map.bytes;
-
-    for (uint32_t i = 0; i < count; i++) {
-        most += op_cost(&ops[i]);
-    }
-    if (most <= quota) {
-        return true; /* it fits even if nothing is replaced or deleted */
-    }
-    *bytes = ops_bytes_after(s, ops, count);
-    return *bytes <= quota || *bytes <= s->map.bytes;
-}
-
-/* True: it changed something. */
-static bool op_apply(struct state *s, const struct state_op *op, uint64_t revision,
-                     struct state_result *r, struct state_rows *rows)
-{
-    if (op->type == STATE_OP_PUT) {
-        const struct kv_item *item = kv_put(&s->map, op, revision);
-
-        if (rows) {
-            rows_put_key(rows, item);
-        }
-        return true;
-    }
-    struct kv_item *item = kv_find(&s->map, op->key, op->key_size);
-    if (!item) {
-        return false;
-    }
-    kv_remove(&s->map, item);
-    r->deleted++;
     if (rows) {
-        rows_delete_key(rows, op->key, op->key_size);
+        rows_set_deleted(rows, &s->deleted, false);
     }
-    return true;
+    kv_map_done(&s->deleted);
+    for (uint32_t i = 0; i < s->run->changes_count; i++) {
+        const struct change *change = &s->run->changes[i];
+
+        if (!change->after) { /* a key that was deleted twice is noted once */
+            (void)kv_restore(&s->deleted, &(struct state_kv){.key = change->before->key,
+                                                             .key_size = change->before->key_size});
+        }
+    }
+    if (rows) {
+        rows_set_deleted(rows, &s->deleted, true);
+    }
+}
+
+static void make_revision(struct state *s, struct state_rows *rows)
+{
+    const struct run *r = s->run;
+
+    s->revision++;
+    if (s->level < 2) {
+        for (uint32_t i = 0; i < r->changes_count; i++) {
+            change_done(&r->changes[i]);
+        }
+        return;
+    }
+    note_deleted(s, rows);
+    for (uint32_t i = 0; i < r->changes_count; i++) {
+        history_add(s->history, &r->changes[i]);
+        watch_set_notify(s->watches);
+    }
+    history_trim(s->history, s->history_bytes_max);
 }
 
 static void txn_apply(struct state *s, const struct state_command *c, struct state_result *r,
-                      struct state_rows *rows)
+                      struct state_rows *rows, struct state_answer *answer)
 {
-    uint64_t actual = 0;
-
-    if (state_txn_decode(c->txn, c->txn_size, &s->txn)) {
-        r->code = -RD_EINVALID;
-        return;
+    s->run->is_entry = true;
+    run_txn(s->run, c, r, answer);
+    if (rows) {
+        write_rows(s, rows);
     }
-    const struct state_compare *failed = txn_failed_compare(s, &actual);
-    if (failed && s->txn.else_count == 0) {
-        r->code = failed->type == STATE_COMPARE_TERM ? -RD_ESTALE_FENCE : -RD_ECONFLICT;
-        r->actual = actual;
-        return;
+    if (s->run->changes_count > 0) {
+        make_revision(s, rows);
     }
-    const struct state_op *ops = failed ? s->txn.else_ops : s->txn.ops;
-    uint32_t count = failed ? s->txn.else_count : s->txn.ops_count;
-    if (!ops_fit(s, ops, count, c->quota, &actual)) {
-        r->code = -RD_ENO_SPACE;
-        r->actual = actual;
-        return;
-    }
-    bool changed = false;
-    for (uint32_t i = 0; i < count; i++) {
-        changed |= op_apply(s, &ops[i], s->revision + 1, r, rows);
-    }
-    s->revision += changed;
     r->revision = s->revision;
-    r->succeeded = !failed;
+}
+
+/* Level 2 begins with a revision that changes no key. The history cannot begin with the revision
+ * before it, because level 1 does not record which keys a revision deleted. */
+static void raise_level(struct state *s, struct state_rows *rows)
+{
+    s->level = 2;
+    history_reset(s->history, ++s->revision);
+    if (rows) {
+        rows_put_level(rows, s->level);
+    }
 }
 
 /* ---- Entries ---- */
 
 static void request_apply(struct state *s, const struct state_command *c, struct state_result *r,
-                          struct state_rows *rows)
+                          struct state_rows *rows, struct state_answer *answer)
 {
+    if (state_txn_version(c->txn, c->txn_size) > s->level) {
+        raise_level(s, rows);
+        r->revision = s->revision;
+    }
     if (c->request.node == 0) {
-        txn_apply(s, c, r, rows);
+        txn_apply(s, c, r, rows, answer);
         return;
     }
     switch (window_check(&s->windows, &c->request, r)) {
@@ -203,7 +173,7 @@ static void request_apply(struct state *s, const struct state_command *c, struct
     case WINDOW_NEW:
         break;
     }
-    txn_apply(s, c, r, rows);
+    txn_apply(s, c, r, rows, answer);
     uint64_t floor = window_add(&s->windows, &c->request, r);
     if (rows) {
         rows_put_request(rows, &c->request, floor, r);
@@ -211,7 +181,7 @@ static void request_apply(struct state *s, const struct state_command *c, struct
 }
 
 void state_apply(struct state *s, uint64_t index, uint64_t term, const void *data, size_t size,
-                 struct state_result *result, struct state_rows *rows)
+                 struct state_result *result, struct state_rows *rows, struct state_answer *answer)
 {
     struct state_command c;
     struct state_result r = {.revision = s->revision, .index = index, .term = term};
@@ -220,9 +190,19 @@ void state_apply(struct state *s, uint64_t index, uint64_t term, const void *dat
     if (state_command_decode(data, size, &c)) {
         r.code = -RD_EINVALID;
     } else {
-        request_apply(s, &c, &r, rows);
+        request_apply(s, &c, &r, rows, answer);
     }
     *result = r;
+}
+
+uint64_t state_changed_lease(const struct state *s, uint32_t number)
+{
+    return number < s->run->leases_count ? s->run->leases[number].id : 0;
+}
+
+uint32_t state_examined(const struct state *s)
+{
+    return s->run->examined;
 }
 
 void state_skip(struct state *s, uint64_t index, uint64_t term)
@@ -231,6 +211,7 @@ void state_skip(struct state *s, uint64_t index, uint64_t term)
     rd_assert(term >= s->term);
     s->index = index;
     s->term = term;
+    s->run->leases_count = s->run->examined = 0;
 }
 
 void state_forget(struct state *s, uint32_t node, struct state_rows *rows)
@@ -247,25 +228,12 @@ bool state_recall(const struct state *s, const struct request_id *id, struct sta
 
 /* ---- Reading ---- */
 
-static struct state_kv item_view(const struct kv_item *item)
-{
-    return (struct state_kv){
-        .key = item->key,
-        .key_size = item->key_size,
-        .value = item->value,
-        .value_size = item->value_size,
-        .create_revision = item->create_revision,
-        .mod_revision = item->mod_revision,
-        .version = item->version,
-    };
-}
-
 bool state_get(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
 {
     const struct kv_item *item = kv_find(&s->map, key, key_size);
 
     if (item) {
-        *out = item_view(item);
+        *out = kv_view(item);
     }
     return item != NULL;
 }
@@ -280,7 +248,7 @@ static bool item_has_prefix(const struct kv_item *item, const void *prefix, size
 void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
                 size_t from_size, state_kv_cb *cb, void *arg)
 {
-    bool later = from_size > 0 && kv_compare(from, from_size, prefix, prefix_size) > 0;
+    bool later = from_size > 0 && span_order(from, from_size, prefix, prefix_size) > 0;
     struct kv_item *item = later ? kv_lower_bound(&s->map, from, from_size)
                                  : kv_lower_bound(&s->map, prefix, prefix_size);
 
@@ -288,11 +256,62 @@ void state_each(const struct state *s, const void *prefix, size_t prefix_size, c
         if (!item_has_prefix(item, prefix, prefix_size)) {
             return;
         }
-        struct state_kv kv = item_view(item);
+        struct state_kv kv = kv_view(item);
         if (!cb(arg, &kv)) {
             return;
         }
     }
+}
+
+void state_read(const struct state *s, const void *txn, size_t size, struct state_result *result,
+                struct state_answer *answer)
+{
+    *result = (struct state_result){.revision = s->revision, .index = s->index, .term = s->term};
+    s->run->is_entry = false;
+    run_txn(s->run, &(struct state_command){.txn = txn, .txn_size = size}, result, answer);
+}
+
+const struct state_lease *state_lease(const struct state *s, uint64_t id)
+{
+    return lease_find(&s->leases, id);
+}
+
+const struct state_lease *state_lease_from(const struct state *s, uint64_t id)
+{
+    return lease_from(&s->leases, id);
+}
+
+void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg)
+{
+    for (struct kv_item *item = kv_first_leased(&s->map, id); item; item = kv_next_leased(item)) {
+        struct state_kv kv = kv_view(item);
+
+        if (!cb(arg, &kv)) {
+            return;
+        }
+    }
+}
+
+uint64_t state_leases(const struct state *s)
+{
+    return s->leases.count;
+}
+
+struct state_history state_history(const struct state *s)
+{
+    const struct history *h = s->history;
+
+    return (struct state_history){h->oldest, h->end - h->first, h->bytes};
+}
+
+struct watch_set *state_watches(const struct state *s)
+{
+    return s->watches;
+}
+
+unsigned state_level(const struct state *s)
+{
+    return s->level;
 }
 
 uint64_t state_revision(const struct state *s)
@@ -305,9 +324,9 @@ uint64_t state_index(const struct state *s)
     return s->index;
 }
 
-uint64_t state_bytes(const struct state *s)
+uint64_t state_term(const struct state *s)
 {
-    return s->map.bytes;
+    return s->term;
 }
 
 uint64_t state_keys(const struct state *s)
@@ -320,21 +339,35 @@ uint64_t state_digest(const struct state *s)
     uint64_t hash = hash64_mix(DIGEST_SEED, s->revision);
 
     hash = hash64_mix(hash, s->map.digest);
-    return hash64_mix(hash, s->windows.digest);
+    hash = hash64_mix(hash, s->windows.digest);
+    /* Each of these is 0 at level 1. */
+    return hash + (s->level > 1 ? hash64_mix(DIGEST_SEED, s->level) : 0) + s->leases.digest +
+           s->deleted.digest;
 }
 
 /* ---- In another cluster ---- */
 
 void state_move_on(struct state *s, uint64_t revisions)
 {
+    rd_assert(revisions > 0 && watch_count(s->watches) == 0);
     window_set_done(&s->windows);
     s->revision += revisions;
+    kv_map_done(&s->deleted);
+    history_reset(s->history, s->level > 1 ? s->revision : 0);
 }
 
-void state_key_rows(const struct state *s, struct state_rows *rows)
+void state_data_rows(const struct state *s, struct state_rows *rows)
 {
+    rows_set_deleted(rows, &s->deleted, true);
     for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
         rows_put_key(rows, item);
+    }
+    for (const struct state_lease *lease = lease_from(&s->leases, 0); lease;
+         lease = lease_from(&s->leases, lease->id + 1)) {
+        rows_set_lease(rows, lease);
+    }
+    if (s->level > 1) {
+        rows_put_level(rows, s->level);
     }
 }
 
@@ -344,6 +377,7 @@ int state_load_row(struct state *s, const void *key, size_t key_size, const void
                    size_t value_size)
 {
     struct state_kv kv;
+    struct state_lease lease;
     struct request_id id;
     struct state_result result;
 
@@ -354,7 +388,31 @@ int state_load_row(struct state *s, const void *key, size_t key_size, const void
     if (rows_parse_request(key, key_size, value, value_size, &id, &result) == 0) {
         return window_restore(&s->windows, &id, &result);
     }
-    return -RD_ECORRUPT;
+    if (rows_parse_deleted(key, key_size, value, value_size, &kv) == 0) {
+        return kv_restore(&s->deleted, &kv);
+    }
+    if (rows_parse_lease(key, key_size, value, value_size, &lease) == 0 &&
+        !lease_find(&s->leases, lease.id)) {
+        lease_put(&s->leases, lease);
+        return 0;
+    }
+    return s->level == 1 ? rows_parse_level(key, key_size, value, value_size, &s->level)
+                         : -RD_ECORRUPT;
+}
+
+/* A client can always watch from the revision that it has just read. Deletes come first, because
+ * the revision may have put a deleted key again. */
+static void rebuild_history(struct state *s)
+{
+    history_reset(s->history, s->revision);
+    for (struct kv_item *item = kv_lower_bound(&s->deleted, NULL, 0); item; item = kv_next(item)) {
+        history_add(s->history, &(struct change){s->revision, kv_ref(item), NULL});
+    }
+    for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
+        if (item->mod_revision == s->revision) {
+            history_add(s->history, &(struct change){s->revision, NULL, kv_ref(item)});
+        }
+    }
 }
 
 int state_load_done(struct state *s, uint64_t index, uint64_t term, uint64_t revision,
@@ -364,5 +422,8 @@ int state_load_done(struct state *s, uint64_t index, uint64_t term, uint64_t rev
     s->index = index;
     s->term = term;
     s->revision = revision;
+    if (s->level > 1) {
+        rebuild_history(s);
+    }
     return state_digest(s) == digest ? 0 : -RD_ECORRUPT;
 }

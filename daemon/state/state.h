@@ -5,6 +5,9 @@
  * state is deterministic: the same entries give the same state, results, rows and digest on
  * every node. It uses no clock and no random numbers, and lists keys in byte order.
  *
+ * A state begins at level 1, which every raftd reads. The first transaction of version 2 raises it
+ * to level 2, which has key leases, a history and watches.
+ *
  * Threads: one state, one thread. Ownership: stated per function. */
 #ifndef RAFTD_STATE_STATE_H
 #define RAFTD_STATE_STATE_H
@@ -13,15 +16,24 @@
 #include "state/command.h"
 
 struct state;
+struct state_answer; /* answer.h */
+struct watch_set;    /* watch.h */
 
 enum {
     /* Bytes that each key counts in addition to itself and its value: about what it takes in
      * memory. All nodes must use the same number. */
     STATE_KEY_COST = 128,
+    STATE_LEASE_COST = 128,
+    STATE_CHANGE_COST = 64, /* in the history, in addition to the version that it replaced */
 };
 
 struct state *state_new(void);
 void state_free(struct state *s);
+/* The limit of the history. With 0, the default, it has only the newest revision. */
+void state_set_history_bytes(struct state *s, uint64_t bytes);
+/* `s` replaces `old`, an earlier state of the same cluster, and takes its watches and its limit of
+ * the history. Frees `old`. */
+void state_succeed(struct state *s, struct state *old);
 
 /* ---- Writing ---- */
 
@@ -29,14 +41,18 @@ struct state_result {
     /* 0, or a refusal that changed nothing: -RD_ECONFLICT or -RD_ESTALE_FENCE (a compare failed,
      * and there is no else branch), -RD_ENO_SPACE (beyond the quota), -RD_EINVALID (unknown
      * bytes, or an id with seq 0 or too far above its floor), -RD_EUNKNOWN_OUTCOME (a duplicate
-     * below the origin's floor or of an earlier incarnation, so not applied) */
+     * below the origin's floor or of an earlier incarnation, so not applied). Only in version 2:
+     * -RD_ENO_LEASE, -RD_ELEASE_EXISTS, -RD_ENOT_FOUND (a put keeps the value or lease of a missing
+     * key), -RD_ETOO_LARGE (too many keys), -RD_ECOMPACTED or -RD_EFUTURE (a range's revision) */
     int code;
     bool repeated;        /* the request was applied before, and this is its first result */
     bool succeeded;       /* every compare held, and code is 0 */
     uint64_t revision;    /* global revision after the request */
     uint64_t index, term; /* of the entry that first applied it */
-    /* CONFLICT: mod_revision (or version) found. STALE_FENCE: the entry's term. NO_SPACE: the
-     * size that state_bytes() would have reached */
+    /* CONFLICT: the number found. STALE_FENCE: the entry's term. NO_SPACE: the size that
+     * state_bytes() would have reached. NO_LEASE, LEASE_EXISTS: the id. TOO_LARGE: the limit.
+     * COMPACTED, FUTURE: the nearest revision that can be read. With code 0: STATE_DELETES_MAX if
+     * an operation with STATE_IN_PARTS has left keys, else 0 */
     uint64_t actual;
     uint32_t deleted; /* keys deleted */
 };
@@ -62,9 +78,14 @@ void state_rows_compact(struct state_rows *rows);
 void state_rows_done(struct state_rows *rows);
 
 /* Applies one committed command entry. `index` must be above the last one, and `term` not lower
- * (asserted). Rows are appended to `rows`, unless it is NULL. */
+ * (asserted). Rows are appended to `rows` and steps to `answer`; both may be NULL. */
 void state_apply(struct state *s, uint64_t index, uint64_t term, const void *data, size_t size,
-                 struct state_result *result, struct state_rows *rows);
+                 struct state_result *result, struct state_rows *rows, struct state_answer *answer);
+
+/* Right after state_apply(): the ids of the leases that it granted or revoked, by number from 0.
+ * 0: there are no more. */
+uint64_t state_changed_lease(const struct state *s, uint32_t number);
+uint32_t state_examined(const struct state *s); /* and how many keys it compared, read or deleted */
 
 /* For an entry without a command (no-op, membership): only index and term change. */
 void state_skip(struct state *s, uint64_t index, uint64_t term);
@@ -85,6 +106,7 @@ struct state_kv {
     const uint8_t *value;
     uint32_t value_size;
     uint64_t create_revision, mod_revision, version;
+    uint64_t lease; /* 0: none */
 };
 
 bool state_get(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
@@ -95,23 +117,52 @@ typedef bool state_kv_cb(void *arg, const struct state_kv *kv);
 void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
                 size_t from_size, state_kv_cb *cb, void *arg);
 
+/* Runs an encoded transaction that only reads; another one gets -RD_EINVALID. Unlike an entry, it
+ * may read the earlier revisions that this node's history has. */
+void state_read(const struct state *s, const void *txn, size_t size, struct state_result *result,
+                struct state_answer *answer);
+
+struct state_lease {
+    uint64_t id;
+    uint64_t ttl_s;
+    uint64_t granted; /* index of the entry */
+    bool ended;       /* it was revoked, and only a part of its keys is deleted so far */
+};
+
+const struct state_lease *state_lease(const struct state *s, uint64_t id); /* NULL: none */
+/* The first lease with this id or a higher one, or NULL. */
+const struct state_lease *state_lease_from(const struct state *s, uint64_t id);
+/* As state_each(), for the keys of a lease. */
+void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg);
+uint64_t state_leases(const struct state *s);
+
+struct state_history {
+    uint64_t oldest; /* the first revision that can be watched or read; 0 at level 1 */
+    uint64_t changes, bytes;
+};
+struct state_history state_history(const struct state *s);
+/* The pointer stays valid after state_succeed(). */
+struct watch_set *state_watches(const struct state *s);
+
+unsigned state_level(const struct state *s);
 uint64_t state_revision(const struct state *s);
 uint64_t state_index(const struct state *s); /* last applied */
-/* keys, values and a fixed cost per key, as limited by the quota */
+uint64_t state_term(const struct state *s);  /* of that entry */
+/* keys, values and a fixed cost per key and lease, as limited by the quota */
 uint64_t state_bytes(const struct state *s);
 uint64_t state_keys(const struct state *s);
-/* hash of everything that is replicated: keys, revision, windows. Equal on all nodes at the same
+/* hash of everything that is replicated: keys, leases, revision, windows. Equal on all nodes at the same
  * index */
 uint64_t state_digest(const struct state *s);
 
 /* ---- In another cluster ---- */
 
 /* The state is used for another cluster. All origins are forgotten, and the revision increases
- * by `revisions`, so that no revision is used twice. */
+ * by `revisions`, so that no revision is used twice. `revisions` is above 0, and no watch is open (asserted). */
 void state_move_on(struct state *s, uint64_t revisions);
 
-/* Appends the rows of all keys, in key order. If no origin is remembered, these are all rows. */
-void state_key_rows(const struct state *s, struct state_rows *rows);
+/* Appends all rows except those of origins, in the order of the store. */
+void state_data_rows(const struct state *s, struct state_rows *rows);
 
 /* ---- Rebuilding from rows (each once, any order) into a new state, then state_load_done ---- */
 

@@ -177,7 +177,7 @@ static int put_fresh(struct store_files *f, MDB_txn *txn, const struct store_con
 static struct store_identity new_identity(raft_id id)
 {
     struct store_identity identity = {
-        .format = STORE_FORMAT, .id = id, .created_ms = mono_wall_ms()};
+        .format = STORE_FORMAT_MIN, .id = id, .created_ms = mono_wall_ms()};
     ssize_t size = getrandom(identity.store.bytes, sizeof identity.store.bytes, 0);
 
     rd_assert(size == (ssize_t)sizeof identity.store.bytes);
@@ -292,6 +292,17 @@ static int open_log(struct store_files *f, const struct store_config *config,
 
 /* ---- state/ ---- */
 
+/* The format of the directory is the later one of its two parts. */
+static int join_identity(struct store_files *f, const struct store_identity *state,
+                         struct store_contents *c)
+{
+    if (!store_record_same_identity(state, &c->identity)) {
+        return refuse_half(f, "log/ and state/ belong to different stores");
+    }
+    c->identity.format = state->format > c->identity.format ? state->format : c->identity.format;
+    return 0;
+}
+
 /* Checks that state/ belongs to log/, or completes a creation that a crash interrupted between
  * the two. */
 static int match_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
@@ -306,9 +317,7 @@ static int match_state(struct store_files *f, MDB_txn *txn, const struct store_c
         return code;
     }
     if (found) {
-        return store_record_same_identity(&identity, &c->identity)
-                   ? 0
-                   : refuse_half(f, "log/ and state/ belong to different stores");
+        return join_identity(f, &identity, c);
     }
     if (has_raft_data(c)) {
         return refuse_half(f, "log/ has data but state/ is empty: the state was lost");
@@ -460,14 +469,11 @@ static int read_log(struct store_files *f, MDB_txn *txn, struct store_contents *
 
 static int read_state(struct store_files *f, MDB_txn *txn, struct store_contents *c)
 {
-    struct store_identity identity;
+    struct store_identity identity = {0}; /* a missing one matches no store */
     bool found = false;
     int code = read_identity(&f->state, txn, &found, &identity);
 
-    if (code == 0 && (!found || !store_record_same_identity(&identity, &c->identity))) {
-        code = refuse_half(f, "log/ and state/ belong to different stores");
-    }
-    return code;
+    return code ? code : join_identity(f, &identity, c);
 }
 
 typedef int read_cb(struct store_files *f, MDB_txn *txn, struct store_contents *c);

@@ -116,8 +116,7 @@ uint32_t store_record_format(const void *data, size_t size)
 
 bool store_record_same_identity(const struct store_identity *a, const struct store_identity *b)
 {
-    return a->format == b->format && a->id == b->id && a->created_ms == b->created_ms &&
-           uuid_equal(&a->store, &b->store);
+    return a->id == b->id && a->created_ms == b->created_ms && uuid_equal(&a->store, &b->store);
 }
 
 void store_record_put_hard(const struct store_hard *hard, uint8_t out[STORE_HARD_SIZE])

@@ -33,8 +33,10 @@
 #define STORE_NAME_ROWS "rows" /* the database of the state's rows, in state/ */
 
 enum {
-    STORE_FORMAT_MIN = 1, /* formats of the directory that this raftd reads, from here */
-    STORE_FORMAT = 1, /* to here; it creates the last one. A new named record needs no new format */
+    /* The formats that this raftd reads. A directory begins with the first. state/ gets format 2 with
+     * the first rows of level 2. A new named record needs no new format. */
+    STORE_FORMAT_MIN = 1,
+    STORE_FORMAT = 2,
     STORE_IDENTITY_SIZE = 36,
     STORE_HARD_SIZE = 36,
     STORE_BOOT_SIZE = 16,
@@ -42,8 +44,8 @@ enum {
     STORE_ENTRY_HEADER_SIZE = 24,
 };
 
-struct store_identity { /* the same in log/ and state/ */
-    uint32_t format;    /* of the directory */
+struct store_identity { /* the same in log/ and state/, except for the format */
+    uint32_t format;
     raft_id id;
     uint64_t created_ms; /* wall clock; only shown to people */
     struct uuid store;

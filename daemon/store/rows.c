@@ -43,6 +43,30 @@ static int put_mark(const struct store_env *env, MDB_txn *txn, const struct stor
     return rc;
 }
 
+/* An earlier raftd then refuses the directory, and names the format and this version. Otherwise it
+ * would report the new rows as damage. */
+static int raise_format(const struct store_env *env, MDB_txn *txn, uint32_t format)
+{
+    struct store_identity identity;
+    uint8_t record[STORE_IDENTITY_SIZE];
+    struct buf used = BUF_INIT;
+    MDB_val value;
+    int rc = store_env_get(env, txn, STORE_NAME_FMT, &value);
+
+    if (rc != 0 || store_record_get_identity(value.mv_data, value.mv_size, &identity)) {
+        return rc ? rc : MDB_CORRUPTED;
+    }
+    if (identity.format >= format) {
+        return 0;
+    }
+    identity.format = format;
+    store_record_put_identity(&identity, record);
+    store_record_put_used(RAFTD_VERSION, &used);
+    rc = store_env_put(env, txn, STORE_NAME_USED, used.data, used.size);
+    buf_done(&used);
+    return rc ? rc : store_env_put(env, txn, STORE_NAME_FMT, record, sizeof record);
+}
+
 /* rc. Either all of the flush becomes durable, or nothing. */
 static int write_flush(const struct store_rows *r, const struct store_flush *flush)
 {
@@ -57,6 +81,9 @@ static int write_flush(const struct store_rows *r, const struct store_flush *flu
     }
     for (uint32_t i = 0; rc == 0 && i < flush->rows_count; i++) {
         rc = put_row(txn, r->dbi, &flush->rows[i]);
+    }
+    if (rc == 0 && flush->format > STORE_FORMAT_MIN) {
+        rc = raise_format(r->env, txn, flush->format);
     }
     if (rc == 0) {
         rc = put_mark(r->env, txn, &flush->mark);

@@ -134,7 +134,8 @@ struct store_row {
 };
 
 struct store_flush {
-    bool anew; /* these are all rows: delete the old ones */
+    uint32_t format; /* that the rows need: the level of their state */
+    bool anew;       /* these are all rows: delete the old ones */
     const struct store_row *rows;
     uint32_t rows_count;
     struct store_mark mark; /* the log has to have every entry up to it durably */

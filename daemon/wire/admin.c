@@ -79,6 +79,14 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.text = field_text(r->text, sizeof r->text);
     m.replaces = r->replaces;
     m.keys_only = r->keys_only;
+    m.lease = r->lease;
+    m.ttl_ms = r->ttl_ms;
+    m.prefix = r->prefix;
+    m.progress = r->progress;
+    if (r->after_set) {
+        m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
+        m.after = r->after;
+    }
     if (r->from) {
         m.from = field_view(r->from->data, r->from->size);
     }
@@ -109,6 +117,12 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .replaces = m->replaces,
         .keys_only = m->keys_only != 0,
         .from = m->from.len ? blob_copy(m->from.data, m->from.len) : NULL,
+        .lease = m->lease,
+        .ttl_ms = m->ttl_ms,
+        .prefix = m->prefix != 0,
+        .progress = m->progress != 0,
+        .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
+        .after = m->after,
     };
     field_copy_text(&m->command, out->command);
     field_copy_text(&m->address, out->address);

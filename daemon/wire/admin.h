@@ -39,8 +39,13 @@ struct admin_request {
     uint32_t member_id; /* membership commands */
     char address[270];  /* membership commands */
     bool learner, no_wait, force;
-    uint32_t replaces; /* replace-server: the member that leaves */
-    char text[64];     /* log-level */
+    uint32_t replaces;     /* replace-server: the member that leaves */
+    char text[64];         /* log-level; the name of a member; watch-key: the cluster id */
+    uint64_t lease;        /* 0: none */
+    uint64_t ttl_ms;       /* of a new lease; 0: none */
+    bool prefix, progress; /* watch-key */
+    bool after_set;
+    uint64_t after; /* watch-key: a revision. leases: an id */
 };
 void admin_request_done(struct admin_request *r);
 

@@ -58,12 +58,14 @@ static bool forward_reply_is_valid(const Raftd__Peer__ForwardReply *m)
     return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
            field_is_code(m->code) && field_is_number(m->revision) && field_is_number(m->index) &&
            field_is_number(m->term) && field_is_number(m->actual) &&
-           field_is_number(m->free_bytes) && field_is_number(m->reserve_bytes);
+           field_is_number(m->free_bytes) && field_is_number(m->reserve_bytes) &&
+           m->n_lacking <= PEER_LACKING_MAX;
 }
 
 static void forward_reply_encode(const struct peer_forward_reply *r, struct buf *out)
 {
     Raftd__Peer__ForwardReply m;
+    struct peer_lacking lacking = r->lacking;
 
     rd_assert(r->result.code <= 0);
     raftd__peer__forward_reply__init(&m);
@@ -80,6 +82,8 @@ static void forward_reply_encode(const struct peer_forward_reply *r, struct buf 
     m.disk_low = r->disk_low;
     m.free_bytes = r->free_bytes;
     m.reserve_bytes = r->reserve_bytes;
+    m.n_lacking = lacking.count;
+    m.lacking = lacking.ids;
     rd_assert(forward_reply_is_valid(&m));
     Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_FORWARD_REPLY);
     e.forward_reply = &m;
@@ -106,8 +110,12 @@ static int forward_reply_decode(const Raftd__Peer__ForwardReply *m, const struct
                                      .deleted = m->deleted},
                           .disk_low = m->disk_low != 0,
                           .free_bytes = m->free_bytes,
-                          .reserve_bytes = m->reserve_bytes},
+                          .reserve_bytes = m->reserve_bytes,
+                          .lacking.count = (uint32_t)m->n_lacking},
     };
+    for (size_t i = 0; i < m->n_lacking; i++) {
+        out->forward_reply.lacking.ids[i] = m->lacking[i];
+    }
     return 0;
 }
 
@@ -283,7 +291,7 @@ static int part_decode(const Raftd__Peer__Envelope *e, const struct frame *frame
 
 void peer_encode(const struct peer_msg *msg, struct buf *out)
 {
-    rd_assert(msg->type >= PEER_HELLO && msg->type <= PEER_CHANGE_REPLY);
+    rd_assert(msg->type >= PEER_HELLO && msg->type <= PEER_LEASES);
     switch (msg->type) {
     case PEER_HELLO:
         peer_hello_encode(msg->hello, out);
@@ -311,6 +319,9 @@ void peer_encode(const struct peer_msg *msg, struct buf *out)
         return;
     case PEER_CHANGE_REPLY:
         peer_change_reply_encode(msg->change_reply, out);
+        return;
+    case PEER_LEASES:
+        peer_leases_encode(msg->leases, out);
         return;
     }
 }
@@ -343,6 +354,8 @@ static int body_decode(const Raftd__Peer__Envelope *e, const struct frame *frame
         return peer_change_decode(e->change, frame, out);
     case RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY:
         return peer_change_reply_decode(e->change_reply, frame, out);
+    case RAFTD__PEER__ENVELOPE__BODY_LEASES:
+        return peer_leases_decode(e->leases, frame, out);
     case RAFTD__PEER__ENVELOPE__BODY_PART:
         return part_decode(e, frame);
     case RAFTD__PEER__ENVELOPE__BODY__NOT_SET:

@@ -41,6 +41,9 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
 void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out);
 int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct frame *frame,
                              struct peer_msg *out);
+void peer_leases_encode(const struct peer_leases *l, struct buf *out);
+int peer_leases_decode(const Raftd__Peer__Leases *m, const struct frame *frame,
+                       struct peer_msg *out);
 void peer_raft_encode(const struct raft_msg *msg, struct buf *out);
 int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct raft_msg *out);
 

@@ -147,7 +147,7 @@ class Load:
             times = sorted(self.times)
         return max(1000 * (b - a) for a, b in zip(times, times[1:]))
 
-    def check(self, nodes):
+    def check(self, nodes, other_revisions=0):
         """No write failed, was lost or was applied twice, as each node shows it."""
         for client in self.clients:
             if client.error:
@@ -165,6 +165,6 @@ class Load:
             assert not lost, f"n{node.id} misses {len(lost)} acknowledged writes: {sorted(lost)[:3]}"
             twice = [k for k, kv in found.items() if kv["version"] != 1]
             assert not twice, f"n{node.id} shows writes that were applied twice: {twice[:3]}"
-            grown = node.status()["revision"] - self.revision_before
+            grown = node.status()["revision"] - self.revision_before - other_revisions
             assert grown == len(found), f"n{node.id}: {grown} revisions for {len(found)} writes"
         return len(acked)

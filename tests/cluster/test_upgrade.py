@@ -3,6 +3,7 @@
 Each test runs with every version, built from the history of the repository. An upgrade restarts one node after
 the other under load, and a downgrade does the same. No request may fail, and no write may be lost.
 """
+import contextlib
 import subprocess
 from typing import NamedTuple
 
@@ -10,12 +11,13 @@ import pytest
 from certs import Certs
 from exec_jobs import Exec, claims_expire
 from far_behind import bench, longest_log, write_until
-from harness import BUILD, CALM, RAFTCTL, ROOT, wait_until
+from harness import BUILD, CALM, EXIT_DATA, RAFTCTL, ROOT, wait_until
+from key_watches import KeyWatch
 from load import Load
 from slow_links import Writers
 from test_addresses import addresses, move
 
-PROTOCOL = 3  # the highest that this raftd speaks
+PROTOCOL = 4  # the highest that this raftd speaks
 
 
 class Version(NamedTuple):
@@ -133,6 +135,71 @@ def test_an_upgrade_that_switches_tls_on(make_cluster, old, tmp_path):
         node.options["tls.optional"] = "yes"
         change_to(node, BUILD)
         cluster[1].ok("put", f"k{node.id}", "v")
+
+
+# ---- Level 2 ----
+
+@each_version
+def test_up_and_down_and_then_to_level_2(make_cluster, old):
+    cluster = make_cluster(3)
+    make_old(cluster, old)
+    up_and_down(cluster, old)
+    first_load = cluster.load
+    cluster.load = Load(cluster.running, 6, name="d")
+    with contextlib.ExitStack() as stack:
+        with cluster.load as load:
+            roll(cluster, BUILD)
+            assert {(s["level"], s["disk"]["format"]) for s in (n.status() for n in cluster)} == {(1, 1)}
+            puts = [node.ok("put", f"w/{node.id}", "v", "--ttl", "1h") for node in cluster]
+            watches = [stack.enter_context(KeyWatch(node, "--prefix", "", "--after", puts[0]["revision"]))
+                       for node in cluster]
+            for node, put in zip(cluster, puts[1:] + puts[:1]):
+                load.goes_on()
+                assert node.ok("renew-lease", put["lease"])["ttl_ms"] == 3600000
+                assert node.ok("remove-lease", put["lease"])["deleted"] == 1
+        revisions = range(puts[0]["revision"] + 1, cluster.settled()[0]["revision"] + 1)
+        for watch in watches:
+            assert [event["revision"] for event in watch.events(len(revisions))] == list(revisions)
+    others = 1 + 3 + 3  # the level, the puts, the revocations
+    written = load.check(cluster, others)
+    first_load.check(cluster, others + written)
+    print(f"to level 2: {written} writes, 0 failed, each member's watch saw all {len(revisions)} revisions")
+
+
+@each_version
+def test_an_old_member_keeps_level_1_and_is_refused_at_level_2(make_cluster, old):
+    cluster = make_cluster(3, options=CALM)
+    make_old(cluster, BUILD)
+    node = cluster[3]
+    node.build = old
+    cluster.formed()
+    cluster.linked()
+    for leader in (3, 1):
+        cluster[1].ok("transfer", leader, timeout="30s")
+        for asked in cluster.others(node):
+            answer = asked.ctl("add-lease", "--ttl", "1h", timeout="4s")
+            assert answer.error == "not_ready" and "node 3 is down or runs an earlier raftd" in answer.message
+    assert b"upgrade and restart it" in node.run("put", "k", "v", "--ttl", "1h", program=RAFTCTL).stderr
+    assert node.ctl("get", "k").error == "not_found", "the old raftd has ignored the TTL"
+    change_to(node, BUILD)
+    lease = node.ok("add-lease", "--ttl", "1h")["lease"]
+    node.ok("backup", node.dir / "backup")
+    node.stop()
+    cluster[2].ok("put", "k", "v", "--lease", lease)  # now a member may be away
+
+    node.build = old
+    assert "has the format 2" in node.ctl("restore", node.dir / "backup", "--data-dir", node.dir / "new").message
+    node.start(wait=False)
+    node.wait_exit(expect=EXIT_DATA)
+    assert "has a format that this raftd does not read" in node.log_tail() and "format=2" in node.log_tail()
+    node.build = BUILD
+    node.start()
+    assert node.ok("get", "k", timeout="30s")["lease"] == lease
+
+    newcomer = cluster.add_node(start=False)
+    make_old([newcomer], old)
+    newcomer.start()
+    assert "speaks protocol 4 to 4" in cluster[1].ctl("add-server", 4, newcomer.address).message
 
 
 # ---- Members of both versions ----

@@ -25,6 +25,7 @@
 
 enum {
     SELF = 1,
+    PROCESS = 77,
     VOTERS = 3,
     PEERS = 5, /* two of them are not members */
     STEPS_MAX = 400,
@@ -210,6 +211,8 @@ static void make_fit(const struct world *w, raft_id from, uint8_t how, struct pe
         msg->forward.session = 1;
     } else if (msg->type == PEER_CHANGE && how & 1) {
         msg->change->term = w->view.term;
+    } else if (msg->type == PEER_LEASES && how & 1) {
+        msg->leases->process = PROCESS;
     }
 }
 
@@ -282,7 +285,11 @@ static void put_entry(struct buf *out)
     struct buf bytes = BUF_INIT;
 
     txn->ops_count = 1;
-    txn->ops[0] = (struct state_op){STATE_OP_PUT, (const uint8_t *)"k", 1, (const uint8_t *)"v", 1};
+    txn->ops[0] = (struct state_op){.type = STATE_OP_PUT,
+                                    .key = (const uint8_t *)"k",
+                                    .key_size = 1,
+                                    .value = (const uint8_t *)"v",
+                                    .value_size = 1};
     rd_assert(state_txn_encode(txn, &bytes) == 0);
     command.txn = bytes.data;
     command.txn_size = bytes.size;
@@ -300,7 +307,7 @@ static void put_piece(const struct world *w, unsigned number, raft_index index, 
     struct buf entry = BUF_INIT, pieces[3] = {BUF_INIT, BUF_INIT, BUF_INIT};
 
     put_entry(&entry);
-    state_apply(s, index, w->view.term, entry.data, entry.size, &result, &rows);
+    state_apply(s, index, w->view.term, entry.data, entry.size, &result, &rows, NULL);
     buf_done(&entry);
     struct blob *members = membership_encode(raft_membership(node_raft(w->node)));
     const struct stream_head head = {.index = index,
@@ -421,6 +428,21 @@ static void ask_write(struct world *w, struct cursor *in)
     }
 }
 
+static void ask_about_lease(struct world *w, uint64_t token, uint8_t what, mono_ms deadline)
+{
+    const struct state_op op = {.type = what & 1 ? STATE_OP_GRANT : STATE_OP_REVOKE,
+                                .lease = 1 + (what >> 2 & 3),
+                                .ttl_s = 1};
+
+    if (what & 2) {
+        node_transact(w->node, token, state_txn_of(NULL, &op), deadline);
+    } else if (what & 1) {
+        node_renew_lease(w->node, token, op.lease, deadline);
+    } else {
+        node_time_leases(w->node, token, &op.lease, 1, deadline);
+    }
+}
+
 static void ask(struct world *w, struct cursor *in)
 {
     mono_ms deadline = patience(w, in);
@@ -430,7 +452,9 @@ static void ask(struct world *w, struct cursor *in)
     if (!new_token(w, &token)) {
         return;
     }
-    if (what % 3 == 0) {
+    if (what >= 192) {
+        ask_about_lease(w, token, what, deadline);
+    } else if (what % 3 == 0) {
         node_read(w->node, token, deadline);
     } else if (what % 3 == 1) {
         node_ask_progress(w->node, token, deadline);
@@ -667,7 +691,7 @@ static void start(struct world *w, uint8_t how)
                                      .inflight_msgs_max = 4,
                                      .cache_bytes_max = 1000},
                             .incarnation = 1,
-                            .process = 77,
+                            .process = PROCESS,
                             .state_bytes_max = 1 << 16,
                             .apply_max = 10,
                             .batch_bytes_max = 4000,

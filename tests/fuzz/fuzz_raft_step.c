@@ -461,7 +461,7 @@ static void propose(struct core *c, struct cursor *in)
     struct blob *data = blob_new(size);
 
     memset(data->data, 1, size);
-    step(c, &(struct raft_event){.type = RAFT_EV_PROPOSE, .propose = {data}});
+    step(c, &(struct raft_event){.type = RAFT_EV_PROPOSE, .propose = {.data = data}});
     blob_unref(data);
 }
 

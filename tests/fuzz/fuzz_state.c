@@ -6,7 +6,8 @@
  *   - a state that is built from the rows has the same digest, and gives the same results from
  *     then on
  *   - a refused entry changes only the index, and its code is one of those in state.h
- *   - a request in the window keeps its first result. */
+ *   - a request in the window keeps its first result
+ *   - a read changes nothing. */
 #include <endian.h>
 #include <string.h>
 
@@ -14,6 +15,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
+#include "state/answer.h"
 #include "state/rows.h"
 #include "state/state.h"
 #include "state/stream.h"
@@ -22,6 +24,7 @@
 enum {
     FROM_STREAM = 1,
     MAKE_RIGHT = 128,
+    VERSION_2 = 64, /* in the byte that chooses an operation */
     SUM_SIZE = 4,
     FORGOTTEN_MAX = 2 /* each gives 4,096 rows */
 };
@@ -29,6 +32,7 @@ enum {
 struct world {
     struct state *state, *twin; /* the second one was built from rows */
     struct state_rows rows;     /* all rows so far */
+    struct buf last;            /* the last built transaction; the next one may nest it */
     uint64_t index, term;
     unsigned forgotten;
 };
@@ -59,7 +63,7 @@ static bool sum_up(void *arg, const struct state_kv *kv)
 
 static void check_sums(const struct state *s)
 {
-    struct sums sums = {0};
+    struct sums sums = {.bytes = state_leases(s) * STATE_LEASE_COST};
 
     state_each(s, NULL, 0, NULL, 0, sum_up, &sums);
     rd_assert(sums.keys == state_keys(s) && sums.bytes == state_bytes(s));
@@ -228,15 +232,19 @@ static bool take_pieces(struct world *w, struct cursor *c, bool make_right)
 
 /* ---- Entries ---- */
 
-static bool is_documented(int code)
+static bool is_documented(int code, unsigned level)
 {
+    if (code == -RD_ENO_LEASE || code == -RD_ELEASE_EXISTS || code == -RD_ENOT_FOUND ||
+        code == -RD_ETOO_LARGE || code == -RD_ECOMPACTED || code == -RD_EFUTURE) {
+        return level == 2;
+    }
     return code == 0 || code == -RD_ECONFLICT || code == -RD_ESTALE_FENCE ||
            code == -RD_ENO_SPACE || code == -RD_EINVALID || code == -RD_EUNKNOWN_OUTCOME;
 }
 
 static void check_result(const struct world *w, const struct state_result *r, uint64_t revision)
 {
-    rd_assert(is_documented(r->code) && (r->code == 0 || !r->succeeded));
+    rd_assert(is_documented(r->code, state_level(w->state)) && (r->code == 0 || !r->succeeded));
     rd_assert(r->repeated || (r->index == w->index && r->term == w->term));
     rd_assert(state_revision(w->state) == revision ||
               (r->code == 0 && !r->repeated && state_revision(w->state) == revision + 1));
@@ -253,14 +261,18 @@ static void same_result(const struct state_result *a, const struct state_result 
 static void apply(struct world *w, const void *data, size_t size)
 {
     uint64_t revision = state_revision(w->state), bytes = state_bytes(w->state);
+    unsigned level = state_level(w->state);
+    struct state_answer *answer = mem_zalloc(sizeof *answer);
     struct state_result r, other;
     struct state_command c;
 
     w->index++;
-    state_apply(w->state, w->index, w->term, data, size, &r, &w->rows);
-    state_apply(w->twin, w->index, w->term, data, size, &other, NULL);
+    state_apply(w->state, w->index, w->term, data, size, &r, &w->rows, answer);
+    rd_assert((r.code == 0 && !r.repeated) || answer->steps_count + answer->keys_count == 0);
+    answer_free(answer);
+    state_apply(w->twin, w->index, w->term, data, size, &other, NULL, NULL);
     same_result(&r, &other);
-    check_result(w, &r, revision);
+    check_result(w, &r, revision + state_level(w->state) - level); /* level 2 takes a revision */
     rd_assert((r.code == 0 && !r.repeated) || bytes == state_bytes(w->state));
     rd_assert(state_digest(w->state) == state_digest(w->twin));
     if (state_command_decode(data, size, &c) == 0 && state_recall(w->state, &c.request, &other)) {
@@ -298,8 +310,68 @@ static void build_txn(struct state_txn *txn, struct cursor *c)
     }
 }
 
+static void extend_op(struct state_op *op, struct cursor *c, const struct buf *inner)
+{
+    static const uint8_t flags[STATE_OP_TXN + 1] = {
+        [STATE_OP_PUT] = STATE_PREVIOUS | STATE_IGNORE_VALUE | STATE_IGNORE_LEASE,
+        [STATE_OP_DELETE] = STATE_PREVIOUS | STATE_IN_PARTS,
+        [STATE_OP_RANGE] = STATE_DESCENDING | STATE_COUNT_ONLY,
+        [STATE_OP_REVOKE] = STATE_IN_PARTS,
+    };
+    struct state_query *q = &op->query;
+    uint64_t *const numbers[] = {&op->granted_by, &q->limit,      &q->revision,   &q->mod_min,
+                                 &q->mod_max,     &q->create_min, &q->create_max, &q->sort};
+    unsigned present = cursor_u8(c);
+
+    op->type = (enum state_op_type)(1 + cursor_u8(c) % STATE_OP_TXN);
+    op->flags = cursor_u8(c) & flags[op->type];
+    op->end_size = cursor_u8(c) & 1;
+    op->end = cursor_bytes(c, op->end_size);
+    op->ttl_s = op->lease = cursor_u8(c) & 7;
+    for (unsigned i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        *numbers[i] = present >> i & 1 ? cursor_u8(c) & 15 : 0;
+    }
+    if (op->type == STATE_OP_TXN) {
+        op->value = inner->data;
+        op->value_size = (uint32_t)inner->size;
+    }
+}
+
+/* Adds the fields of version 2. */
+static void extend_txn(struct state_txn *txn, struct cursor *c, const struct buf *inner)
+{
+    txn->is_version_2 = true;
+    for (uint32_t i = 0; i < txn->compares_count; i++) {
+        struct state_compare *compare = &txn->compares[i];
+        uint8_t bits = cursor_u8(c);
+        compare->type = (enum state_compare_type)(compare->type + (bits & 4 ? 3 : 0));
+        compare->relation = (enum state_relation)(bits & 3);
+        compare->end_size = bits >> 3 & 1;
+        compare->end = cursor_bytes(c, compare->end_size);
+        compare->value_size = bits >> 4 & 3;
+        compare->value = cursor_bytes(c, compare->value_size);
+    }
+    for (uint32_t i = 0; i < txn->ops_count; i++) {
+        extend_op(&txn->ops[i], c, inner);
+    }
+    for (uint32_t i = 0; i < txn->else_count; i++) {
+        extend_op(&txn->else_ops[i], c, inner);
+    }
+}
+
+static void try_read(const struct state *s, const struct buf *txn)
+{
+    struct state_answer *answer = mem_zalloc(sizeof *answer);
+    uint64_t digest = state_digest(s);
+    struct state_result r;
+
+    state_read(s, txn->data, txn->size, &r, answer);
+    rd_assert(is_documented(r.code, 2) && state_digest(s) == digest);
+    answer_free(answer);
+}
+
 /* An entry that a leader could have made. */
-static void apply_built(struct world *w, struct cursor *c)
+static void apply_built(struct world *w, struct cursor *c, bool is_version_2)
 {
     struct state_txn *txn = mem_zalloc(sizeof *txn);
     struct buf bytes = BUF_INIT, entry = BUF_INIT;
@@ -312,11 +384,17 @@ static void apply_built(struct world *w, struct cursor *c)
     command.quota = cursor_u16(c);
     command.quota = command.quota & 1 ? UINT64_MAX : command.quota;
     build_txn(txn, c);
+    if (is_version_2) {
+        extend_txn(txn, c, &w->last);
+    }
     if (!c->bad && state_txn_encode(txn, &bytes) == 0) {
         command.txn = bytes.data;
         command.txn_size = bytes.size;
         state_command_encode(&command, &entry);
+        try_read(w->state, &bytes);
         apply(w, entry.data, entry.size);
+        w->last.size = 0;
+        buf_put(&w->last, bytes.data, bytes.size);
     }
     buf_done(&bytes);
     buf_done(&entry);
@@ -372,7 +450,7 @@ static void operate(struct world *w, struct cursor *c)
             renew_twin(w);
             break;
         default:
-            apply_built(w, c);
+            apply_built(w, c, what & VERSION_2);
         }
     }
     renew_twin(w);
@@ -386,11 +464,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (!(flags & FROM_STREAM) || take_pieces(&w, &c, flags & MAKE_RIGHT)) {
         check_sums(w.state);
+        state_set_history_bytes(w.state, 2000); /* the twin has less, which no entry may notice */
         w.twin = rebuild(&w);
         operate(&w, &c);
     }
     state_free(w.state);
     state_free(w.twin);
     state_rows_done(&w.rows);
+    buf_done(&w.last);
     return 0;
 }

@@ -195,6 +195,9 @@ void msgs_copy(const struct peer_msg *from, struct peer_msg *to)
     case PEER_CHANGE:
         to->change = mem_dup(from->change, sizeof *from->change);
         break;
+    case PEER_LEASES:
+        to->leases = mem_dup(from->leases, peer_leases_size(from->leases->count));
+        break;
     case PEER_CHANGE_REPLY:
         to->change_reply = mem_dup(from->change_reply, sizeof *from->change_reply);
         break;

@@ -33,9 +33,14 @@ int command_unanswered(struct ctl *ctl, const struct command *command, int code,
 int command_refused(const struct command *command, const struct admin_reply *reply,
                     struct ctl_error *e)
 {
+    static const char unknown[] = "unknown command '";
     const struct blob *m = reply->message;
 
-    if (m && m->size) {
+    if (m && m->size > strlen(unknown) && memcmp(m->data, unknown, strlen(unknown)) == 0) {
+        (void)ctl_fail(
+            e, reply->code,
+            "raftd is older than raftctl, and does not know this request: upgrade and restart it");
+    } else if (m && m->size) {
         (void)ctl_fail(e, reply->code, "%.*s", (int)m->size, (const char *)m->data);
     } else {
         (void)ctl_fail(e, reply->code, "%s%s", err_text(reply->code),
@@ -178,6 +183,18 @@ static int await(struct ctl *ctl, const struct command *command, uint64_t id, ui
     return code;
 }
 
+uint32_t command_timeout(const struct ctl *ctl, const struct invocation *inv)
+{
+    return (uint32_t)(inv->set[OPT_TIMEOUT] ? inv->number[OPT_TIMEOUT] : ctl->timeout_ms);
+}
+
+void command_name_request(const struct command *command, struct admin_request *req)
+{
+    if (!req->command[0]) {
+        memcpy(req->command, command->name, strlen(command->name) + 1);
+    }
+}
+
 int command_ask(struct ctl *ctl, const struct command *command, struct admin_request *req,
                 struct buf *out, struct ctl_error *e)
 {
@@ -189,7 +206,7 @@ int command_ask(struct ctl *ctl, const struct command *command, struct admin_req
     if (code) {
         return code;
     }
-    memcpy(req->command, command->name, strlen(command->name) + 1);
+    command_name_request(command, req);
     code = client_send(ctl->client, req, deadline, e);
     if (code) {
         /* Part of a frame may have been sent, so the connection cannot be used any more. */
@@ -219,8 +236,7 @@ static int judge(const struct ctl *ctl, const struct invocation *inv, const stru
 static int ask_once(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                     struct ctl_error *e)
 {
-    uint64_t timeout_ms = inv->set[OPT_TIMEOUT] ? inv->number[OPT_TIMEOUT] : ctl->timeout_ms;
-    struct admin_request req = {.timeout_ms = (uint32_t)timeout_ms};
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill ? inv->command->fill(ctl, inv, &req, e) : 0;
 
     if (code == 0) {
@@ -234,8 +250,8 @@ int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                  struct ctl_error *e)
 {
     struct buf answer = BUF_INIT;
-    int code = inv->set[OPT_PREFIX] ? inv->command->call_prefix(ctl, inv, &answer, e)
-                                    : ask_once(ctl, inv, &answer, e);
+    call_fn *call = inv->set[OPT_PREFIX] ? inv->command->call_prefix : inv->command->call;
+    int code = (call ? call : ask_once)(ctl, inv, &answer, e);
 
     *status = 0;
     if (code == 0 && inv->command->judge) {

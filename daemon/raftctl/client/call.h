@@ -21,6 +21,11 @@ int command_ask(struct ctl *ctl, const struct command *command, struct admin_req
 
 /* ---- For commands that send and receive by themselves ---- */
 
+/* A line of a batch may have a timeout of its own. */
+uint32_t command_timeout(const struct ctl *ctl, const struct invocation *inv);
+/* Give the request the name of the command, unless it has a name. */
+void command_name_request(const struct command *command, struct admin_request *req);
+
 /* Take the last reply to a request. 0 and its JSON text in `out` (may be NULL), or the error. */
 int command_reply(struct ctl *ctl, const struct command *command, const struct admin_reply *reply,
                   struct buf *out, struct ctl_error *e);

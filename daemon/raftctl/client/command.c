@@ -43,6 +43,11 @@ static const char *const elsewhere[][2] = {
     {"kv export", "export"},
     {"kv import", "import"},
     {"operator raft", "members"},
+    {"lease grant", "add-lease"},
+    {"lease keep-alive", "renew-lease"},
+    {"lease revoke", "remove-lease"},
+    {"lease", "leases"},
+    {"ttl", "leases"},
     {"delete", "del"},
     {"rm", "del"},
     {"unset", "del"},
@@ -54,6 +59,8 @@ static const char *const elsewhere[][2] = {
     {"peers", "members"},
     {"nodes", "members"},
     {"move-leader", "transfer"},
+    {"add", "add-server"},
+    {"remove", "remove-server"},
     {"join", "add-server"},
     {"leave", "remove-server"},
     {"force-leave", "remove-server"},
@@ -86,7 +93,7 @@ static const char *by_other_word(const char *name, const char *next)
     return NULL;
 }
 
-/* The command that begins with `name`, as remove-server with "remove". NULL: none, or several. */
+/* The command that begins with `name`, as replace-server with "replace". NULL: none, or several. */
 static const char *by_beginning(const struct command *table, const char *name)
 {
     const char *found = NULL;

@@ -17,8 +17,8 @@
 #include "raftctl/client/options.h"
 #include "wire/admin.h"
 
-/* Put arguments and options into the request. The caller sets its id, command and timeout. 0, or a
- * negative code and the error. */
+/* Put arguments and options into the request. The caller sets its id and timeout, and its command
+ * if that is still empty. 0, or a negative code and the error. */
 typedef int fill_fn(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
                     struct ctl_error *e);
 
@@ -26,6 +26,10 @@ typedef int fill_fn(const struct ctl *ctl, const struct invocation *inv, struct 
  * not send are left out. */
 typedef void render_fn(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
                        struct buf *out);
+
+/* Send many requests, and append one answer. 0, or a negative code and the error. */
+typedef int call_fn(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                    struct ctl_error *e);
 
 /* Run the whole command. Exit status, or a negative code and the error. */
 typedef int run_fn(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e);
@@ -67,10 +71,8 @@ struct command {
     const char *examples; /* whole lines; NULL: none */
     fill_fn *fill;        /* NULL: the request has no arguments */
     render_fn *render;
-    /* With --prefix: sends many requests, and appends one answer to `answer`. 0, or a negative
-     * code. */
-    int (*call_prefix)(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
-                       struct ctl_error *e);
+    call_fn *call;        /* NULL: it is one request */
+    call_fn *call_prefix; /* instead, with --prefix */
     /* Exit status or error for a well-formed answer; NULL: 0. */
     int (*judge)(const json_t *answer, struct ctl_error *e);
     /* Adds notes on stderr after the answer was printed. Not called in a batch. May be NULL. */

@@ -9,6 +9,7 @@
 #include "raftctl/client/answer.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/leases.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
 #include "state/command.h"
@@ -92,11 +93,27 @@ static int fill_conditions(const struct ctl *ctl, const struct invocation *inv,
     return 0;
 }
 
+static int fill_leased(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    static const char name[] = "put-leased";
+
+    if (inv->set[OPT_TTL] && inv->set[OPT_LEASE]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "a key has one lease: give --ttl for a new one, or --lease, but not both");
+    }
+    memcpy(req->command, name, sizeof name);
+    req->ttl_ms = inv->number[OPT_TTL];
+    return inv->set[OPT_LEASE] ? lease_id_read(inv->text[OPT_LEASE], &req->lease, e) : 0;
+}
+
 int fill_put(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
              struct ctl_error *e)
 {
     int code = fill_key(inv->args[0], req, e);
 
+    if (code == 0 && (inv->set[OPT_TTL] || inv->set[OPT_LEASE])) {
+        code = fill_leased(inv, req, e);
+    }
     if (code == 0) {
         code = fill_value(ctl, inv->args[1], req, e);
     }
@@ -128,9 +145,11 @@ int fill_list(const struct ctl *ctl, const struct invocation *inv, struct admin_
 void render_put(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
                 struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
-    buf_printf(out, "revision %" PRIu64 "\n", answer_number(answer, "revision", 0));
+    const char *lease = answer_text(answer, "lease");
+
+    lease_note_ttl(ctl, inv, answer);
+    buf_printf(out, "revision %" PRIu64 "%s%s\n", answer_number(answer, "revision", 0),
+               lease ? ", lease " : "", lease ? lease : "");
 }
 
 void render_get(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,

@@ -40,8 +40,13 @@ const struct option option_table[OPT_COUNT] = {
                        "keys and the sizes of their values"},
     [OPT_FROM] = {"from", 0, OPTION_TEXT, "KEY", 0, 0, NULL,
                   "begin with this key, or the next one"},
-    [OPT_PREFIX] = {"prefix", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                    "all keys that begin with KEY, one after the other"},
+    [OPT_PREFIX] = {"prefix", 0, OPTION_FLAG, NULL, 0, 0, NULL, "all keys that begin with KEY"},
+    [OPT_TTL] = {"ttl", 0, OPTION_DURATION, "D", 1, STATE_TTL_MAX_S * 1000, NULL,
+                 "a new lease, which expires D after its last renewal, as in 30s"},
+    [OPT_LEASE] = {"lease", 0, OPTION_TEXT, "LEASE", 0, 0, NULL,
+                   "the key is deleted when this lease ends"},
+    [OPT_AFTER] = {"after", 0, OPTION_NUMBER, "REVISION", 0, INT64_MAX, NULL,
+                   "begin with the changes after this revision (default: the current one)"},
     [OPT_FOR] = {"for", 0, OPTION_CHOICE, "has-leader|leader|voter|caught-up", 0, 0, wait_choices,
                  "has-leader: a leader is known; leader: this node leads; voter: this node is a "
                  "voter; caught-up: this node has applied all committed entries"},
@@ -148,8 +153,10 @@ static void take_duration(struct parser *p, const struct option *o, const char *
     uint64_t v = 0;
 
     if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
-        MISTAKE(p, "--%s: '%s' is not a duration of %dms to 24h with its unit, as in 500ms or 2s",
-                o->name, text, o->low > 0);
+        MISTAKE(p,
+                "--%s: '%s' is not a duration of %dms to %" PRIu64
+                "h with its unit, as in 500ms or 2s",
+                o->name, text, o->low > 0, o->high / 3600000);
         return;
     }
     *number = v;
@@ -331,8 +338,10 @@ static void take_argument(struct parser *p, const char *word)
         return;
     }
     if (inv->args_count == inv->command->args_max) {
+        const char *hint = strcmp(inv->command->name, "watch") == 0 ? " (for keys: watch-key)" : "";
+
         MISTAKE(p, "unexpected argument '%s'%s", word,
-                inv->args_count ? " (quote a value that has spaces)" : "");
+                inv->args_count ? " (quote a value that has spaces)" : hint);
         return;
     }
     inv->args[inv->args_count++] = word;

@@ -249,7 +249,7 @@ static int take_on(struct pipeline *p, const struct command *command, struct adm
     *s = (struct sent){.line = line, .command = command, .key = blob_ref(req->key)};
     s->size = req->value ? req->value->size : 0;
     p->bytes += s->size;
-    memcpy(req->command, command->name, strlen(command->name) + 1);
+    command_name_request(command, req);
     if (refused) {
         fail(p, s, refused);
     } else {

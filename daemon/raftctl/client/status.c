@@ -186,6 +186,27 @@ static void put_sizes(const json_t *disk, struct buf *out)
     buf_done(&line);
 }
 
+static void put_keys(const json_t *status, struct buf *out)
+{
+    const json_t *history = json_object_get(status, "history");
+    uint64_t level = answer_number(status, "level", 0);
+
+    if (level > 0) {
+        buf_printf(out,
+                   "keys      %" PRIu64 ", leases %" PRIu64 ", watches %" PRIu64 ", level %" PRIu64
+                   "\n",
+                   answer_number(status, "keys", 0), answer_number(status, "key_leases", 0),
+                   answer_number(status, "key_watches", 0), level);
+    }
+    if (level > 1) {
+        buf_printf(out, "history   from revision %" PRIu64,
+                   answer_number(history, "oldest_revision", 0));
+        put_bytes(history, "bytes", ", ", out);
+        put_bytes(history, "max_bytes", " of ", out);
+        buf_put_u8(out, '\n');
+    }
+}
+
 static void put_log(const json_t *status, struct buf *out)
 {
     const json_t *disk = json_object_get(status, "disk");
@@ -207,6 +228,7 @@ static void put_log(const json_t *status, struct buf *out)
     put_bytes(disk, "reserve_bytes", ", reserved ", out);
     buf_put_u8(out, '\n');
     put_sizes(disk, out);
+    put_keys(status, out);
 }
 
 static void put_days(const json_t *tls, const char *key, const char *what, struct buf *out)

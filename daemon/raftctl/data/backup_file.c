@@ -18,7 +18,8 @@
 static const char magic[12] = "raftd backup";
 
 enum {
-    FORMAT = 1,
+    FORMAT_MIN = 1,
+    FORMAT_MAX = 2,
     MAGIC_SIZE = sizeof magic + 4,
     FRAME_SIZE = 8,
     PIECE_MAX = 8 * 1024 * 1024, /* larger than any piece */
@@ -102,12 +103,13 @@ static int read_magic(struct reader *r)
     }
     struct cursor c = cursor_over(head + sizeof magic, 4);
     uint32_t format = cursor_u32(&c);
-    if (format != FORMAT) {
-        return ctl_fail(r->error, -RD_EINVALID,
-                        "%s has the format %" PRIu32
-                        ", and this raftctl reads format %d: use the version of raftctl that "
-                        "made it, or a newer one",
-                        r->name, format, FORMAT);
+    if (format < FORMAT_MIN || format > FORMAT_MAX) {
+        return ctl_fail(
+            r->error, -RD_EINVALID,
+            "%s has the format %" PRIu32
+            ", and this raftctl reads formats up to %d: use the version of raftctl that "
+            "made it, or a newer one",
+            r->name, format, FORMAT_MAX);
     }
     return 0;
 }
@@ -346,7 +348,7 @@ int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e
 {
     static const char suffix[] = ".XXXXXX.tmp";
     uint8_t head[MAGIC_SIZE];
-    uint32_t format = htole32(FORMAT);
+    uint32_t format = htole32(FORMAT_MIN);
     size_t size = strlen(path);
     int code = check_target(path, e);
 
@@ -401,6 +403,16 @@ static int sync_directory(const struct backup_writer *w, struct ctl_error *e)
                : 0;
 }
 
+/* The level is known only when all rows are read. False: see errno. */
+static bool set_format(const struct backup_writer *w, unsigned level)
+{
+    uint32_t format = htole32(level);
+
+    return level == FORMAT_MIN ||
+           (pwrite(w->fd, &format, sizeof format, sizeof magic) == sizeof format &&
+            fsync(w->fd) == 0);
+}
+
 int backup_commit(struct backup_writer *w, struct backup *out, struct ctl_error *e)
 {
     if (fsync(w->fd) != 0) {
@@ -410,7 +422,7 @@ int backup_commit(struct backup_writer *w, struct backup *out, struct ctl_error 
     if (code) {
         return code;
     }
-    if (rename(w->temporary, w->path) != 0) {
+    if (!set_format(w, state_level(out->state)) || rename(w->temporary, w->path) != 0) {
         code = cannot_write(w, errno, e);
     } else {
         unfinished = NULL;

@@ -85,7 +85,7 @@ static void random_uuid(struct uuid *out)
 
 static void fill_rows(struct plan *p)
 {
-    state_key_rows(p->backup.state, &p->rows);
+    state_data_rows(p->backup.state, &p->rows);
     p->store_rows = mem_alloc(p->rows.count * sizeof *p->store_rows);
     for (uint32_t i = 0; i < p->rows.count; i++) {
         const struct state_row *row = &p->rows.rows[i];
@@ -133,6 +133,7 @@ static int fill_beginning(struct plan *p, struct ctl_error *e)
                                            .digest = state_digest(p->backup.state)},
                                   .membership = membership_of,
                                   .arg = p,
+                                  .format = state_level(p->backup.state),
                                   .rows = p->store_rows,
                                   .rows_count = p->rows.count};
     random_uuid(&b->cluster);

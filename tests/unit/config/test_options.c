@@ -46,6 +46,7 @@ static void table_has_the_released_keys(void **state)
                                 "storage.log_keep_bytes=64M\n"
                                 "storage.stall_timeout=2s reloadable\n"
                                 "storage.state_max_bytes=256M\n"
+                                "storage.history_bytes=16M\n"
                                 "admin.socket=/run/raftd/raftd.sock\n"
                                 "admin.mode=0666\n"
                                 "admin.group=raftd\n"

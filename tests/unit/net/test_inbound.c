@@ -32,6 +32,8 @@ static void hello_is_answered_and_messages_arrive(void **state)
     struct peer_change_reply r = {.seq = 1, .step = PEER_CHANGE_DONE};
     struct peer_msg change = {.type = PEER_CHANGE, .change = &c};
     struct peer_msg change_reply = {.type = PEER_CHANGE_REPLY, .change_reply = &r};
+    struct peer_msg leases = {.type = PEER_LEASES,
+                              .leases = mem_zalloc(peer_leases_size(PEER_LEASES_MAX))};
 
     (void)state;
     world_init(&w);
@@ -44,12 +46,16 @@ static void hello_is_answered_and_messages_arrive(void **state)
     raw_send_msg(fd, &reply);
     raw_send_msg(fd, &change);
     raw_send_msg(fd, &change_reply);
-    until(&w, m->seen_count == 4);
+    leases.leases->count = PEER_LEASES_MAX;
+    raw_send_msg(fd, &leases);
+    peer_msg_done(&leases);
+    until(&w, m->seen_count == 5);
     assert_int_equal(m->seen[0].from, 2);
     assert_int_equal(m->seen[0].seq, 9);
     assert_int_equal(m->seen[1].type, PEER_FORWARD_REPLY);
     assert_int_equal(m->seen[2].type, PEER_CHANGE);
     assert_int_equal(m->seen[3].type, PEER_CHANGE_REPLY);
+    assert_int_equal(m->seen[4].type, PEER_LEASES);
     assert_int_equal(close(fd), 0);
     until(&w, world_stats(&w, 1).inbound == 0);
     world_done(&w);

@@ -102,6 +102,8 @@ void rig_forget_answers(struct rig *g)
 {
     for (uint32_t i = 0; i < g->answers_count; i++) {
         mem_free(g->answers[i].change);
+        mem_free(g->answers[i].leases);
+        answer_free(g->answers[i].found);
     }
     g->answers_count = 0;
 }
@@ -384,7 +386,9 @@ static void take_answers(struct rig *g, raft_id id, struct node_out *out)
         g->answered_by[g->answers_count] = id;
         g->answered_at[g->answers_count] = g->now;
         g->answers[g->answers_count++] = out->answers[i];
-        out->answers[i].change = NULL; /* the fixture owns it now */
+        out->answers[i].change = NULL; /* the fixture owns them now */
+        out->answers[i].leases = NULL;
+        out->answers[i].found = NULL;
     }
 }
 

@@ -78,7 +78,7 @@ static struct state *make_state(struct state_rows *rows)
         command.txn = bytes.data;
         command.txn_size = bytes.size;
         state_command_encode(&command, &entry);
-        state_apply(s, i, 1, entry.data, entry.size, &result, rows);
+        state_apply(s, i, 1, entry.data, entry.size, &result, rows, NULL);
         assert_int_equal(result.code, 0);
         buf_done(&bytes);
         buf_done(&entry);
@@ -272,9 +272,10 @@ static void other_files_are_refused(void **state)
     assert_string_equal(error.message, "the file is not a backup of raftd");
     text.size = 0;
     buf_put_str(&text, "raftd backup");
-    buf_put_u32(&text, 2);
+    buf_put_u32(&text, 3);
     assert_refused(&text, text.size);
-    assert_non_null(strstr(error.message, "has the format 2, and this raftctl reads format 1"));
+    assert_non_null(
+        strstr(error.message, "has the format 3, and this raftctl reads formats up to 2"));
     buf_done(&text);
     assert_int_equal(backup_load(dir, "the directory", &b, &error), -RD_EINVALID);
     assert_non_null(strstr(error.message, "cannot read the directory at byte 0"));

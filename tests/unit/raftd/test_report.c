@@ -83,6 +83,12 @@ static struct report_status sample_leader(void)
         .first = 1,
         .last = 21,
         .revision = 9,
+        .level = 2,
+        .keys = 5,
+        .leases = 4,
+        .key_watches = 3,
+        .history = {7, 6, 500},
+        .history_max_bytes = 4096,
         .digest_index = 20,
         .digest = 0x1f,
         .voters = 3,
@@ -129,7 +135,7 @@ static void test_status_of_a_leader(void **state)
            "\"node\":{\"id\":1,\"name\":\"n1\",\"store_id\":\"01010101010101010101010101010101\","
            "\"address\":\"10.0.0.1:7400\",\"listen\":null,\"only_local\":false,\"uri\":\"amqp://"
            "one\",\"http\":[],"
-           "\"protocol\":{\"min\":2,\"max\":3}},"
+           "\"protocol\":{\"min\":4,\"max\":4}},"
            "\"state\":\"leader\",\"is_leader\":true,\"role\":\"voter\",\"reason\":null,"
            "\"term\":7,\"fence\":7,\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\","
            "\"uri\":\"amqp://one\"},\"lease_remaining_ms\":390,\"leader_contact_ms\":0,"
@@ -139,6 +145,8 @@ static void test_status_of_a_leader(void **state)
            "\"revision\":9,\"membership\":{\"index\":1,\"pending\":false},"
            "\"digest\":{\"index\":20,\"value\":\"000000000000001f\"},"
            "\"quorum\":{\"voters\":3,\"need\":2,\"reachable\":3,\"failure_tolerance\":1},"
+           "\"level\":2,\"keys\":5,\"key_leases\":4,\"key_watches\":3,"
+           "\"history\":{\"oldest_revision\":7,\"changes\":6,\"bytes\":500,\"max_bytes\":4096},"
            "\"members\":[{\"id\":1,\"name\":\"n1\",\"address\":\"10.0.0.1:7400\","
            "\"uri\":\"amqp://one\",\"role\":\"voter\",\"auto_promote\":false,"
            "\"store_id\":\"01010101010101010101010101010101\",\"match_index\":21,\"lag\":0,"
@@ -164,6 +172,7 @@ static void test_status_of_an_unconfigured_node(void **state)
 {
     struct report_status s = {
         .cluster_name = "",
+        .level = 1,
         .id = 3,
         .name = "n3",
         .address = "",
@@ -183,7 +192,7 @@ static void test_status_of_an_unconfigured_node(void **state)
         "{\"schema\":\"raftd/1\",\"version\":\"0.1.0\",\"cluster\":{\"id\":null,\"name\":null},"
         "\"node\":{\"id\":3,\"name\":\"n3\",\"store_id\":\"03030303030303030303030303030303\","
         "\"address\":null,\"listen\":null,\"only_local\":false,\"uri\":null,\"http\":[],"
-        "\"protocol\":{\"min\":2,\"max\":3}},"
+        "\"protocol\":{\"min\":2,\"max\":4}},"
         "\"state\":\"unconfigured\",\"is_leader\":false,\"role\":null,"
         "\"reason\":\"waits for \\\"bootstrap\\\"\",\"term\":0,\"fence\":null,\"leader\":null,"
         "\"lease_remaining_ms\":0,\"leader_contact_ms\":null,"
@@ -193,6 +202,8 @@ static void test_status_of_an_unconfigured_node(void **state)
         "\"revision\":0,\"membership\":{\"index\":0,\"pending\":false},"
         "\"digest\":{\"index\":0,\"value\":\"0000000000000000\"},"
         "\"quorum\":{\"voters\":0,\"need\":0,\"reachable\":0,\"failure_tolerance\":0},"
+        "\"level\":1,\"keys\":0,\"key_leases\":0,\"key_watches\":0,"
+        "\"history\":{\"oldest_revision\":null,\"changes\":0,\"bytes\":0,\"max_bytes\":0},"
         "\"members\":[],"
         "\"tls\":null,"
         "\"disk\":{\"state\":\"stalled\",\"log_commit_p99_us\":0,\"log_bytes\":0,"
@@ -391,7 +402,7 @@ static void put(struct state *s, uint64_t index, const char *key, const void *va
         .txn = bytes.data,
         .txn_size = bytes.size};
     state_command_encode(&command, &entry);
-    state_apply(s, index, 1, entry.data, entry.size, &result, NULL);
+    state_apply(s, index, 1, entry.data, entry.size, &result, NULL, NULL);
     assert_int_equal(result.code, 0);
     buf_done(&bytes);
     buf_done(&entry);

@@ -112,6 +112,27 @@ static void txn_of(const struct admin_request *r, enum state_op_type type, struc
     assert_int_equal(txn->ops[0].type, type);
 }
 
+static void leases_and_watches_have_limits(void **state)
+{
+    static const struct {
+        const char *(*check)(const struct admin_request *r);
+        struct admin_request last_right, first_wrong;
+    } rows[] = {
+        {request_check_ttl, {.ttl_ms = 9000000000000}, {.ttl_ms = 9000000000001}},
+        {request_check_ttl, {.ttl_ms = 1}, {.ttl_ms = 1, .lease = 1}},
+        {request_check_lease, {.lease = INT64_MAX}, {.lease = INT64_MAX + 1ULL}},
+        {request_check_after, {.after = INT64_MAX}, {.after = INT64_MAX + 1ULL}},
+        {request_check_watch, {.prefix = true}, {.prefix = true, .after = UINT64_MAX}},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        assert_null(rows[i].check(&rows[i].last_right));
+        assert_non_null(rows[i].check(&rows[i].first_wrong));
+    }
+    assert_non_null(strstr(request_check_put(&rows[0].last_right), "put-leased"));
+}
+
 static void put_with_conditions(void **state)
 {
     struct admin_request r = {.key = blob_of("k"),
@@ -216,6 +237,7 @@ int main(void)
         cmocka_unit_test(wrong_requests),
         cmocka_unit_test(requests_for_keys),
         cmocka_unit_test(levels),
+        cmocka_unit_test(leases_and_watches_have_limits),
         cmocka_unit_test(put_with_conditions),
         cmocka_unit_test(put_and_del_without_conditions),
         cmocka_unit_test(a_change_ignores_the_rest),

@@ -231,8 +231,9 @@ static void test_each_command_checks_its_request(void **state)
         {"no-such",
          "error invalid: unknown command 'no-such': this raftd knows status, members, leader, "
          "is-leader, hold, release, watch, bootstrap, add-server, promote, demote, "
-         "remove-server, replace-server, set-address, step-down, transfer, put, get, del, "
-         "list, backup, log-level, reload"},
+         "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
+         "get, del, list, leases, add-lease, renew-lease, remove-lease, watch-key, backup, "
+         "log-level, reload"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
@@ -243,6 +244,12 @@ static void test_each_command_checks_its_request(void **state)
         {"put", "error invalid: a key is required"},
         {"get", "error invalid: a key is required"},
         {"del", "error invalid: a key is required"},
+        {"put-leased", "error invalid: lease: "},
+        {"add-lease", "error invalid: ttl_ms: "},
+        {"renew-lease", "error invalid: lease: "},
+        {"remove-lease", "error invalid: lease: "},
+        {"watch-key", "error invalid: a key is required"},
+        {"leases", "{\"leases\":[],\"more_after\":null}"},
         {"log-level", "error invalid: the level is one of error, "},
         {"hold", "{\"is_leader\":true"},
         {"release", "{}"},
@@ -305,7 +312,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 23);
+    assert_int_equal(count, 29);
 }
 
 static void test_a_member_is_named(void **state)

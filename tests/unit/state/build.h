@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "state/command.h"
+#include "state/kv.h"
 #include "state/state.h"
 
 static inline struct state_txn *txn_new(void)
@@ -17,19 +18,23 @@ static inline struct state_txn *txn_new(void)
     struct state_txn *txn = mem_alloc(sizeof *txn);
 
     memset(txn, 0xa5, sizeof *txn); /* no test may rely on the old content */
-    txn->compares_count = txn->ops_count = txn->else_count = 0;
+    state_txn_init(txn);
     return txn;
 }
 
 static inline struct state_op op_put(const char *key, const char *value)
 {
-    return (struct state_op){STATE_OP_PUT, (const uint8_t *)key, (uint16_t)strlen(key),
-                             (const uint8_t *)value, (uint32_t)strlen(value)};
+    return (struct state_op){.type = STATE_OP_PUT,
+                             .key = (const uint8_t *)key,
+                             .key_size = (uint16_t)strlen(key),
+                             .value = (const uint8_t *)value,
+                             .value_size = (uint32_t)strlen(value)};
 }
 
 static inline struct state_op op_delete(const char *key)
 {
-    return (struct state_op){STATE_OP_DELETE, (const uint8_t *)key, (uint16_t)strlen(key), NULL, 0};
+    return (struct state_op){
+        .type = STATE_OP_DELETE, .key = (const uint8_t *)key, .key_size = (uint16_t)strlen(key)};
 }
 
 static inline void txn_then(struct state_txn *txn, struct state_op op)
@@ -45,8 +50,35 @@ static inline void txn_else(struct state_txn *txn, struct state_op op)
 static inline void txn_if(struct state_txn *txn, enum state_compare_type type, const char *key,
                           uint64_t number)
 {
-    txn->compares[txn->compares_count++] =
-        (struct state_compare){type, (const uint8_t *)key, (uint16_t)strlen(key), number};
+    txn->compares[txn->compares_count++] = (struct state_compare){.type = type,
+                                                                  .key = (const uint8_t *)key,
+                                                                  .key_size = (uint16_t)strlen(key),
+                                                                  .number = number};
+}
+
+/* Puts the next version of a key into a map that belongs to no state. */
+static inline struct kv_item *map_put(struct kv_map *m, const struct state_op *op,
+                                      uint64_t revision)
+{
+    struct kv_item *old = kv_find(m, op->key, op->key_size);
+    const struct state_kv kv = {.key = op->key,
+                                .key_size = op->key_size,
+                                .value = op->value,
+                                .value_size = op->value_size,
+                                .create_revision = old ? old->create_revision : revision,
+                                .mod_revision = revision,
+                                .version = old ? old->version + 1 : 1};
+    struct kv_item *item = kv_item_new(&kv);
+
+    kv_replace(m, old, item);
+    kv_unref(old);
+    return item;
+}
+
+static inline void map_remove(struct kv_map *m, struct kv_item *item)
+{
+    kv_replace(m, item, NULL);
+    kv_unref(item);
 }
 
 /* A state, its rows, and the position of its log. */
@@ -96,9 +128,9 @@ static inline struct state_result world_apply(struct world *w, const struct requ
 
     memset(&result, 0x5a, sizeof result);
     state_rows_clear(&w->rows);
-    state_apply(w->state, ++w->index, w->term, entry.data, entry.size, &result, &w->rows);
+    state_apply(w->state, ++w->index, w->term, entry.data, entry.size, &result, &w->rows, NULL);
     buf_done(&entry);
-    txn->compares_count = txn->ops_count = txn->else_count = 0;
+    state_txn_init(txn);
     return result;
 }
 

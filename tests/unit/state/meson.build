@@ -1,7 +1,8 @@
 # unit tests of state
-foreach file : ['command', 'kv', 'model', 'rows', 'state', 'stream', 'window']
+state_test_sources = {'model': files('draw.c', 'model.c')}
+foreach file : ['command', 'kv', 'level_2', 'model', 'rows', 'state', 'stream', 'window']
   test('state/' + file,
-    executable('test_state_' + file, 'test_' + file + '.c', dependencies: [state, cmocka],
-      include_directories: inc, c_args: warnings),
+    executable('test_state_' + file, 'test_' + file + '.c', state_test_sources.get(file, []),
+      dependencies: [state, cmocka], include_directories: inc, c_args: warnings),
     timeout: 60)
 endforeach

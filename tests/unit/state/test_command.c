@@ -144,7 +144,8 @@ static void txn_unknown_bytes_are_refused(void **unused)
 {
     (void)unused;
     assert_int_equal(decode_damaged(0, 0), -RD_EINVALID); /* version */
-    assert_int_equal(decode_damaged(0, 2), -RD_EINVALID);
+    assert_int_equal(decode_damaged(0, 3), -RD_EINVALID);
+    assert_int_not_equal(decode_damaged(0, 2), 0);            /* version 2 has another layout */
     assert_int_equal(decode_damaged(1, 129), -RD_ETOO_LARGE); /* counts */
     assert_int_equal(decode_damaged(3, 129), -RD_ETOO_LARGE);
     assert_int_equal(decode_damaged(6, 1), -RD_ETOO_LARGE);
@@ -200,7 +201,7 @@ static void assert_not_encoded(struct state_txn *txn, int code)
     assert_int_equal(state_txn_encode(txn, &out), code);
     assert_int_equal(out.size, 0);
     buf_done(&out);
-    txn->compares_count = txn->ops_count = txn->else_count = 0;
+    state_txn_init(txn);
 }
 
 static void txn_encode_refuses_invalid_transactions(void **unused)
@@ -214,10 +215,10 @@ static void txn_encode_refuses_invalid_transactions(void **unused)
     assert_not_encoded(txn, -RD_EINVALID);
     txn_if(txn, STATE_COMPARE_VERSION, "", 1);
     assert_not_encoded(txn, -RD_EINVALID);
-    txn_if(txn, (enum state_compare_type)4, "k", 1);
+    txn_if(txn, (enum state_compare_type)7, "k", 1);
     assert_not_encoded(txn, -RD_EINVALID);
     txn_then(txn, op_put("k", "v"));
-    txn->ops[0].type = (enum state_op_type)3;
+    txn->ops[0].type = (enum state_op_type)7;
     assert_not_encoded(txn, -RD_EINVALID);
     mem_free(txn);
 }

@@ -1,3 +1,4 @@
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +18,7 @@ static struct kv_item *put(struct kv_map *m, const char *key, const char *value,
 {
     struct state_op op = op_put(key, value);
 
-    return kv_put(m, &op, revision);
+    return map_put(m, &op, revision);
 }
 
 static void put_keeps_revisions_and_version(void **unused)
@@ -30,11 +31,12 @@ static void put_keeps_revisions_and_version(void **unused)
     assert_int_equal(item->create_revision, 5);
     assert_int_equal(item->mod_revision, 5);
     assert_int_equal(item->version, 1);
-    assert_ptr_equal(put(&m, "k", "a longer value than before", 9), item);
+    item = put(&m, "k", "a longer value than before", 9);
+    assert_ptr_equal(kv_find(&m, "k", 1), item);
     assert_int_equal(item->create_revision, 5);
     assert_int_equal(item->mod_revision, 9);
     assert_int_equal(item->version, 2);
-    assert_memory_equal(item->value, "a longer value than before", item->value_size);
+    assert_memory_equal(kv_value(item), "a longer value than before", item->value_size);
     kv_map_done(&m);
 }
 
@@ -50,9 +52,9 @@ static void count_bytes_and_digest_return_to_zero(void **unused)
     uint64_t digest = m.digest;
     put(&m, "other", "", 2);
     assert_int_equal(m.bytes, 2 * STATE_KEY_COST + 3 + 5 + 5);
-    kv_remove(&m, kv_find(&m, "other", 5));
+    map_remove(&m, kv_find(&m, "other", 5));
     assert_true(m.digest == digest);
-    kv_remove(&m, kv_find(&m, "key", 3));
+    map_remove(&m, kv_find(&m, "key", 3));
     assert_int_equal(m.count, 0);
     assert_int_equal(m.bytes, 0);
     assert_true(m.digest == 0);
@@ -131,12 +133,12 @@ static void values_fit_their_memory(void **unused)
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         memset(value, (int)('a' + i), sizes[i]);
         value[sizes[i]] = 0;
-        const struct kv_item *item = put(&m, "k", value, i + 1);
+        struct kv_item *item = put(&m, "k", value, i + 1);
         assert_int_equal(item->value_size, sizes[i]);
         if (sizes[i]) {
-            assert_memory_equal(item->value, value, sizes[i]);
+            assert_memory_equal(kv_value(item), value, sizes[i]);
         }
-        assert_in_range(item->value_capacity, sizes[i], 2 * sizes[i] + 200);
+        assert_in_range(malloc_usable_size(item) - sizeof *item, sizes[i], 2 * sizes[i] + 200);
     }
     assert_int_equal(m.bytes, STATE_KEY_COST + 1);
     kv_map_done(&m);
@@ -157,9 +159,9 @@ static void keys_are_ordered_by_bytes(void **unused)
     kv_map_init(&m);
     for (size_t i = 0; i < COUNT; i++) {
         size_t at = (i * 5) % COUNT;
-        struct state_op op = {STATE_OP_PUT, (const uint8_t *)keys[at].bytes,
-                              (uint16_t)keys[at].size, NULL, 0};
-        kv_put(&m, &op, i + 1);
+        struct state_op op = {.key = (const uint8_t *)keys[at].bytes,
+                              .key_size = (uint16_t)keys[at].size};
+        map_put(&m, &op, i + 1);
     }
     struct kv_item *item = kv_lower_bound(&m, NULL, 0);
     for (size_t i = 0; i < COUNT; i++, item = kv_next(item)) {
@@ -194,7 +196,7 @@ static void many_keys_stay_in_order(void **unused)
         snprintf(key, sizeof key, "key%04u", (unsigned)prng_range(&p, 0, KEYS));
         struct kv_item *item = kv_find(&m, key, strlen(key));
         if (item && prng_chance(&p, 500000)) {
-            kv_remove(&m, item);
+            map_remove(&m, item);
         } else {
             put(&m, key, key, i + 1);
         }

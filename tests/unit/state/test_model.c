@@ -1,5 +1,5 @@
-/* The state is compared with a model that is too simple to be wrong: arrays that are searched
- * from the start, and whole copies instead of undo. Every run prints its seed. */
+/* Two states are compared with the model. The first applies every entry and gives rows. The second
+ * sometimes misses entries, and is rebuilt from these rows. A seed as the argument repeats one run. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,216 +11,59 @@
 
 #include "base/prng.h"
 #include "build.h"
+#include "draw.h"
 
-enum { KEYS = 24, NODES = 3, RESULTS_MAX = 8000, ROWS_MAX = 16000, STEPS = 6000 };
-
-/* ---- The model ---- */
-
-struct model_key {
-    bool present;
-    size_t value_size;
-    uint8_t value[64];
-    uint64_t created, modified, version;
+enum {
+    SEED_LEVEL_1 = 0x5eed0100, /* these runs stay at level 1 */
+    SEED_LEVEL_2 = 0x5eed0106,
+    SEED_END = SEED_LEVEL_2 + 1000000 / STEPS,
+    ROWS_MAX = (NODES + 1) * STATE_WINDOW_MAX,
+    EVENTS_MAX = 4 * STEPS,
+    WATCHERS = 10,
 };
 
-struct model_result {
-    uint64_t seq;
-    struct state_result result;
-};
+/* ---- Outcomes: the test checks that all of them occurred ---- */
 
-struct model_origin {
-    uint64_t incarnation, floor;
-    unsigned count;
-    struct model_result results[RESULTS_MAX];
-};
+/* clang-format off */
+#define OUTCOMES(X) \
+    X(done) X(other_branch) X(repeated) X(conflict) X(stale) X(space) X(dropped) X(invalid) \
+    X(no_lease) X(lease_exists) X(not_found) X(compacted) X(future) X(past_read) X(limited) \
+    X(previous) X(span_delete) X(grant) X(revoked_keys) X(nested_else) X(deepest) X(put_event) \
+    X(delete_event) X(rebuilt_event) X(future_start) X(later) X(cancelled) X(long_idle) \
+    X(restart) X(same_revision) X(next_revision) X(gap)
+/* clang-format on */
+#define FIELD(name) unsigned name;
 
-struct model {
-    uint64_t revision;
-    struct model_key keys[KEYS];
-    struct model_origin origins[NODES + 1];
-};
+static struct outcomes {
+    OUTCOMES(FIELD)
+} seen;
 
-/* The keys, in byte order. */
-struct key_name {
-    size_t size;
-    uint8_t bytes[STATE_KEY_MAX];
-};
-static struct key_name names[KEYS];
-static const uint8_t alphabet[] = {0, 'a', 0xff};
-
-static int name_compare(const void *left, const void *right)
+static void count_result(const struct state_result *r)
 {
-    const struct key_name *a = left, *b = right;
-    int order = memcmp(a->bytes, b->bytes, a->size < b->size ? a->size : b->size);
-
-    return order ? order : (int)a->size - (int)b->size;
+    seen.repeated += r->repeated;
+    seen.done += r->code == 0 && r->succeeded;
+    seen.other_branch += r->code == 0 && !r->succeeded;
+    seen.conflict += r->code == -RD_ECONFLICT;
+    seen.stale += r->code == -RD_ESTALE_FENCE;
+    seen.space += r->code == -RD_ENO_SPACE;
+    seen.dropped += r->code == -RD_EUNKNOWN_OUTCOME;
+    seen.invalid += r->code == -RD_EINVALID;
+    seen.no_lease += r->code == -RD_ENO_LEASE;
+    seen.lease_exists += r->code == -RD_ELEASE_EXISTS;
+    seen.not_found += r->code == -RD_ENOT_FOUND;
+    seen.compacted += r->code == -RD_ECOMPACTED;
+    seen.future += r->code == -RD_EFUTURE;
 }
 
-static void names_make(struct prng *p)
+static void count_step(const struct answer_step *step)
 {
-    for (unsigned i = 0; i < KEYS; i++) {
-        struct key_name *n = &names[i];
-        /* few different bytes, so that many keys share a prefix; the number makes them unique */
-        n->size = i == 0 ? STATE_KEY_MAX : prng_range(p, 1, 7);
-        for (size_t at = 0; at < n->size; at++) {
-            n->bytes[at] = alphabet[prng_range(p, 0, sizeof alphabet)];
-        }
-        n->bytes[n->size - 1] = (uint8_t)(i * 10);
-    }
-    qsort(names, KEYS, sizeof *names, name_compare);
-}
-
-static uint64_t model_bytes(const struct model_key *keys)
-{
-    uint64_t bytes = 0;
-
-    for (unsigned i = 0; i < KEYS; i++) {
-        bytes += keys[i].present ? names[i].size + keys[i].value_size + STATE_KEY_COST : 0;
-    }
-    return bytes;
-}
-
-static unsigned model_key_of(const uint8_t *key, size_t size)
-{
-    for (unsigned i = 0; i < KEYS; i++) {
-        if (names[i].size == size && memcmp(names[i].bytes, key, size) == 0) {
-            return i;
-        }
-    }
-    abort();
-}
-
-static bool model_compares(const struct model *m, const struct state_txn *txn, uint64_t term,
-                           struct state_result *r)
-{
-    for (uint32_t i = 0; i < txn->compares_count; i++) {
-        const struct state_compare *c = &txn->compares[i];
-        const struct model_key *k =
-            c->type == STATE_COMPARE_TERM ? NULL : &m->keys[model_key_of(c->key, c->key_size)];
-        uint64_t found = !k                                 ? term
-                         : !k->present                      ? 0
-                         : c->type == STATE_COMPARE_VERSION ? k->version
-                                                            : k->modified;
-        if (found != c->number) {
-            if (txn->else_count == 0) {
-                r->code = k ? -RD_ECONFLICT : -RD_ESTALE_FENCE;
-                r->actual = found;
-            }
-            return false;
-        }
-    }
-    return true;
-}
-
-static void model_op(struct model_key *k, const struct state_op *op, uint64_t revision,
-                     struct state_result *r, bool *changed)
-{
-    if (op->type == STATE_OP_DELETE) {
-        r->deleted += k->present;
-        *changed |= k->present;
-        *k = (struct model_key){0};
-        return;
-    }
-    k->created = k->present ? k->created : revision;
-    k->present = true;
-    k->modified = revision;
-    k->version++;
-    k->value_size = op->value_size;
-    memcpy(k->value, op->value, op->value_size);
-    *changed = true;
-}
-
-static void model_txn(struct model *m, const struct state_txn *txn, uint64_t term, uint64_t quota,
-                      struct state_result *r)
-{
-    struct model_key after[KEYS];
-    struct state_result done = *r;
-    bool changed = false;
-    bool holds = model_compares(m, txn, term, r);
-
-    if (r->code) {
-        return;
-    }
-    memcpy(after, m->keys, sizeof after);
-    for (uint32_t i = 0; i < (holds ? txn->ops_count : txn->else_count); i++) {
-        const struct state_op *op = holds ? &txn->ops[i] : &txn->else_ops[i];
-        model_op(&after[model_key_of(op->key, op->key_size)], op, m->revision + 1, &done, &changed);
-    }
-    uint64_t before = model_bytes(m->keys), bytes = model_bytes(after);
-    if (bytes > quota && bytes > before) {
-        r->code = -RD_ENO_SPACE;
-        r->actual = bytes;
-        return;
-    }
-    memcpy(m->keys, after, sizeof after);
-    m->revision += changed;
-    *r = done;
-    r->revision = m->revision;
-    r->succeeded = holds;
-}
-
-/* True: `r` is already the answer. */
-static bool model_window(struct model *m, const struct request_id *id, struct state_result *r)
-{
-    struct model_origin *o = &m->origins[id->node];
-
-    if (id->seq == 0 || (id->seq >= id->floor && id->seq - id->floor >= STATE_WINDOW_MAX)) {
-        r->code = -RD_EINVALID;
-        return true;
-    }
-    if (id->incarnation < o->incarnation || id->seq < id->floor ||
-        (id->incarnation == o->incarnation && id->seq < o->floor)) {
-        r->code = -RD_EUNKNOWN_OUTCOME;
-        return true;
-    }
-    if (id->incarnation > o->incarnation) {
-        return false;
-    }
-    for (unsigned i = 0; i < o->count; i++) {
-        if (o->results[i].seq == id->seq) {
-            *r = o->results[i].result;
-            r->repeated = true;
-            return true;
-        }
-    }
-    return false;
-}
-
-static void model_remember(struct model *m, const struct request_id *id,
-                           const struct state_result *r)
-{
-    struct model_origin *o = &m->origins[id->node];
-
-    if (id->incarnation > o->incarnation) {
-        o->incarnation = id->incarnation;
-        o->floor = 0;
-        o->count = 0;
-    }
-    o->floor = id->floor > o->floor ? id->floor : o->floor;
-    for (unsigned i = 0; i < o->count;) {
-        if (o->results[i].seq < o->floor) {
-            o->results[i] = o->results[--o->count];
-        } else {
-            i++;
-        }
-    }
-    assert_true(o->count < RESULTS_MAX);
-    o->results[o->count++] = (struct model_result){id->seq, *r};
-}
-
-static struct state_result model_apply(struct model *m, uint64_t index, uint64_t term,
-                                       uint64_t quota, const struct request_id *id,
-                                       const struct state_txn *txn)
-{
-    struct state_result r = {.revision = m->revision, .index = index, .term = term};
-
-    if (id->node == 0) {
-        model_txn(m, txn, term, quota, &r);
-    } else if (!model_window(m, id, &r)) {
-        model_txn(m, txn, term, quota, &r);
-        model_remember(m, id, &r);
-    }
-    return r;
+    seen.limited += step->more;
+    seen.previous += step->type != STATE_OP_RANGE && step->keys > 0;
+    seen.span_delete += step->type == STATE_OP_DELETE && step->count > 1;
+    seen.grant += step->type == STATE_OP_GRANT;
+    seen.revoked_keys += step->type == STATE_OP_REVOKE && step->count > 1;
+    seen.nested_else += step->type == STATE_OP_TXN && !step->succeeded;
+    seen.deepest += step->depth == STATE_DEPTH_MAX;
 }
 
 /* ---- What a store would hold ---- */
@@ -230,28 +73,46 @@ struct kept_row {
     uint8_t key[1 + STATE_KEY_MAX], value[128];
 };
 
-struct kept {
-    unsigned count;
+struct kept { /* each row key has its own place */
     struct kept_row rows[ROWS_MAX];
+    bool exists[ROWS_MAX];
+    unsigned count, used[ROWS_MAX];
 };
+
+static unsigned kept_place(const uint8_t *key, size_t size)
+{
+    switch (key[0]) {
+    case 'k':
+        return model_key_of(key + 1, size - 1);
+    case 'd':
+        return KEYS + model_key_of(key + 1, size - 1);
+    case 'm':
+        return 2 * KEYS;
+    case 'l':
+        return 2U * KEYS + key[8];
+    default:
+        return (unsigned)(key[4] * STATE_WINDOW_MAX + key[5] * 256 + key[6]);
+    }
+}
 
 static void kept_take(struct kept *k, const struct state_rows *rows)
 {
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct state_row *row = &rows->rows[i];
         const uint8_t *key = rows->bytes.data + row->key_at;
-        unsigned at = 0;
-        while (at < k->count && (k->rows[at].key_size != row->key_size ||
-                                 memcmp(k->rows[at].key, key, row->key_size) != 0)) {
-            at++;
-        }
+        unsigned at = kept_place(key, row->key_size);
+
+        assert_true(at < ROWS_MAX);
+        /* One transaction may grant and revoke a lease. */
+        assert_true(!row->deleted || k->exists[at] || key[0] == 'l');
+        k->exists[at] = !row->deleted;
         if (row->deleted) {
-            assert_true(at < k->count);
-            k->rows[at] = k->rows[--k->count];
             continue;
         }
-        k->count += at == k->count;
-        assert_true(k->count <= ROWS_MAX && row->value_size <= sizeof k->rows[at].value);
+        if (k->rows[at].key_size == 0) {
+            k->used[k->count++] = at;
+        }
+        assert_true(row->value_size <= sizeof k->rows[at].value);
         k->rows[at].key_size = row->key_size;
         k->rows[at].value_size = row->value_size;
         memcpy(k->rows[at].key, key, row->key_size);
@@ -260,150 +121,90 @@ static void kept_take(struct kept *k, const struct state_rows *rows)
 }
 
 /* A new state from the rows, loaded in random order. */
-static struct state *kept_load(struct kept *k, struct prng *p, const struct state *like,
-                               uint64_t term)
+static struct state *kept_load(struct kept *k, struct prng *p, const struct state *like)
 {
     struct state *s = state_new();
 
-    for (unsigned i = k->count; i > 1; i--) {
+    for (unsigned i = k->count; i > 0; i--) {
         uint64_t other = prng_range(p, 0, i);
-        struct kept_row row = k->rows[i - 1];
-        k->rows[i - 1] = k->rows[other];
-        k->rows[other] = row;
+        unsigned at = k->used[other];
+        const struct kept_row *row = &k->rows[at];
+
+        k->used[other] = k->used[i - 1];
+        k->used[i - 1] = at;
+        if (k->exists[at]) {
+            assert_int_equal(
+                state_load_row(s, row->key, row->key_size, row->value, row->value_size), 0);
+        }
     }
-    for (unsigned i = 0; i < k->count; i++) {
-        const struct kept_row *row = &k->rows[i];
-        assert_int_equal(state_load_row(s, row->key, row->key_size, row->value, row->value_size),
-                         0);
-    }
-    assert_int_equal(
-        state_load_done(s, state_index(like), term, state_revision(like), state_digest(like)), 0);
+    assert_int_equal(state_load_done(s, state_index(like), state_term(like), state_revision(like),
+                                     state_digest(like)),
+                     0);
     return s;
-}
-
-/* ---- Random requests ---- */
-
-struct origin { /* the window as its node sees it */
-    uint64_t incarnation, seq, floor;
-};
-
-static struct request_id random_id(struct prng *p, struct origin *origins)
-{
-    uint32_t node = (uint32_t)prng_range(p, 0, NODES + 1);
-    struct origin *o = &origins[node];
-    struct request_id id = {.node = node};
-
-    if (prng_chance(p, 4000)) { /* the process restarts */
-        *o = (struct origin){o->incarnation + 1, 0, 1};
-    }
-    o->seq++;
-    if (prng_chance(p, 300000)) {
-        o->floor = prng_range(p, o->floor, o->seq + 1);
-    }
-    if (prng_chance(p, 2000)) { /* a long silence */
-        o->seq += prng_range(p, 0, 6000);
-        o->floor = prng_range(p, o->seq > 4000 ? o->seq - 4000 : 1, o->seq + 1);
-    }
-    id.incarnation = o->incarnation;
-    id.seq = o->seq;
-    id.floor = o->floor;
-    if (prng_chance(p, 150000)) { /* an earlier process, or the current one again */
-        id.seq = o->seq - prng_range(p, 0, o->seq < 60 ? o->seq : 60);
-        id.floor = prng_chance(p, 500000) ? o->floor : 1;
-        id.incarnation -= prng_chance(p, 50000) && id.incarnation > 1;
-    }
-    return id;
-}
-
-static uint64_t random_number(struct prng *p, const struct model *m, unsigned key,
-                              enum state_compare_type type, uint64_t term)
-{
-    if (prng_chance(p, 150000)) {
-        return prng_range(p, 0, 4);
-    }
-    if (type == STATE_COMPARE_TERM) {
-        return term;
-    }
-    return type == STATE_COMPARE_VERSION ? m->keys[key].version : m->keys[key].modified;
-}
-
-static struct state_op random_op(struct prng *p)
-{
-    static const uint8_t values[64] = "values of sixty-four bytes, of which each write takes some";
-    const struct key_name *name = &names[prng_range(p, 0, KEYS)];
-    struct state_op op = {.type = STATE_OP_DELETE, .key = name->bytes};
-
-    op.key_size = (uint16_t)name->size;
-    if (prng_chance(p, 600000)) {
-        op.type = STATE_OP_PUT;
-        op.value_size = (uint32_t)prng_range(p, 0, 60);
-        op.value = values + prng_range(p, 0, sizeof values - op.value_size);
-    }
-    return op;
-}
-
-static void random_txn(struct prng *p, const struct model *m, uint64_t term, struct state_txn *txn)
-{
-    txn->compares_count = txn->ops_count = txn->else_count = 0;
-    while (prng_chance(p, 300000)) {
-        enum state_compare_type type =
-            (enum state_compare_type)prng_range(p, 1, STATE_COMPARE_TERM + 1);
-        unsigned key = (unsigned)prng_range(p, 0, KEYS);
-        txn->compares[txn->compares_count++] =
-            (struct state_compare){type, names[key].bytes, (uint16_t)names[key].size,
-                                   random_number(p, m, key, type, term)};
-    }
-    do {
-        txn_then(txn, random_op(p));
-    } while (prng_chance(p, 500000));
-    while (prng_chance(p, 250000)) {
-        txn_else(txn, random_op(p));
-    }
 }
 
 /* ---- The comparison ---- */
 
-struct walk {
-    const struct model *m;
-    unsigned at, seen;
+static void assert_same_kv(const struct state_kv *a, const struct state_kv *b)
+{
+    assert_true(a->key_size == b->key_size && a->value_size == b->value_size);
+    assert_true(a->key_size == 0 || memcmp(a->key, b->key, a->key_size) == 0);
+    assert_true(a->value_size == 0 || memcmp(a->value, b->value, a->value_size) == 0);
+    assert_true(a->create_revision == b->create_revision && a->mod_revision == b->mod_revision);
+    assert_true(a->version == b->version && a->lease == b->lease);
+}
+
+struct listing {
+    struct state_kv keys[KEYS];
+    unsigned count;
 };
 
-static bool walk_key(void *arg, const struct state_kv *kv)
+static bool listing_add(void *arg, const struct state_kv *kv)
 {
-    struct walk *w = arg;
+    struct listing *l = arg;
 
-    while (w->at < KEYS && !w->m->keys[w->at].present) {
-        w->at++;
-    }
-    assert_true(w->at < KEYS);
-    const struct model_key *k = &w->m->keys[w->at];
-    assert_int_equal(kv->key_size, names[w->at].size);
-    assert_memory_equal(kv->key, names[w->at].bytes, kv->key_size);
-    assert_int_equal(kv->value_size, k->value_size);
-    if (k->value_size) {
-        assert_memory_equal(kv->value, k->value, k->value_size);
-    }
-    assert_int_equal(kv->create_revision, k->created);
-    assert_int_equal(kv->mod_revision, k->modified);
-    assert_int_equal(kv->version, k->version);
-    w->at++;
-    w->seen++;
+    assert_true(l->count < KEYS);
+    l->keys[l->count++] = *kv;
     return true;
 }
 
-static void assert_same_keys(const struct model *m, const struct state *s)
+/* Compares the keys of a lease, or all keys if it is 0. Returns their number. */
+static unsigned assert_same_keys(const struct model *m, const struct state *s, uint64_t lease)
 {
-    struct walk w = {.m = m};
-    unsigned present = 0;
+    struct listing l = {0};
+    unsigned count = 0;
 
-    for (unsigned i = 0; i < KEYS; i++) {
-        present += m->keys[i].present;
+    if (lease) {
+        state_each_leased(s, lease, listing_add, &l);
+    } else {
+        state_each(s, NULL, 0, NULL, 0, listing_add, &l);
     }
-    state_each(s, NULL, 0, NULL, 0, walk_key, &w);
-    assert_int_equal(w.seen, present);
-    assert_int_equal(state_keys(s), present);
-    assert_int_equal(state_bytes(s), model_bytes(m->keys));
+    for (const struct state_kv *kv = m->now.keys; kv < m->now.keys + KEYS; kv++) {
+        if (kv->key && (lease == 0 || kv->lease == lease)) {
+            assert_same_kv(&l.keys[count++], kv);
+        }
+    }
+    assert_int_equal(l.count, count);
+    return count;
+}
+
+static void assert_same_data(const struct model *m, const struct state *s)
+{
+    unsigned leases = 0;
+
+    for (uint64_t id = 1; id <= LEASES; id++) {
+        const struct state_lease *a = state_lease(s, id), *b = &m->now.leases[id];
+
+        assert_int_equal(a ? a->id : 0, b->id);
+        assert_true(!a || (a->ttl_s == b->ttl_s && a->granted == b->granted && !a->ended));
+        assert_same_keys(m, s, id);
+        leases += a != NULL;
+    }
+    assert_int_equal(state_leases(s), leases);
+    assert_int_equal(state_keys(s), assert_same_keys(m, s, 0));
+    assert_int_equal(state_bytes(s), model_bytes(&m->now));
     assert_int_equal(state_revision(s), m->revision);
+    assert_int_equal(state_level(s), m->level);
 }
 
 static void assert_same_result(const struct state_result *a, const struct state_result *b)
@@ -418,110 +219,437 @@ static void assert_same_result(const struct state_result *a, const struct state_
     assert_int_equal(a->deleted, b->deleted);
 }
 
-/* Counts each outcome, so that the test can check that all of them occurred. */
-struct outcomes {
-    unsigned done, other_branch, repeated, conflict, stale, space, dropped, invalid;
+static void assert_same_answer(const struct model *m, const struct state_answer *answer)
+{
+    assert_int_equal(answer->steps_count, m->steps_count);
+    assert_int_equal(answer->keys_count, m->found_count);
+    for (uint32_t i = 0; i < m->steps_count; i++) {
+        const struct answer_step *a = &answer->steps[i], *b = &m->steps[i];
+
+        assert_true(a->type == b->type && a->depth == b->depth && a->succeeded == b->succeeded);
+        assert_true(a->more == b->more && a->count == b->count);
+        assert_true(a->first == b->first && a->keys == b->keys);
+        count_step(a);
+    }
+    for (uint32_t i = 0; i < m->found_count; i++) {
+        struct state_kv kv = answer_key(answer, i);
+        assert_same_kv(&kv, &m->found[i]);
+    }
+}
+
+/* ---- What each node has for itself: history and watches ---- */
+
+struct watcher {
+    struct watch *watch;
+    struct watch_wish wish; /* `start` is never 0 */
+    uint32_t pace;          /* chance per million that it reads in a step */
+    unsigned at;            /* it needs no event before this one */
+    uint64_t from; /* unless it is idle, it may be cancelled when this revision is dropped */
+    bool idle, taken;
 };
 
-static void outcomes_count(struct outcomes *o, const struct state_result *r)
+struct node {
+    struct state *state;
+    struct watch_event
+        events[EVENTS_MAX]; /* all of level 2; the history has those from `first` on */
+    unsigned first, count;
+    uint64_t oldest, bytes, bytes_max;
+    struct watcher watchers[WATCHERS];
+};
+
+static void node_add(struct node *n, struct watch_event event)
 {
-    o->repeated += r->repeated;
-    o->done += r->code == 0 && r->succeeded;
-    o->other_branch += r->code == 0 && !r->succeeded;
-    o->conflict += r->code == -RD_ECONFLICT;
-    o->stale += r->code == -RD_ESTALE_FENCE;
-    o->space += r->code == -RD_ENO_SPACE;
-    o->dropped += r->code == -RD_EUNKNOWN_OUTCOME;
-    o->invalid += r->code == -RD_EINVALID;
+    assert_true(n->count < EVENTS_MAX);
+    n->events[n->count++] = event;
+    n->bytes += STATE_CHANGE_COST + model_cost(&event.previous);
 }
+
+static void node_check_history(struct node *n, uint64_t newest)
+{
+    struct state_history h = state_history(n->state);
+
+    for (; n->bytes > n->bytes_max && n->events[n->first].kv.mod_revision < newest; n->oldest++) {
+        while (n->events[n->first].kv.mod_revision == n->oldest) {
+            n->bytes -= STATE_CHANGE_COST + model_cost(&n->events[n->first++].previous);
+        }
+    }
+    assert_int_equal(h.oldest, n->oldest);
+    assert_int_equal(h.changes, n->count - n->first);
+    assert_int_equal(h.bytes, n->bytes);
+}
+
+/* Rows only show which keys the newest revision deleted, and which it left changed. */
+static void node_lose_history(struct node *n, const struct model *m)
+{
+    struct watch_event deletes[KEYS] = {0};
+
+    while (n->count > 0 && n->events[n->count - 1].kv.mod_revision == m->revision) {
+        struct watch_event e = n->events[--n->count];
+        if (e.deleted) {
+            e.previous = (struct state_kv){.key = e.kv.key, .key_size = e.kv.key_size};
+            deletes[model_key_of(e.kv.key, e.kv.key_size)] = e;
+        }
+    }
+    n->first = n->count;
+    n->bytes = 0;
+    n->oldest = m->revision;
+    for (unsigned i = 0; i < KEYS; i++) {
+        if (deletes[i].deleted) {
+            node_add(n, deletes[i]);
+        }
+    }
+    for (unsigned i = 0; i < KEYS; i++) {
+        if (m->now.keys[i].mod_revision == m->revision) {
+            node_add(n, (struct watch_event){.kv = m->now.keys[i]});
+        }
+    }
+}
+
+/* The next event that it must get, or NULL. */
+static const struct watch_event *watcher_due(const struct node *n, struct watcher *w)
+{
+    for (; w->at < n->count; w->at++) {
+        const struct watch_event *e = &n->events[w->at];
+        if (e->kv.mod_revision >= w->wish.start &&
+            !(e->deleted ? w->wish.no_deletes : w->wish.no_puts) &&
+            model_span_has(w->wish.span, &e->kv)) {
+            w->from = w->idle ? e->kv.mod_revision : w->from;
+            w->idle = false;
+            return e;
+        }
+    }
+    return NULL;
+}
+
+static void watcher_open(struct node *n, struct watcher *w, struct draw *d)
+{
+    const struct watcher *other = &n->watchers[prng_range(d->p, 0, WATCHERS)];
+
+    *w = (struct watcher){.wish.token = (uint64_t)(w - n->watchers), .at = n->count};
+    w->wish.span = other->watch && prng_chance(d->p, 300000) ? other->wish.span : draw_span(d->p);
+    w->wish.no_puts = prng_chance(d->p, 200000);
+    w->wish.no_deletes = prng_chance(d->p, 200000);
+    w->wish.start = prng_chance(d->p, 600000) ? draw_revision(d) : 0;
+    w->wish.start += w->wish.start && prng_chance(d->p, 200000) ? 10 : 0;
+    w->pace = prng_chance(d->p, 500000) ? 500000 : 30000;
+    w->watch = watch_open(state_watches(n->state), &w->wish);
+    assert_non_null(w->watch);
+    w->from = w->wish.start = w->wish.start ? w->wish.start : d->m->revision + 1;
+    w->idle = w->from > d->m->revision;
+    seen.future_start += w->from > d->m->revision + 1;
+    while (w->at > 0 && n->events[w->at - 1].kv.mod_revision >= w->from) {
+        w->at--;
+    }
+}
+
+static void watcher_close(struct watcher *w)
+{
+    watch_close(w->watch);
+    w->watch = NULL;
+}
+
+/* True: it got an event. */
+static bool watcher_read(struct node *n, struct watcher *w, uint64_t *budget)
+{
+    const struct watch_event *due = watcher_due(n, w);
+    struct watch_event e;
+
+    assert_true(!due || watch_revision(w->watch) < due->kv.mod_revision);
+    assert_true(watch_revision(w->watch) + 1 >= w->from);
+    switch (watch_read(w->watch, budget, &e)) {
+    case WATCH_EVENT:
+        assert_true(due && e.deleted == due->deleted);
+        assert_same_kv(&e.kv, &n->events[w->at].kv);
+        assert_same_kv(&e.previous, &n->events[w->at++].previous);
+        w->from = e.kv.mod_revision;
+        seen.put_event += !e.deleted;
+        seen.delete_event += e.deleted;
+        seen.rebuilt_event += e.deleted && e.previous.version == 0;
+        return true;
+    case WATCH_IDLE:
+        assert_null(due);
+        assert_true(watch_revision(w->watch) >= state_revision(n->state));
+        seen.long_idle += w->idle && w->from < n->oldest;
+        w->idle = true;
+        break;
+    case WATCH_LATER:
+        assert_true(*budget == 0 && !w->idle);
+        seen.later++;
+        break;
+    case WATCH_CANCELLED:
+        assert_true(!w->idle && watch_revision(w->watch) + 1 < n->oldest);
+        seen.cancelled++;
+        watcher_close(w);
+    }
+    w->taken = false;
+    return false;
+}
+
+static void node_watch(struct node *n, struct draw *d)
+{
+    struct watch_set *set = state_watches(n->state);
+    uint32_t open = 0;
+
+    for (uint64_t token; watch_take_ready(set, &token);) {
+        struct watcher *w = &n->watchers[token];
+        assert_true(w->watch && (watcher_due(n, w) || !w->idle));
+        w->taken = true;
+    }
+    assert_false(watch_any_ready(set));
+    for (struct watcher *w = n->watchers; w < n->watchers + WATCHERS; w++) {
+        assert_true(!w->watch || w->taken || !watcher_due(n, w));
+        if (!w->watch) {
+            watcher_open(n, w, d);
+        } else if (prng_chance(d->p, w->taken ? w->pace : 20000)) {
+            uint64_t budget = prng_range(d->p, 0, 12);
+            while (watcher_read(n, w, &budget) && prng_chance(d->p, 900000)) {
+            }
+            if (prng_chance(d->p, 30000)) {
+                watcher_close(w);
+            }
+        }
+        open += w->watch != NULL;
+    }
+    assert_int_equal(watch_count(set), open);
+}
+
+/* ---- Runs ---- */
 
 struct run {
     struct prng p;
     struct model model;
+    struct draw draw;
     struct kept kept;
     struct origin origins[NODES + 1];
-    struct state *a, *b; /* `a` gives rows, `b` is sometimes rebuilt from them */
+    struct node nodes[2];
+    unsigned present; /* nodes that apply entries */
     struct state_rows rows;
-    struct state_txn txn;
-    uint64_t index, term;
-    struct outcomes outcomes;
 };
 
-static void run_step(struct run *r)
+static void run_read(struct run *r, const struct node *n)
 {
-    struct state_result result_a, result_b, expected;
+    struct draw *d = &r->draw;
+    struct state_answer *answer = mem_zalloc(sizeof *answer);
+    struct state_result result;
 
-    r->index += prng_range(&r->p, 1, 3);
-    r->term += prng_chance(&r->p, 5000);
-    if (prng_chance(&r->p, 20000)) {
-        state_skip(r->a, r->index, r->term);
-        state_skip(r->b, r->index, r->term);
-        return;
-    }
-    struct request_id id = random_id(&r->p, r->origins);
-    uint64_t quota = prng_chance(&r->p, 300000) ? prng_range(&r->p, 0, 4000) : 3000;
-    random_txn(&r->p, &r->model, r->term, &r->txn);
-    struct buf entry = entry_encode(&id, quota, &r->txn);
+    d->only_reads = d->q.is_version_2 = true;
+    draw_txns(d);
+    struct state_result expected =
+        model_run(&r->model, &d->q, r->model.level == 2 ? n->oldest : r->model.revision);
+    state_read(n->state, d->bytes[0].data, d->bytes[0].size, &result, answer);
+    assert_same_result(&result, &expected);
+    assert_same_answer(&r->model, answer);
+    count_result(&result);
+    uint64_t revision = d->q.txns[0].ops[0].query.revision;
+    seen.past_read += result.succeeded && revision && revision < result.revision;
+    answer_free(answer);
+}
+
+static void run_apply(struct run *r, const struct state_result *expected)
+{
+    const struct model *m = &r->model;
+    const struct model_request *q = &r->draw.q;
+    struct buf entry = entry_encode(&q->id, q->quota, &q->txns[0]);
+    struct state_answer *answer = mem_zalloc(sizeof *answer);
+    uint64_t asked = prng_range(&r->p, 0, r->present);
+
     state_rows_clear(&r->rows);
-    state_apply(r->a, r->index, r->term, entry.data, entry.size, &result_a, &r->rows);
-    state_apply(r->b, r->index, r->term, entry.data, entry.size, &result_b, NULL);
+    for (unsigned i = 0; i < r->present; i++) {
+        struct state *s = r->nodes[i].state;
+        struct state_result result;
+
+        state_apply(s, q->index, q->term, entry.data, entry.size, &result, i == 0 ? &r->rows : NULL,
+                    i == asked ? answer : NULL);
+        assert_same_result(&result, expected);
+        assert_int_equal(state_examined(s), state_examined(r->nodes[0].state));
+        for (uint32_t k = 0; k <= m->leases_count; k++) {
+            assert_int_equal(state_changed_lease(s, k), k < m->leases_count ? m->leases[k] : 0);
+        }
+    }
     buf_done(&entry);
-    expected = model_apply(&r->model, r->index, r->term, quota, &id, &r->txn);
-    assert_same_result(&result_a, &expected);
-    assert_same_result(&result_b, &expected);
-    outcomes_count(&r->outcomes, &expected);
+    assert_same_answer(m, answer);
+    answer_free(answer);
     kept_take(&r->kept, &r->rows);
 }
+
+static void run_write(struct run *r, bool is_version_2)
+{
+    struct model_request *q = &r->draw.q;
+    uint64_t revision = r->model.revision;
+
+    if (prng_chance(&r->p, 20000)) {
+        q->index++;
+        for (unsigned i = 0; i < r->present; i++) {
+            state_skip(r->nodes[i].state, q->index, q->term);
+        }
+    }
+    q->index += prng_range(&r->p, 1, 3);
+    q->term += prng_chance(&r->p, 5000);
+    q->id = draw_id(&r->p, r->origins);
+    q->quota =
+        prng_chance(&r->p, 300000) ? prng_range(&r->p, 0, 4000) : 3000 + 1000U * is_version_2;
+    q->is_version_2 = is_version_2;
+    r->draw.only_reads = false;
+    draw_txns(&r->draw);
+    struct state_result expected = model_apply(&r->model, q);
+    run_apply(r, &expected);
+    count_result(&expected);
+    for (struct node *n = r->nodes; n < r->nodes + 2 && r->model.level == 2; n++) {
+        n->oldest = n->oldest ? n->oldest : revision + 1;
+        for (uint32_t i = 0; i < r->model.events_count; i++) {
+            node_add(n, r->model.events[i]);
+        }
+    }
+}
+
+/* The second node restarts or gets a snapshot. */
+static void run_rebuild(struct run *r)
+{
+    struct node *n = &r->nodes[1];
+    struct state *s = kept_load(&r->kept, &r->p, r->nodes[0].state);
+    uint64_t known = state_revision(n->state), missed = r->model.revision - known;
+    bool restarts = prng_chance(&r->p, 200000);
+
+    if (restarts) {
+        state_free(n->state);
+        state_set_history_bytes(s, n->bytes_max);
+        memset(n->watchers, 0, sizeof n->watchers);
+        seen.restart++;
+    } else {
+        state_succeed(s, n->state);
+        ++*(missed == 0 ? &seen.same_revision : missed == 1 ? &seen.next_revision : &seen.gap);
+    }
+    n->state = s;
+    if (r->model.level == 2 && (restarts || missed)) {
+        node_lose_history(n, &r->model);
+    }
+    for (struct watcher *w = n->watchers; w < n->watchers + WATCHERS; w++) {
+        if (missed && w->idle && w->wish.start <= r->model.revision) {
+            w->idle = false;
+            w->from = known + 1;
+        }
+    }
+    assert_same_data(&r->model, s);
+}
+
+static void run_step(struct run *r, bool allows_level_2)
+{
+    static const uint64_t limits[] = {0, 500, 3000, 20000, 100000};
+    struct node *any = &r->nodes[prng_range(&r->p, 0, r->present)];
+
+    if (allows_level_2 && prng_chance(&r->p, 250000)) {
+        run_read(r, any);
+    } else {
+        run_write(r, allows_level_2 && prng_chance(&r->p, 800000));
+    }
+    if (r->present == 1 && prng_chance(&r->p, 400000)) {
+        run_rebuild(r);
+        r->present = 2;
+    }
+    for (struct node *n = r->nodes; n < r->nodes + r->present; n++) {
+        assert_true(state_digest(n->state) == state_digest(r->nodes[0].state));
+        node_check_history(n, r->model.revision);
+        if (r->model.level == 2) {
+            node_watch(n, &r->draw);
+        }
+    }
+    if (prng_chance(&r->p, 4000)) {
+        any->bytes_max = limits[prng_range(&r->p, 0, sizeof limits / sizeof *limits)];
+        state_set_history_bytes(any->state, any->bytes_max);
+        node_check_history(any, r->model.revision);
+    }
+    r->present = prng_chance(&r->p, 5000) ? 1 : r->present;
+}
+
+static uint64_t running; /* the seed; 0: none */
 
 static void run_seed(uint64_t seed)
 {
     struct run *r = mem_zalloc(sizeof *r);
+    uint64_t level_2_from = seed >= SEED_LEVEL_1 && seed < SEED_LEVEL_2 ? STEPS : seed % 4 * 20;
 
-    print_message("seed %#llx\n", (unsigned long long)seed);
+    running = seed;
     prng_seed(&r->p, seed);
     names_make(&r->p);
-    r->a = state_new();
-    r->b = state_new();
-    r->term = 1;
+    r->draw.p = &r->p;
+    r->draw.m = &r->model;
+    r->model.level = 1;
+    r->draw.q.index = r->draw.q.term = 1;
+    for (; r->present < 2; r->present++) {
+        r->nodes[r->present].state = state_new();
+        state_skip(r->nodes[r->present].state, 1, 1);
+    }
     for (unsigned i = 0; i <= NODES; i++) {
         r->origins[i] = (struct origin){1, 0, 1};
     }
     for (unsigned step = 0; step < STEPS; step++) {
-        run_step(r);
-        assert_true(state_digest(r->a) == state_digest(r->b));
+        run_step(r, step >= level_2_from);
         if (step % 16 == 0) {
-            assert_same_keys(&r->model, r->a);
-        }
-        if (step % 200 == 0) {
-            state_free(r->b);
-            r->b = kept_load(&r->kept, &r->p, r->a, r->term);
-            assert_same_keys(&r->model, r->b);
+            assert_same_data(&r->model, r->nodes[0].state);
         }
     }
-    const struct outcomes *o = &r->outcomes;
-    print_message("done %u, else %u, repeated %u, conflict %u, stale %u, space %u, dropped %u, "
-                  "invalid %u, rows %u\n",
-                  o->done, o->other_branch, o->repeated, o->conflict, o->stale, o->space,
-                  o->dropped, o->invalid, r->kept.count);
-    assert_true(o->done > 1000 && o->other_branch > 50 && o->repeated > 50 && o->conflict > 50);
-    assert_true(o->stale > 20 && o->space > 50 && o->dropped > 50);
-    state_free(r->a);
-    state_free(r->b);
+    for (unsigned i = 0; i < TXNS_MAX; i++) {
+        buf_done(&r->draw.bytes[i]);
+    }
+    state_free(r->nodes[0].state);
+    state_free(r->nodes[1].state);
     state_rows_done(&r->rows);
     mem_free(r);
+    running = 0;
 }
 
-static void state_behaves_as_the_model(void **unused)
+static int print_failed_seed(void **unused)
 {
     (void)unused;
-    for (uint64_t seed = 0x5eed0100; seed < 0x5eed0106; seed++) {
+    if (running) {
+        print_message("failed with seed %#llx\n", (unsigned long long)running);
+    }
+    return 0;
+}
+
+static void print_seeds(unsigned first, unsigned end)
+{
+    print_message("seeds %#x to %#x, %u operations\n", first, end - 1, (end - first) * STEPS);
+}
+
+static void level_1_behaves_as_the_model(void **unused)
+{
+    (void)unused;
+    print_seeds(SEED_LEVEL_1, SEED_LEVEL_2);
+    for (uint64_t seed = SEED_LEVEL_1; seed < SEED_LEVEL_2; seed++) {
+        seen = (struct outcomes){0};
+        run_seed(seed);
+        assert_true(seen.done > 1000 && seen.other_branch > 50 && seen.repeated > 50 &&
+                    seen.conflict > 50);
+        assert_true(seen.stale > 20 && seen.space > 50 && seen.dropped > 50);
+    }
+}
+
+static void assert_occurred(const char *name, unsigned count)
+{
+    print_message("%s %u\n", name, count);
+    assert_true(count > 50);
+}
+
+#define OCCURRED(name) assert_occurred(#name, seen.name);
+
+static void level_2_behaves_as_the_model(void **unused)
+{
+    (void)unused;
+    print_seeds(SEED_LEVEL_2, SEED_END);
+    seen = (struct outcomes){0};
+    for (uint64_t seed = SEED_LEVEL_2; seed < SEED_END; seed++) {
         run_seed(seed);
     }
+    OUTCOMES(OCCURRED)
 }
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(state_behaves_as_the_model)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(level_1_behaves_as_the_model, print_failed_seed),
+        cmocka_unit_test_teardown(level_2_behaves_as_the_model, print_failed_seed),
+    };
 
     if (argc == 2) { /* repeats a single seed */
         run_seed(strtoull(argv[1], NULL, 0));

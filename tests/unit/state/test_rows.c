@@ -55,8 +55,8 @@ static void key_rows_are_stable(void **unused)
 
     (void)unused;
     kv_map_init(&m);
-    kv_put(&m, &op, 3);
-    rows_put_key(&rows, kv_put(&m, &op, 256));
+    map_put(&m, &op, 3);
+    rows_put_key(&rows, map_put(&m, &op, 256));
     rows_delete_key(&rows, "name", 4);
     assert_int_equal(rows.count, 2);
     assert_row(&rows, 0, GOLDEN_KEY, sizeof GOLDEN_KEY, GOLDEN_KEY_VALUE, sizeof GOLDEN_KEY_VALUE);
@@ -93,7 +93,7 @@ static void compacted_rows_mean_the_same(void **unused)
     kv_map_init(&m);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         struct state_op op = op_put(names[i], i == 6 ? "last" : "value");
-        rows_put_key(&rows, kv_put(&m, &op, ++revision));
+        rows_put_key(&rows, map_put(&m, &op, ++revision));
     }
     rows_delete_key(&rows, "b", 1);
     for (int i = 0; i < 2; i++) { /* a second time changes nothing */

@@ -462,11 +462,11 @@ static void unknown_bytes_are_refused_and_counted(void **state)
     world_put(w, "k", "x");
     uint64_t digest = state_digest(w->state);
     state_rows_clear(&w->rows);
-    state_apply(w->state, 2, 1, "\x09", 1, &r, &w->rows);
+    state_apply(w->state, 2, 1, "\x09", 1, &r, &w->rows, NULL);
     assert_int_equal(r.code, -RD_EINVALID);
     assert_int_equal(r.revision, 1);
     assert_int_equal(r.index, 2);
-    state_apply(w->state, 3, 1, NULL, 0, &r, NULL);
+    state_apply(w->state, 3, 1, NULL, 0, &r, NULL, NULL);
     assert_int_equal(r.code, -RD_EINVALID);
     assert_int_equal(state_index(w->state), 3);
     assert_int_equal(w->rows.count, 0);
@@ -484,11 +484,11 @@ static void unknown_txn_is_refused_and_remembered(void **state)
     struct state_result r;
 
     state_command_encode(&c, &entry);
-    state_apply(w->state, 1, 1, entry.data, entry.size, &r, &w->rows);
+    state_apply(w->state, 1, 1, entry.data, entry.size, &r, &w->rows, NULL);
     assert_int_equal(r.code, -RD_EINVALID);
     assert_false(r.repeated);
     assert_int_equal(w->rows.count, 1);
-    state_apply(w->state, 2, 1, entry.data, entry.size, &r, &w->rows);
+    state_apply(w->state, 2, 1, entry.data, entry.size, &r, &w->rows, NULL);
     assert_int_equal(r.code, -RD_EINVALID);
     assert_true(r.repeated);
     assert_int_equal(r.index, 1);
@@ -510,7 +510,7 @@ static void apply_again(void *arg)
 {
     struct state_result r;
 
-    state_apply(arg, 5, 3, "", 0, &r, NULL);
+    state_apply(arg, 5, 3, "", 0, &r, NULL, NULL);
 }
 
 static void load_after_apply(void *arg)
@@ -744,7 +744,7 @@ static void a_state_continues_in_another_cluster(void **state)
     assert_int_equal(state_revision(f->w.state), 1002);
     assert_int_equal(state_bytes(f->w.state), bytes);
     assert_false(state_recall(f->w.state, &id, &r));
-    state_key_rows(f->w.state, &rows);
+    state_data_rows(f->w.state, &rows);
     assert_int_equal(rows.count, 2);
     for (uint32_t i = 0; i < rows.count; i++) {
         const struct state_row *row = &rows.rows[i];

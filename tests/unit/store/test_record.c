@@ -172,11 +172,11 @@ static void invalid_records_with_a_right_checksum_are_refused(void **state)
 
     (void)state;
     store_record_put_identity(&an_identity, bytes);
-    bytes[4] = 2;
+    bytes[4] = STORE_FORMAT + 1;
     reseal("fmt", bytes, STORE_IDENTITY_SIZE);
     assert_string_equal(read_any(0, bytes, STORE_IDENTITY_SIZE),
                         "the format is of another version of raftd");
-    assert_int_equal(store_record_format(bytes, STORE_IDENTITY_SIZE), 2);
+    assert_int_equal(store_record_format(bytes, STORE_IDENTITY_SIZE), STORE_FORMAT + 1);
     bytes[9] ^= 1;
     assert_int_equal(store_record_format(bytes, STORE_IDENTITY_SIZE), 0);
     bytes[9] ^= 1;

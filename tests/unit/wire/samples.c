@@ -237,6 +237,7 @@ static void sample_forward_reply(struct prng *p, struct peer_forward_reply *out)
         .disk_low = prng_chance(p, 500000),
         .free_bytes = sample_number(p),
         .reserve_bytes = sample_number(p),
+        .lacking = sample_lacking(p),
     };
 }
 
@@ -351,6 +352,9 @@ void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out)
     case PEER_CHANGE_REPLY:
         out->change_reply = mem_alloc(sizeof *out->change_reply);
         sample_change_reply(p, out->change_reply);
+        return;
+    case PEER_LEASES:
+        out->leases = sample_leases(p);
         return;
     }
     fail_msg("unknown type %d", (int)type);
@@ -568,6 +572,8 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_int_equal(a->forward_reply.disk_low, b->forward_reply.disk_low);
         assert_int_equal(a->forward_reply.free_bytes, b->forward_reply.free_bytes);
         assert_int_equal(a->forward_reply.reserve_bytes, b->forward_reply.reserve_bytes);
+        assert_memory_equal(&a->forward_reply.lacking, &b->forward_reply.lacking,
+                            sizeof(struct peer_lacking));
         return;
     case PEER_REFUSAL:
         assert_int_equal(a->refusal->code, b->refusal->code);
@@ -586,6 +592,9 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         return;
     case PEER_CHANGE_REPLY:
         assert_change_reply_equal(a->change_reply, b->change_reply);
+        return;
+    case PEER_LEASES:
+        assert_leases_equal(a->leases, b->leases);
         return;
     }
     fail_msg("unknown type %d", (int)a->type);

@@ -21,12 +21,15 @@ struct uuid sample_uuid(struct prng *p);
 void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out);
 /* The same. The type goes through all of them as `round` counts up. */
 void sample_any(struct prng *p, int round, struct peer_msg *out);
-enum { SAMPLE_TYPES = PEER_CHANGE_REPLY };
+enum { SAMPLE_TYPES = PEER_LEASES };
+struct peer_lacking sample_lacking(struct prng *p);
+struct peer_leases *sample_leases(struct prng *p);
 void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count,
                  struct raft_msg *out);
 void sample_request(struct prng *p, struct admin_request *out);
 void sample_reply(struct prng *p, struct admin_reply *out);
 
+void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *b);
 void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b);
 void assert_request_equal(const struct admin_request *a, const struct admin_request *b);
 void assert_reply_equal(const struct admin_reply *a, const struct admin_reply *b);

@@ -106,7 +106,8 @@ static void test_numbers_and_codes(void **arg)
     assert_true(field_is_code(RD_EDAEMON));
     assert_false(field_is_code(1));
     assert_false(field_is_code(1000));
-    assert_false(field_is_code(RD_EINVALID + 1));
+    assert_true(field_is_code(RD_EFUTURE));
+    assert_false(field_is_code(RD_EFUTURE + 1));
     assert_false(field_is_code(UINT32_MAX));
 }
 

@@ -522,7 +522,7 @@ static void test_encode_asserts_the_limits(void **arg)
     assert_true(sample_encode_fails(&refusal));
     r.code = 0;
     assert_true(sample_encode_fails(&refusal));
-    assert_true(sample_encode_fails(&(struct peer_msg){.type = (enum peer_msg_type)10}));
+    assert_true(sample_encode_fails(&(struct peer_msg){.type = (enum peer_msg_type)11}));
 }
 
 /* ---- Later versions ---- */

@@ -1,0 +1,212 @@
+#include <string.h>
+
+#include "node/internal.h"
+
+enum { OPEN_MAX = 4096 };
+
+static void open_request(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
+                         bool keep, mono_ms deadline)
+{
+    struct keepalives *k = &n->keepalives;
+
+    rd_assert(count > 0 && count <= PEER_LEASES_MAX);
+    if (!requests_are_taken(n, token)) {
+        return;
+    }
+    if (k->count == OPEN_MAX) {
+        output_refuse(n, token, -RD_ENOT_READY,
+                      "4096 requests about leases are open on this node: try again");
+        return;
+    }
+    struct peer_leases *items = mem_zalloc(peer_leases_size(count));
+    k->seq++;
+    for (; items->count < count; items->count++) {
+        items->items[items->count] =
+            (struct peer_lease){.seq = k->seq, .id = ids[items->count], .keep = keep};
+    }
+    k->open = mem_grow(k->open, k->count, &k->capacity, sizeof *k->open);
+    k->open[k->count++] =
+        (struct keepalive){.token = token, .seq = k->seq, .deadline = deadline, .items = items};
+    k->alarm = n->now;
+}
+
+void node_renew_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline)
+{
+    open_request(n, token, &id, 1, true, deadline);
+}
+
+void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
+                      mono_ms deadline)
+{
+    open_request(n, token, ids, count, false, deadline);
+}
+
+static void end_request(struct keepalive *r)
+{
+    mem_free(r->items);
+    r->items = NULL;
+}
+
+static void drop_ended(struct keepalives *k)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < k->count; i++) {
+        if (k->open[i].items) {
+            k->open[kept++] = k->open[i];
+        }
+    }
+    k->count = kept;
+}
+
+/* ---- Asking ---- */
+
+static void send_gathered(struct node *n, struct peer_leases *gathered)
+{
+    if (gathered->count > 0) {
+        *output_send(n, n->keepalives.leader) = (struct peer_msg){
+            .type = PEER_LEASES, .leases = mem_dup(gathered, peer_leases_size(gathered->count))};
+        gathered->count = 0;
+    }
+}
+
+/* The items of one request stay together in one message. */
+static void gather(struct node *n, struct keepalive *r, struct peer_leases *gathered)
+{
+    if (gathered->count + r->items->count > PEER_LEASES_MAX) {
+        send_gathered(n, gathered);
+    }
+    memcpy(&gathered->items[gathered->count], r->items->items,
+           r->items->count * sizeof *gathered->items);
+    gathered->count += r->items->count;
+    r->ask_at = n->now + n->config.raft.election_timeout_ms;
+}
+
+/* True: the request cannot succeed any more, and was refused. */
+static bool refuse_if_over(struct node *n, const struct keepalive *r)
+{
+    raft_id leader = n->keepalives.leader;
+
+    if (!requests_are_taken(n, r->token)) {
+        return true;
+    }
+    if (leader && !level_is_read_by(n, leader)) {
+        level_refuse(n, r->token, &(struct peer_lacking){1, {leader}});
+        return true;
+    }
+    if (n->now >= r->deadline) {
+        requests_time_out(n, r->token, "only the leader knows the time of a lease");
+    }
+    return n->now >= r->deadline;
+}
+
+static void ask_all(struct node *n, bool again)
+{
+    struct keepalives *k = &n->keepalives;
+    struct peer_leases *gathered = mem_alloc(peer_leases_size(PEER_LEASES_MAX));
+
+    *gathered = (struct peer_leases){.process = n->config.process};
+    k->alarm = UINT64_MAX;
+    for (struct keepalive *r = k->open; r < k->open + k->count; r++) {
+        bool is_due = again || n->now >= r->ask_at;
+
+        if ((is_due || n->now >= r->deadline) && refuse_if_over(n, r)) {
+            end_request(r);
+            continue;
+        }
+        if (k->leader && is_due) {
+            gather(n, r, gathered);
+        }
+        k->alarm = mono_earlier(k->alarm, r->deadline);
+        k->alarm = mono_earlier(k->alarm, k->leader ? r->ask_at : UINT64_MAX);
+    }
+    send_gathered(n, gathered);
+    mem_free(gathered);
+    drop_ended(k);
+}
+
+void keepalives_turn(struct node *n)
+{
+    struct keepalives *k = &n->keepalives;
+    struct raft_view view;
+
+    if (k->count == 0) {
+        return;
+    }
+    raft_view_get(n->raft, &view);
+    raft_id leader = self_reaches_leader(n, &view) ? view.leader : 0;
+    bool moved = leader != k->leader || view.term != k->term;
+    k->leader = leader;
+    k->term = view.term;
+    if (moved || n->now >= k->alarm) {
+        ask_all(n, moved);
+    }
+}
+
+void keepalives_lost(struct node *n, raft_id peer)
+{
+    if (peer == n->keepalives.leader) {
+        n->keepalives.leader = 0;
+    }
+}
+
+/* ---- Answers ---- */
+
+static void take_answer(struct node *n, struct keepalive *r, const struct peer_lease *items)
+{
+    /* The revocation may be lost with its leader, so the keepalive waits for the outcome. */
+    if (items->keep && items->is_ending) {
+        r->ask_at = n->now + n->config.raft.heartbeat_ms;
+        n->keepalives.alarm = mono_earlier(n->keepalives.alarm, r->ask_at);
+        return;
+    }
+    memcpy(r->items->items, items, r->items->count * sizeof *items);
+    output_answer(n, r->token, 0)->leases = r->items;
+    r->items = NULL;
+}
+
+/* The answer to any attempt counts, because each was sent after the client's request. */
+void keepalives_on_reply(struct node *n, const struct peer_leases *reply)
+{
+    struct keepalives *k = &n->keepalives;
+    uint32_t at = 0;
+
+    for (uint32_t i = 0; i < k->count && reply->process == n->config.process; i++) {
+        struct keepalive *r = &k->open[i];
+
+        while (at < reply->count && reply->items[at].seq < r->seq) {
+            at++;
+        }
+        if (at + r->items->count <= reply->count && reply->items[at].seq == r->seq) {
+            take_answer(n, r, &reply->items[at]);
+        }
+    }
+    drop_ended(k);
+}
+
+bool keepalives_cancel(struct node *n, uint64_t token)
+{
+    struct keepalives *k = &n->keepalives;
+
+    for (uint32_t i = 0; i < k->count; i++) {
+        if (k->open[i].token == token) {
+            end_request(&k->open[i]);
+            drop_ended(k);
+            return true;
+        }
+    }
+    return false;
+}
+
+mono_ms keepalives_deadline(const struct node *n)
+{
+    return n->keepalives.count ? n->keepalives.alarm : UINT64_MAX;
+}
+
+void keepalives_free(struct node *n)
+{
+    for (uint32_t i = 0; i < n->keepalives.count; i++) {
+        end_request(&n->keepalives.open[i]);
+    }
+    mem_free(n->keepalives.open);
+}

@@ -1,0 +1,266 @@
+#include "node/internal.h"
+
+enum {
+    TTL_MIN_MS = 2000,
+    TTL_MIN_TIMEOUTS = 4,
+    ASKS_MAX = 1024,     /* more are dropped, and their senders ask again */
+    REVOKING_MAX = 1024, /* so that clients' writes do not wait behind all expired leases */
+    ADOPT_MAX = 8192,    /* timers that a new leader sets in one turn */
+};
+static const mono_ms REVOKING = UINT64_MAX;        /* as a timer: the revocation is in the log */
+static const uint64_t ROUNDS = UINT64_C(1) << 63U; /* tokens below it belong to reads.c */
+
+uint64_t node_lease_ttl_s(const struct node *n, uint64_t wanted_ms)
+{
+    uint64_t ms = TTL_MIN_TIMEOUTS * (uint64_t)n->config.raft.election_timeout_ms;
+
+    ms = ms > TTL_MIN_MS ? ms : TTL_MIN_MS;
+    ms = ms > wanted_ms ? ms : wanted_ms;
+    return (ms - 1) / 1000 + 1;
+}
+
+/* ---- Time ---- */
+
+static mono_ms lease_clock(const struct node *n)
+{
+    return n->now - n->leases.paused_ms;
+}
+
+void leases_begin(struct node *n, mono_ms gap)
+{
+    if (gap > n->config.raft.election_timeout_ms) {
+        n->leases.paused_ms += gap;
+    }
+}
+
+/* One more millisecond, because the clock is rounded down. A lease that is partly revoked is due at
+ * once. */
+static mono_ms expiry_from(const struct state_lease *lease, mono_ms start)
+{
+    return lease->ended ? 0 : start + lease->ttl_s * 1000 + 1;
+}
+
+static mono_ms expiry_of(const struct node *n, const struct state_lease *lease)
+{
+    const struct timer *timer = timers_find(&n->leases.timers, lease->id);
+
+    return timer ? timer->at : expiry_from(lease, n->leases.since);
+}
+
+void leases_free(struct node *n)
+{
+    for (uint32_t i = 0; i < n->leases.asks_count; i++) {
+        mem_free(n->leases.asks[i].items);
+    }
+    mem_free(n->leases.asks);
+    timers_clear(&n->leases.timers);
+}
+
+/* Each leader begins with nothing, because it does not know which keepalives the leader before it
+ * has answered. False: this node does not lead. */
+static bool follow_term(struct node *n)
+{
+    struct leases *l = &n->leases;
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    raft_term term = view.state == RAFT_LEADER ? view.term : 0;
+    if (term != l->term) {
+        leases_free(n);
+        *l = (struct leases){.term = term, .round = l->round | ROUNDS};
+    }
+    if (term && !l->counts && state_term(n->state) == term) {
+        l->counts = true;
+        l->since = lease_clock(n);
+        l->unseen = state_leases(n->state) > 0;
+    }
+    return term != 0;
+}
+
+static void adopt_some(struct node *n)
+{
+    struct leases *l = &n->leases;
+
+    for (uint32_t i = 0; l->unseen && i < ADOPT_MAX; i++) {
+        const struct state_lease *lease = state_lease_from(n->state, l->unseen);
+
+        l->unseen = lease ? lease->id + 1 : 0;
+        if (lease) {
+            timers_set(&l->timers, lease->id, expiry_of(n, lease));
+        }
+    }
+}
+
+void leases_applied(struct node *n)
+{
+    struct leases *l = &n->leases;
+    uint64_t id;
+
+    for (uint32_t i = 0; (id = state_changed_lease(n->state, i)) != 0; i++) {
+        if (!follow_term(n) || !l->counts) {
+            return;
+        }
+        const struct state_lease *lease = state_lease(n->state, id);
+        const struct timer *timer = timers_find(&l->timers, id);
+        bool has_expired = timer && timer->at == REVOKING;
+
+        l->revoking -= has_expired;
+        if (lease && lease->ended && !has_expired) {
+            /* The client's node sends the other parts and counts the keys, unless it fails. */
+            timers_set(&l->timers, id, lease_clock(n) + n->config.raft.election_timeout_ms);
+        } else if (lease) {
+            timers_set(&l->timers, id, expiry_from(lease, lease_clock(n)));
+        } else {
+            timers_remove(&l->timers, id);
+        }
+    }
+}
+
+/* ---- Expiry ---- */
+
+/* The entry is valid only in this term, and only for the lease that this leader has timed: the log
+ * may already have a client's revocation and a new grant of the same id. */
+static int propose_revocation(struct node *n, uint64_t id)
+{
+    const struct state_compare own_term = {.type = STATE_COMPARE_TERM, .number = n->leases.term};
+    const struct state_op revoke = {.type = STATE_OP_REVOKE,
+                                    .flags = STATE_IN_PARTS,
+                                    .lease = id,
+                                    .granted_by = state_index(n->state)};
+    struct blob *txn = state_txn_of(&own_term, &revoke);
+    int code = proposals_add(n, &(struct request_id){0}, txn, n->leases.term);
+
+    blob_unref(txn);
+    return code;
+}
+
+/* When the next revocation may be proposed. If a message that arrived in time still waits for its
+ * proof, it may renew the lease. */
+static mono_ms revocation_due(const struct leases *l)
+{
+    const struct timer *first = timers_first(&l->timers);
+
+    if (!first || l->revoking >= REVOKING_MAX ||
+        (l->asks_count > 0 && l->asks[0].arrived <= first->at)) {
+        return UINT64_MAX;
+    }
+    return first->at > l->retry_at ? first->at : l->retry_at;
+}
+
+static void revoke_expired(struct node *n)
+{
+    struct leases *l = &n->leases;
+
+    while (revocation_due(l) <= lease_clock(n)) {
+        uint64_t id = timers_first(&l->timers)->id;
+
+        if (propose_revocation(n, id)) { /* a hand-over, or no space */
+            l->retry_at = lease_clock(n) + n->config.raft.heartbeat_ms;
+            return;
+        }
+        timers_set(&l->timers, id, REVOKING);
+        l->revoking++;
+    }
+}
+
+/* ---- Keepalives, and questions for the remaining time ---- */
+
+void leases_on_ask(struct node *n, raft_id from, const struct peer_leases *items)
+{
+    struct leases *l = &n->leases;
+
+    if (follow_term(n) && l->asks_count < ASKS_MAX) {
+        l->asks = mem_grow(l->asks, l->asks_count, &l->asks_capacity, sizeof *l->asks);
+        l->asks[l->asks_count++] =
+            (struct lease_ask){.from = from,
+                               .items = mem_dup(items, peer_leases_size(items->count)),
+                               .arrived = lease_clock(n),
+                               .round = l->round + 1};
+    }
+}
+
+/* A proof also holds for the messages of earlier rounds. If the core refuses the last round, the
+ * next turn begins another. */
+void leases_on_index(struct node *n, const struct raft_read *read)
+{
+    struct leases *l = &n->leases;
+
+    for (uint32_t i = 0; i < l->asks_count && l->asks[i].round <= read->token; i++) {
+        if (l->asks[i].index == 0) {
+            l->asks[i].index = read->code ? 0 : read->index;
+        }
+    }
+    if (read->code && read->token == l->round && l->asks_count > 0) {
+        l->asks[l->asks_count - 1].round = l->round + 1;
+    }
+}
+
+void leases_turn(struct node *n)
+{
+    struct leases *l = &n->leases;
+
+    if (!follow_term(n)) {
+        return;
+    }
+    if (l->asks_count > 0 && l->asks[l->asks_count - 1].round > l->round) {
+        core_step(n, &(struct raft_event){.type = RAFT_EV_READ, .read = {.token = ++l->round}});
+    }
+    adopt_some(n);
+    revoke_expired(n);
+}
+
+static void answer_item(struct node *n, struct peer_lease *item)
+{
+    const struct state_lease *lease = state_lease(n->state, item->id);
+    mono_ms now = lease_clock(n);
+
+    *item = (struct peer_lease){.seq = item->seq, .id = item->id, .keep = item->keep};
+    if (!lease || lease->ended) {
+        return;
+    }
+    item->ttl_s = lease->ttl_s;
+    item->is_ending = expiry_of(n, lease) == REVOKING;
+    if (item->is_ending) {
+        return;
+    }
+    if (item->keep) {
+        timers_set(&n->leases.timers, lease->id, expiry_from(lease, now));
+    }
+    mono_ms at = expiry_of(n, lease);
+    item->remaining_ms = at > now ? at - now - 1 : 0;
+}
+
+void leases_serve(struct node *n)
+{
+    struct leases *l = &n->leases;
+    uint32_t kept = 0;
+
+    (void)follow_term(n);
+    for (uint32_t i = 0; i < l->asks_count; i++) {
+        const struct lease_ask ask = l->asks[i];
+
+        if (ask.index == 0 || state_index(n->state) < ask.index) {
+            l->asks[kept++] = ask;
+            continue;
+        }
+        for (uint32_t k = 0; k < ask.items->count; k++) {
+            answer_item(n, &ask.items->items[k]);
+        }
+        ask.items->is_reply = true;
+        *output_send(n, ask.from) = (struct peer_msg){.type = PEER_LEASES, .leases = ask.items};
+    }
+    l->asks_count = kept;
+}
+
+/* A leader with leases takes a turn at each heartbeat even if it has no followers, because a long
+ * gap counts as a pause. */
+mono_ms leases_deadline(const struct node *n)
+{
+    const struct leases *l = &n->leases;
+
+    if (!l->counts || state_leases(n->state) == 0) {
+        return UINT64_MAX;
+    }
+    mono_ms latest = lease_clock(n) + (l->unseen ? 0 : n->config.raft.heartbeat_ms);
+    return mono_earlier(revocation_due(l), latest) + l->paused_ms;
+}

@@ -1,0 +1,291 @@
+/* The part of report.h for keys, leases and watches. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/err.h"
+#include "base/units.h"
+#include "base/utf8.h"
+#include "raftd/report.h"
+
+enum {
+    LEASE_KEYS_MAX = 1000,  /* that are listed with a lease */
+    LEASES_BYTES = 1 << 20, /* a longer list of leases continues in the next reply */
+};
+
+static void put_id(struct jw *j, const char *field, uint64_t lease)
+{
+    char text[17];
+
+    (void)snprintf(text, sizeof text, "%" PRIx64, lease);
+    jw_str(j, field, lease ? text : NULL);
+}
+
+/* ---- Writes ---- */
+
+/* The most frequent reply. Three numbers need no escaping, so one format is enough. */
+void report_put(struct buf *out, const struct state_result *r)
+{
+    buf_printf(out, "{\"revision\":%" PRIu64 ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 "}",
+               r->revision, r->index, r->term);
+}
+
+void report_del(struct buf *out, const struct state_result *r)
+{
+    buf_printf(out, "{\"deleted\":%" PRIu32 ",\"revision\":%" PRIu64 ",\"index\":%" PRIu64 "}",
+               r->deleted, r->revision, r->index);
+}
+
+void report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
+                       const struct state_result *r)
+{
+    const struct state_lease *found = state_lease(state, lease); /* it may have ended since */
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_u64(&j, "revision", r->revision);
+    jw_u64(&j, "index", r->index);
+    jw_u64(&j, "term", r->term);
+    put_id(&j, "lease", lease);
+    jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);
+    jw_object_end(&j);
+}
+
+void report_revoked(struct buf *out, uint64_t lease, const struct state_result *r)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    put_id(&j, "lease", lease);
+    jw_u64(&j, "deleted", r->deleted);
+    jw_u64(&j, "revision", r->revision);
+    jw_object_end(&j);
+}
+
+/* ---- Leases ---- */
+
+struct lease_keys {
+    struct jw *j;
+    uint32_t seen;
+};
+
+static bool put_lease_key(void *arg, const struct state_kv *kv)
+{
+    struct lease_keys *keys = arg;
+
+    if (++keys->seen > LEASE_KEYS_MAX) {
+        return false;
+    }
+    if (utf8_is_valid(kv->key, kv->key_size)) {
+        jw_strn(keys->j, NULL, kv->key, kv->key_size);
+    } else {
+        jw_object(keys->j, NULL);
+        jw_bytes(keys->j, "key", kv->key, kv->key_size);
+        jw_object_end(keys->j);
+    }
+    return true;
+}
+
+static void put_lease(struct jw *j, const struct state *state, const struct peer_lease *lease)
+{
+    struct lease_keys keys = {.j = j};
+
+    jw_object(j, NULL);
+    put_id(j, "lease", lease->id);
+    jw_u64(j, "ttl_ms", lease->ttl_s * 1000);
+    jw_u64(j, "remaining_ms", lease->remaining_ms);
+    jw_array(j, "keys");
+    state_each_leased(state, lease->id, put_lease_key, &keys);
+    jw_array_end(j);
+    jw_bool(j, "more_keys", keys.seen > LEASE_KEYS_MAX);
+    jw_object_end(j);
+}
+
+void report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease)
+{
+    struct jw j = jw_begin(out);
+
+    put_lease(&j, state, lease);
+}
+
+void report_leases(struct buf *out, const struct state *state, const struct peer_lease *leases,
+                   uint32_t count)
+{
+    struct jw j = jw_begin(out);
+    uint64_t last = 0;
+
+    jw_object(&j, NULL);
+    jw_array(&j, "leases");
+    for (uint32_t i = 0; i < count && out->size < LEASES_BYTES; i++) {
+        last = leases[i].id;
+        if (leases[i].ttl_s > 0) {
+            put_lease(&j, state, &leases[i]);
+        }
+    }
+    jw_array_end(&j);
+    put_id(&j, "more_after", state_lease_from(state, last + 1) ? last : 0);
+    jw_object_end(&j);
+}
+
+void report_no_lease(uint64_t id, char *text, size_t text_size)
+{
+    (void)snprintf(text, text_size,
+                   "there is no lease %" PRIx64 ": if it has expired or was removed, its keys are "
+                   "deleted; get a new one with add-lease",
+                   id);
+}
+
+/* ---- Watches ---- */
+
+void report_watching(struct buf *out, const char *cluster, uint64_t revision)
+{
+    buf_printf(out, "{\"events\":[],\"revision\":%" PRIu64 ",\"cluster_id\":\"%s\"}", revision,
+               cluster);
+}
+
+struct jw report_events_begin(struct buf *out)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_array(&j, "events");
+    return j;
+}
+
+void report_event(struct jw *j, const struct watch_event *event)
+{
+    jw_object(j, NULL);
+    jw_str(j, "event", event->deleted ? "delete" : "put");
+    jw_u64(j, "revision", event->kv.mod_revision);
+    jw_bytes(j, "key", event->kv.key, event->kv.key_size);
+    if (!event->deleted) {
+        jw_bytes(j, "value", event->kv.value, event->kv.value_size);
+        put_id(j, "lease", event->kv.lease);
+    }
+    jw_object_end(j);
+}
+
+void report_events_end(struct jw *j, uint64_t revision)
+{
+    jw_array_end(j);
+    jw_u64(j, "revision", revision);
+    jw_object_end(j);
+}
+
+void report_compacted(struct buf *out, uint64_t oldest)
+{
+    buf_printf(out, "{\"oldest_revision\":%" PRIu64 "}", oldest);
+}
+
+/* ---- Keys and values ---- */
+
+static void put_kv(struct jw *j, const struct state_kv *kv, bool key_only)
+{
+    jw_object(j, NULL);
+    jw_bytes(j, "key", kv->key, kv->key_size);
+    if (key_only) {
+        jw_u64(j, "size", kv->value_size);
+    } else {
+        jw_bytes(j, "value", kv->value, kv->value_size);
+    }
+    jw_u64(j, "create_revision", kv->create_revision);
+    jw_u64(j, "mod_revision", kv->mod_revision);
+    jw_u64(j, "version", kv->version);
+    if (kv->lease) {
+        put_id(j, "lease", kv->lease);
+    }
+    jw_object_end(j);
+}
+
+void report_get(struct buf *out, const struct state_kv *kv)
+{
+    struct jw j = jw_begin(out);
+
+    put_kv(&j, kv, false);
+}
+
+struct list_run {
+    struct jw j;
+    size_t begin; /* where the result begins in the buffer */
+    uint64_t left;
+    bool keys_only;
+    bool more;
+    struct state_kv next; /* if `more`: the first key that was left out */
+    bool too_large;
+};
+
+static bool list_kv(void *arg, const struct state_kv *kv)
+{
+    struct list_run *run = arg;
+
+    if (run->left == 0) {
+        run->more = true;
+        run->next = *kv;
+        return false;
+    }
+    run->left--;
+    put_kv(&run->j, kv, run->keys_only);
+    run->too_large = run->j.out->size - run->begin > REPORT_JSON_MAX;
+    return !run->too_large;
+}
+
+int report_list(struct buf *out, const struct state *state, const struct report_listed *listed)
+{
+    struct list_run run = {.j = jw_begin(out),
+                           .begin = out->size,
+                           .left = listed->limit ? listed->limit : UINT64_MAX,
+                           .keys_only = listed->keys_only};
+
+    jw_object(&run.j, NULL);
+    jw_u64(&run.j, "revision", state_revision(state));
+    jw_array(&run.j, "kvs");
+    state_each(state, listed->prefix, listed->prefix_size, listed->from, listed->from_size, list_kv,
+               &run);
+    jw_array_end(&run.j);
+    jw_bool(&run.j, "more", run.more);
+    if (run.more) {
+        jw_bytes(&run.j, "next", run.next.key, run.next.key_size);
+    }
+    jw_object_end(&run.j);
+    if (run.too_large) {
+        out->size = run.begin;
+        return -RD_ETOO_LARGE;
+    }
+    return 0;
+}
+
+/* ---- Refusals ---- */
+
+static void no_space_text(const struct node_answer *answer, char *text, size_t text_size)
+{
+    char quota[80] = "more than storage.state_max_bytes of the leader";
+
+    if (answer->quota) {
+        (void)snprintf(quota, sizeof quota, "storage.state_max_bytes of the leader is %" PRIu64,
+                       answer->quota);
+    }
+    (void)snprintf(text, text_size,
+                   "the state would have %" PRIu64 " bytes, %s; deletes still work",
+                   answer->result.actual, quota);
+}
+
+void report_refusal(const struct node_answer *answer, char *text, size_t text_size)
+{
+    int code = answer->code ? answer->code : answer->result.code;
+
+    if (answer->message[0]) {
+        (void)snprintf(text, text_size, "%s", answer->message);
+    } else if (code == -RD_ECONFLICT && answer->result.actual == 0) {
+        (void)snprintf(text, text_size, "the key does not exist");
+    } else if (code == -RD_ECONFLICT) {
+        (void)snprintf(text, text_size, "the key's mod_revision is %" PRIu64,
+                       answer->result.actual);
+    } else if (code == -RD_ESTALE_FENCE) {
+        (void)snprintf(text, text_size, "the term is %" PRIu64 " now", answer->result.actual);
+    } else if (code == -RD_ENO_LEASE) {
+        report_no_lease(answer->result.actual, text, text_size);
+    } else if (code == -RD_ENO_SPACE) {
+        no_space_text(answer, text, text_size);
+    } else {
+        (void)snprintf(text, text_size, "%s", err_text(code));
+    }
+}

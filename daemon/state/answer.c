@@ -1,0 +1,59 @@
+#include "state/answer.h"
+
+#include "base/mem.h"
+#include "state/kv.h"
+
+struct state_kv answer_key(const struct state_answer *a, uint32_t number)
+{
+    return kv_view(a->keys[number].item);
+}
+
+void answer_add_key(struct state_answer *a, struct kv_item *item)
+{
+    if (a) {
+        a->keys = mem_grow(a->keys, a->keys_count, &a->keys_capacity, sizeof *a->keys);
+        a->keys[a->keys_count++].item = kv_ref(item);
+    }
+}
+
+static uint32_t keys_of_steps(const struct state_answer *a)
+{
+    uint32_t count = a->steps_count;
+
+    return count ? a->steps[count - 1].first + a->steps[count - 1].keys : 0;
+}
+
+void answer_add_step(struct state_answer *a, struct answer_step step)
+{
+    if (a) {
+        step.first = keys_of_steps(a);
+        step.keys = a->keys_count - step.first;
+        a->steps = mem_grow(a->steps, a->steps_count, &a->steps_capacity, sizeof *a->steps);
+        a->steps[a->steps_count++] = step;
+    }
+}
+
+void answer_keep_keys(struct state_answer *a, uint32_t count)
+{
+    while (a && a->keys_count > count) {
+        kv_unref(a->keys[--a->keys_count].item);
+    }
+}
+
+void answer_keep_steps(struct state_answer *a, uint32_t count)
+{
+    if (a) {
+        a->steps_count = count;
+        answer_keep_keys(a, keys_of_steps(a));
+    }
+}
+
+void answer_free(struct state_answer *a)
+{
+    if (a) {
+        answer_keep_keys(a, 0);
+        mem_free(a->steps);
+        mem_free(a->keys);
+        mem_free(a);
+    }
+}

@@ -1,0 +1,140 @@
+/* Reads a span of keys, with filters, an order and a limit.
+ *
+ * The keys at revision R are the versions that were written up to R and are still in the map, and
+ * those that were written up to R and that a later change replaced. */
+#include "state/internal.h"
+
+/* ---- Order ---- */
+
+static bool is_before(const struct state_op *op, const struct kv_item *a, const struct kv_item *b)
+{
+    const int orders[] = {
+        [STATE_BY_KEY] = span_order(a->key, a->key_size, b->key, b->key_size),
+        [STATE_BY_VERSION] = TREE_ORDER(a->version, b->version),
+        [STATE_BY_CREATE] = TREE_ORDER(a->create_revision, b->create_revision),
+        [STATE_BY_MOD] = TREE_ORDER(a->mod_revision, b->mod_revision),
+    };
+    int order = op->query.sort == STATE_BY_VALUE
+                    ? span_order(kv_value(a), a->value_size, kv_value(b), b->value_size)
+                    : orders[op->query.sort];
+
+    if (order == 0) {
+        return orders[STATE_BY_KEY] < 0;
+    }
+    return op->flags & STATE_DESCENDING ? order > 0 : order < 0;
+}
+
+/* Puts `key` at `at` or below it, in a heap whose root sorts last. */
+static void sift(const struct state_op *op, struct answer_key *heap, uint32_t count, uint32_t at,
+                 struct answer_key key)
+{
+    for (uint32_t child = 2 * at + 1; child < count; at = child, child = 2 * at + 1) {
+        child += child + 1 < count && is_before(op, heap[child].item, heap[child + 1].item);
+        if (!is_before(op, key.item, heap[child].item)) {
+            break;
+        }
+        heap[at] = heap[child];
+    }
+    heap[at] = key;
+}
+
+/* Moves the `wanted` keys that sort first to the front, in order. This takes O(count log wanted),
+ * and allocates nothing, unlike qsort(). */
+static void sort_first(const struct state_op *op, struct answer_key *keys, uint32_t count,
+                       uint32_t wanted)
+{
+    for (uint32_t i = wanted / 2; i-- > 0;) {
+        sift(op, keys, wanted, i, keys[i]);
+    }
+    for (uint32_t i = count; i-- > 1;) {
+        const struct answer_key key = keys[i];
+
+        if (is_before(op, key.item, keys[0].item)) {
+            keys[i] = keys[0];
+            sift(op, keys, i < wanted ? i : wanted, 0, key);
+        }
+    }
+}
+
+/* ---- Finding the keys ---- */
+
+static bool is_within(uint64_t value, uint64_t min, uint64_t max)
+{
+    return value >= min && (max == 0 || value <= max);
+}
+
+static int consider(struct run *r, const struct state_op *op, struct kv_item *item,
+                    struct answer_step *step)
+{
+    const struct state_query *q = &op->query;
+    uint32_t sorted_bytes = q->sort == STATE_BY_VALUE ? item->value_size : 0;
+
+    if (is_within(item->mod_revision, 0, q->revision)) {
+        step->count++;
+        if (!(op->flags & STATE_COUNT_ONLY) &&
+            is_within(item->mod_revision, q->mod_min, q->mod_max) &&
+            is_within(item->create_revision, q->create_min, q->create_max)) {
+            answer_add_key(r->answer, item);
+        }
+    }
+    return run_examine(r, 1 + sorted_bytes / STATE_EXAMINED_BYTES);
+}
+
+static int consider_replaced(struct run *r, const struct state_op *op, struct kv_item *item,
+                             struct answer_step *step)
+{
+    bool existed = item && item->mod_revision <= op->query.revision &&
+                   span_has(&SPAN_OF(op), item->key, item->key_size);
+
+    return existed ? consider(r, op, item, step) : 0;
+}
+
+/* Later changes are in the history, or this transaction has made them. */
+static int find_replaced(struct run *r, const struct state_op *op, struct answer_step *step)
+{
+    const struct state *s = r->state;
+    const struct history *h = s->history;
+    uint64_t oldest = r->is_entry || s->level < 2 ? s->revision : h->oldest;
+
+    if (op->query.revision > s->revision) {
+        return run_refuse(r, -RD_EFUTURE, s->revision);
+    }
+    if (op->query.revision < oldest) {
+        return run_refuse(r, -RD_ECOMPACTED, oldest);
+    }
+    uint64_t later = history_seek(h, op->query.revision + 1);
+    int code = run_examine(r, (h->end - later + r->changes_count) / STATE_EXAMINED_CHANGES);
+
+    for (uint64_t i = later; code == 0 && i < h->end; i++) {
+        code = consider_replaced(r, op, history_at(h, i)->before, step);
+    }
+    for (uint32_t i = 0; code == 0 && i < r->changes_count; i++) {
+        code = consider_replaced(r, op, r->changes[i].before, step);
+    }
+    return code;
+}
+
+int range_run(struct run *r, const struct state_op *op, struct answer_step *step)
+{
+    const struct span span = SPAN_OF(op);
+    uint32_t first = r->answer ? r->answer->keys_count : 0;
+    int code = op->query.revision ? find_replaced(r, op, step) : 0;
+    bool is_sorted =
+        step->count == 0 && op->query.sort == STATE_BY_KEY && !(op->flags & STATE_DESCENDING);
+
+    for (struct kv_item *item = kv_first_in(&r->state->map, &span); item && code == 0;
+         item = kv_next_in(item, &span)) {
+        code = consider(r, op, item, step);
+    }
+    if (code || !r->answer || r->answer->keys_count == first) {
+        return code;
+    }
+    uint32_t count = r->answer->keys_count - first;
+    step->more = !is_within(count, 0, op->query.limit);
+    uint32_t wanted = step->more ? (uint32_t)op->query.limit : count;
+    if (!is_sorted) {
+        sort_first(op, r->answer->keys + first, count, wanted);
+    }
+    answer_keep_keys(r->answer, first + wanted);
+    return 0;
+}

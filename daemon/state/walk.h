@@ -1,0 +1,33 @@
+/* walk.h - visits the operations of a transaction and of those nested in it, without recursion.
+ *
+ * Threads: one walk, one thread. Ownership: a walk borrows the bytes, and keeps its memory for the
+ * next transaction. Errors: those of state_txn_decode(). */
+#ifndef RAFTD_STATE_WALK_H
+#define RAFTD_STATE_WALK_H
+
+#include "state/txn.h"
+
+struct walk {
+    uint32_t depth; /* levels in use; set it to 0 to begin again */
+    struct walk_level {
+        struct state_txn *txn;
+        uint32_t next, end; /* numbers for state_txn_op() */
+    } levels[STATE_DEPTH_MAX];
+};
+
+/* The operations of this transaction come next: those of both branches, */
+int walk_enter(struct walk *w, const void *data, size_t size, const struct state_txn **txn);
+void walk_choose(struct walk *w, bool compares_hold); /* or only those of one */
+const struct state_op *walk_next(struct walk *w);     /* NULL: there are no more */
+void walk_done(struct walk *w);
+
+struct state_survey { /* what a transaction may do, in any branch */
+    bool writes;
+    bool grows; /* it may make the state larger */
+    bool revokes;
+};
+
+/* Checks all levels of a transaction, and the limits that they share. */
+int state_txn_survey(const void *data, size_t size, struct state_survey *out);
+
+#endif

@@ -1,0 +1,265 @@
+#include "state/watch.h"
+
+#include <string.h>
+#include <sys/queue.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "state/history.h"
+#include "state/span_index.h"
+
+TAILQ_HEAD(watch_queue, watch);
+
+struct group {                      /* the watches with equal spans */
+    struct span span;               /* first, so that the index finds the group */
+    uint64_t quiet;                 /* no change from this number on is in the span */
+    uint64_t last_put, last_delete; /* revisions */
+    struct watch_queue idle;
+    uint32_t count;
+    uint8_t bytes[]; /* key and end */
+};
+
+struct watch {
+    TAILQ_ENTRY(watch) link, all_link;
+    struct watch_queue *queue; /* the group's idle ones, or the set's ready ones; NULL: taken */
+    struct watch_set *set;
+    struct group *group;
+    uint64_t token;
+    bool no_puts, no_deletes;
+    uint64_t next; /* it needs no revision before this one */
+    uint64_t at;   /* unless it is idle: the number of the next change to examine */
+};
+
+struct watch_set {
+    const struct history *history;
+    struct span_index groups;
+    struct watch_queue ready, all;
+    uint32_t count;
+};
+
+static void enqueue(struct watch *w, struct watch_queue *queue)
+{
+    if (w->queue) {
+        TAILQ_REMOVE(w->queue, w, link);
+    }
+    w->queue = queue;
+    if (queue) {
+        TAILQ_INSERT_TAIL(queue, w, link);
+    }
+}
+
+static bool is_idle(const struct watch *w)
+{
+    return w->queue == &w->group->idle;
+}
+
+static bool passes_filters(const struct watch *w, const struct change *change)
+{
+    return change->revision >= w->next && !(change->after ? w->no_puts : w->no_deletes);
+}
+
+/* ---- Opening and closing ---- */
+
+static struct group *group_new(struct watch_set *set, const struct span *span)
+{
+    struct group *g = mem_zalloc(sizeof *g + span->key_size + span->end_size);
+
+    memcpy(g->bytes, span->key, span->key_size);
+    if (span->end_size) {
+        memcpy(g->bytes + span->key_size, span->end, span->end_size);
+    }
+    g->span = (struct span){g->bytes, g->bytes + span->key_size, span->key_size, span->end_size};
+    g->quiet = set->history->end;
+    TAILQ_INIT(&g->idle);
+    span_index_add(&set->groups, &g->span);
+    return g;
+}
+
+static void start_at(struct watch *w, const struct history *h, uint64_t revision)
+{
+    w->next = revision;
+    w->at = history_seek(h, revision);
+    enqueue(w, revision < h->oldest || w->at < w->group->quiet ? &w->set->ready : &w->group->idle);
+}
+
+struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
+{
+    rd_assert(set->history->newest > 0);
+    if (set->count == WATCHES_MAX) {
+        return NULL;
+    }
+    struct group *g = (void *)span_index_find(&set->groups, wish->span);
+    struct watch *w = mem_alloc(sizeof *w);
+
+    *w = (struct watch){.set = set,
+                        .group = g ? g : group_new(set, &wish->span),
+                        .token = wish->token,
+                        .no_puts = wish->no_puts,
+                        .no_deletes = wish->no_deletes};
+    w->group->count++;
+    set->count++;
+    TAILQ_INSERT_TAIL(&set->all, w, all_link);
+    start_at(w, set->history, wish->start ? wish->start : set->history->newest + 1);
+    return w;
+}
+
+void watch_close(struct watch *w)
+{
+    if (!w) {
+        return;
+    }
+    enqueue(w, NULL);
+    TAILQ_REMOVE(&w->set->all, w, all_link);
+    w->set->count--;
+    if (--w->group->count == 0) {
+        span_index_remove(&w->set->groups, &w->group->span);
+        mem_free(w->group);
+    }
+    mem_free(w);
+}
+
+uint32_t watch_count(const struct watch_set *set)
+{
+    return set->count;
+}
+
+/* ---- Reading ---- */
+
+bool watch_any_ready(const struct watch_set *set)
+{
+    return !TAILQ_EMPTY(&set->ready);
+}
+
+bool watch_take_ready(struct watch_set *set, uint64_t *token)
+{
+    struct watch *w = TAILQ_FIRST(&set->ready);
+
+    if (w) {
+        enqueue(w, NULL);
+        *token = w->token;
+    }
+    return w != NULL;
+}
+
+void watch_put_back(struct watch *w)
+{
+    if (!w->queue) {
+        enqueue(w, &w->set->ready);
+    }
+}
+
+static struct watch_event event_of(const struct change *change)
+{
+    const struct kv_item *item = change_key(change);
+    const struct state_kv gone = {
+        .key = item->key, .key_size = item->key_size, .mod_revision = change->revision};
+
+    return (struct watch_event){.deleted = !change->after,
+                                .kv = change->after ? kv_view(item) : gone,
+                                .previous = change->before ? kv_view(change->before)
+                                                           : (struct state_kv){0}};
+}
+
+static void advance(struct watch *w)
+{
+    if (++w->at < w->group->quiet) {
+        w->next = history_at(w->set->history, w->at)->revision;
+    } else {
+        enqueue(w, &w->group->idle);
+    }
+}
+
+enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event)
+{
+    const struct history *h = w->set->history;
+
+    while (!is_idle(w)) {
+        if (w->next < h->oldest) {
+            return WATCH_CANCELLED;
+        }
+        if (*budget == 0) {
+            enqueue(w, &w->set->ready);
+            return WATCH_LATER;
+        }
+        --*budget;
+        const struct change *change = history_at(h, w->at);
+        const struct kv_item *item = change_key(change);
+        bool is_wanted =
+            passes_filters(w, change) && span_has(&w->group->span, item->key, item->key_size);
+        advance(w);
+        if (is_wanted) {
+            *event = event_of(change);
+            return WATCH_EVENT;
+        }
+    }
+    return WATCH_IDLE;
+}
+
+uint64_t watch_revision(const struct watch *w)
+{
+    uint64_t newest = w->set->history->newest;
+
+    return is_idle(w) && w->next <= newest ? newest : w->next - 1;
+}
+
+/* ---- The set ---- */
+
+struct watch_set *watch_set_new(const struct history *history)
+{
+    struct watch_set *set = mem_zalloc(sizeof *set);
+
+    set->history = history;
+    TAILQ_INIT(&set->ready);
+    TAILQ_INIT(&set->all);
+    return set;
+}
+
+void watch_set_free(struct watch_set *set)
+{
+    for (struct watch *w = TAILQ_FIRST(&set->all), *next; w; w = next) {
+        next = TAILQ_NEXT(w, all_link);
+        watch_close(w);
+    }
+    span_index_done(&set->groups);
+    mem_free(set);
+}
+
+static void wake(void *arg, struct span *span)
+{
+    struct watch_set *set = arg;
+    struct group *g = (void *)span;
+    const struct change *change = history_at(set->history, set->history->end - 1);
+    uint64_t *last = change->after ? &g->last_put : &g->last_delete;
+
+    g->quiet = set->history->end;
+    if (*last == change->revision) {
+        return; /* the watches that are still idle do not want this change either */
+    }
+    *last = change->revision;
+    for (struct watch *w = TAILQ_FIRST(&g->idle), *next; w; w = next) {
+        next = TAILQ_NEXT(w, link);
+        if (passes_filters(w, change)) {
+            w->next = change->revision;
+            w->at = g->quiet - 1;
+            enqueue(w, &set->ready);
+        }
+    }
+}
+
+void watch_set_notify(struct watch_set *set)
+{
+    const struct kv_item *item = change_key(history_at(set->history, set->history->end - 1));
+
+    span_index_each(&set->groups, item->key, item->key_size, wake, set);
+}
+
+void watch_set_move(struct watch_set *set, const struct history *history)
+{
+    struct watch *w;
+
+    TAILQ_FOREACH (w, &set->all, all_link) {
+        w->group->quiet = history->end;
+        start_at(w, history, watch_revision(w) + 1);
+    }
+    set->history = history;
+}

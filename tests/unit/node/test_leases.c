@@ -1,0 +1,413 @@
+/* Key leases expire on time and never early. */
+#include "leasing.h"
+
+/* The leader proposes nothing for one TTL from `start`, and revokes lease 1 a millisecond later. */
+static void assert_expires(struct rig *g, raft_id leader, mono_ms start)
+{
+    raft_index last = rig_view(g, leader).last;
+
+    assert_true(g->now <= start + TTL_MS);
+    rig_run(g, start + TTL_MS - g->now);
+    assert_non_null(state_lease(state_at(g, leader), 1));
+    assert_int_equal(rig_view(g, leader).last, last);
+    rig_run(g, 1);
+    assert_int_equal(rig_view(g, leader).last, last + 1);
+    rig_run(g, 20);
+    assert_null(state_lease(state_at(g, leader), 1));
+}
+
+static struct peer_lease item_of(struct rig *g, uint64_t token)
+{
+    return succeeds(g, token)->leases->items[0];
+}
+
+/* Runs until a successor of node 1 has applied the first entry of its term. */
+static raft_id successor(struct rig *g)
+{
+    raft_term term = state_term(state_at(g, 1));
+
+    run_until(g, state_term(state_at(g, 2)) > term || state_term(state_at(g, 3)) > term);
+    return rig_view(g, 2).leader;
+}
+
+static uint32_t asks, items_asked;
+
+static bool count_asks(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)from, (void)to;
+    if (msg->type == PEER_LEASES && !msg->leases->is_reply) {
+        asks++;
+        items_asked += msg->leases->count;
+    }
+    return false;
+}
+
+static bool drop_leases(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)from, (void)to;
+    return msg->type == PEER_LEASES;
+}
+
+static bool drop_acks(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)from, (void)to;
+    return msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_APPEND_REPLY;
+}
+
+/* ---- Expiry ---- */
+
+static void a_lease_expires_with_its_keys(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    mono_ms start = grant(g, 1);
+
+    succeeds(g, submit(g, 2, put_of("leased", 1)));
+    succeeds(g, submit(g, 2, put_of("other", 0)));
+    assert_expires(g, 1, start);
+    assert_int_equal(state_keys(state_at(g, 3)), 1);
+    assert_int_equal(item_of(g, renew(g, 2, 1)).ttl_s, 0);
+}
+
+static void a_single_voter_renews_and_revokes(void **state)
+{
+    struct rig *g = cluster(state, 1, 1);
+
+    grant(g, 1);
+    rig_run(g, TTL_MS - 1);
+    assert_int_equal(item_of(g, renew(g, 1, 1)).remaining_ms, TTL_MS);
+    assert_expires(g, 1, g->now);
+}
+
+static void a_ttl_is_at_least_two_seconds_and_four_timeouts(void **state)
+{
+    struct rig *g = cluster(state, 2, 1);
+
+    g->timeout_ms[1] = 300;
+    g->timeout_ms[2] = 1001;
+    rig_restart(g, 1);
+    rig_restart(g, 2);
+    assert_int_equal(node_lease_ttl_s(g->nodes[1], 0), 2);
+    assert_int_equal(node_lease_ttl_s(g->nodes[1], 2000), 2);
+    assert_int_equal(node_lease_ttl_s(g->nodes[1], 2001), 3);
+    assert_int_equal(node_lease_ttl_s(g->nodes[2], 1), 5);
+}
+
+static void expiry_spares_an_id_that_was_granted_again(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    rig_run(g, TTL_MS);
+    submit(g, 1, revocation_of(1));
+    raft_index granted = succeeds(g, submit(g, 1, grant_of(1)))->result.index;
+    assert_int_equal(rig_view(g, 1).last, granted + 1); /* the leader's own revocation */
+    assert_expires(g, 1, g->now);
+}
+
+/* ---- Keepalives ---- */
+
+static void each_member_renews_without_an_entry(void **state)
+{
+    struct rig *g = cluster(state, 4, 3);
+
+    assert_code(add_learner(g, 1, 4), 0);
+    grant(g, 1);
+    raft_index last = rig_view(g, 1).last;
+    for (raft_id via = 1; via <= 4; via++) {
+        rig_run(g, TTL_MS - 2);
+        assert_int_equal(item_of(g, renew(g, via, 1)).remaining_ms, TTL_MS);
+    }
+    assert_int_equal(rig_view(g, 1).last, last);
+    assert_expires(g, 1, g->now);
+}
+
+static void a_question_for_the_time_does_not_renew(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    mono_ms start = grant(g, 1);
+
+    rig_run(g, 700);
+    const struct peer_leases *l = succeeds(g, ask_times(g, 2, 2))->leases;
+    assert_int_equal(l->count, 2);
+    assert_int_equal(l->items[0].ttl_s, 2);
+    assert_int_equal(l->items[0].remaining_ms, start + TTL_MS - g->now);
+    assert_int_equal(l->items[1].ttl_s, 0);
+    assert_expires(g, 1, start);
+}
+
+static void a_turn_sends_one_message_for_1024_items(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    g->drop = count_asks;
+    for (uint32_t more = 0; more <= 1; more++) {
+        asks = items_asked = 0;
+        uint64_t known = renew(g, 2, 1);
+        uint64_t many = ask_times(g, 2, 1022 + more);
+        assert_int_equal(item_of(g, renew(g, 2, 9)).ttl_s, 0);
+        assert_int_equal(item_of(g, known).ttl_s, 2);
+        assert_int_equal(succeeds(g, many)->leases->items[1021].id, 1022);
+        assert_int_equal(asks, 1 + more);
+        assert_int_equal(items_asked, 1024 + more);
+    }
+}
+
+static void at_most_4096_requests_are_open(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    uint64_t token = 0;
+
+    g->drop = drop_leases;
+    rig_forget_answers(g);
+    for (int i = 0; i < 4097; i++) {
+        token = renew(g, 2, 1);
+    }
+    assert_code(rig_wait(g, token), -RD_ENOT_READY);
+    assert_says(rig_answer(g, token), "4096 requests");
+    assert_int_equal(g->dropped, 4);
+    node_cancel(g->nodes[2], token - 1);
+    renew(g, 2, 1);
+    rig_run(g, 10);
+    assert_int_equal(g->answers_count, 1);
+    assert_int_equal(g->dropped, 5);
+}
+
+static void a_keepalive_is_repeated_until_its_deadline(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    mono_ms start = g->now;
+
+    g->drop = drop_leases;
+    assert_code(rig_wait(g, renew(g, 2, 1)), -RD_ETIMEOUT);
+    assert_int_equal(g->now, start + PATIENCE_MS);
+    assert_int_equal(g->dropped, PATIENCE_MS / 500);
+    uint64_t token = renew(g, 2, 1);
+    rig_run(g, 1);
+    g->drop = NULL;
+    node_messages_lost(g->nodes[2], 1);
+    rig_run(g, 2);
+    assert_code(rig_answer(g, token), 0);
+}
+
+static void a_reply_to_an_earlier_process_is_ignored(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    uint64_t token = renew(g, 2, 1);
+    struct peer_msg msg = {.type = PEER_LEASES, .leases = mem_zalloc(peer_leases_size(1))};
+
+    *msg.leases =
+        (struct peer_leases){.process = rig_process(g, 2) - 2, .is_reply = true, .count = 1};
+    msg.leases->items[0] = (struct peer_lease){.seq = 1, .id = 1, .keep = true, .ttl_s = 2};
+    node_message(g->nodes[2], 1, &msg);
+    assert_int_equal(item_of(g, token).ttl_s, 0);
+}
+
+static void a_keepalive_that_waits_for_its_proof_delays_expiry(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    raft_index last = rig_view(g, 1).last;
+    rig_run(g, TTL_MS - 420);
+    succeeds(g, submit(g, 1, put_of("k", 1))); /* the last acknowledgements */
+    g->drop = drop_acks;
+    rig_run(g, 410);
+    uint64_t token = renew(g, 2, 1);
+    rig_run(g, 30);
+    assert_null(rig_answer(g, token));
+    assert_int_equal(rig_view(g, 1).last, last + 1);
+    g->drop = NULL;
+    ask_times(g, 1, 1); /* begins another round */
+    assert_int_equal(item_of(g, token).remaining_ms, TTL_MS);
+    assert_expires(g, 1, g->now);
+}
+
+static uint64_t renew_during_revocation(struct rig *g)
+{
+    grant(g, 1);
+    g->drop = drop_all_appends;
+    rig_run(g, TTL_MS + 1);
+    uint64_t token = renew(g, 2, 1);
+    assert_true(item_of(g, ask_times(g, 2, 1)).is_ending);
+    rig_run(g, 250);
+    assert_null(rig_answer(g, token));
+    g->drop = NULL;
+    return token;
+}
+
+static void a_keepalive_fails_if_the_revocation_is_committed(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    assert_int_equal(item_of(g, renew_during_revocation(g)).ttl_s, 0);
+}
+
+static void a_keepalive_succeeds_if_the_revocation_is_lost(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    uint64_t token = renew_during_revocation(g);
+
+    rig_cut(g, 1, true);
+    assert_int_equal(item_of(g, token).remaining_ms, TTL_MS);
+    rig_cut(g, 1, false);
+    rig_run(g, TTL_MS - 10);
+    assert_non_null(state_lease(state_at(g, 1), 1));
+}
+
+/* ---- Interruptions ---- */
+
+static void a_new_leader_gives_the_full_ttl(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    rig_run(g, TTL_MS - 10);
+    rig_kill(g, 1);
+    raft_id leader = successor(g);
+    assert_expires(g, leader, g->now);
+}
+
+static void a_leader_forgets_its_times_at_a_hand_over(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+    struct peer_change change = change_of(PEER_CHANGE_TRANSFER, 2);
+
+    grant(g, 1);
+    rig_run(g, TTL_MS - 1);
+    assert_code(rig_do(g, 1, &change), 0);
+    rig_run(g, 1000);
+    raft_term term = rig_view(g, 2).term;
+    change.id = 1;
+    rig_change(g, 2, 1, &change, PATIENCE_MS);
+    run_until(g, state_term(state_at(g, 1)) > term);
+    assert_expires(g, 1, g->now);
+}
+
+static void only_a_gap_above_the_timeout_extends_a_lease(void **state)
+{
+    struct rig *g = cluster(state, 1, 1);
+    mono_ms start = grant(g, 1);
+    const mono_ms gaps[] = {500, 501, 60000};
+
+    for (size_t i = 0; i < sizeof gaps / sizeof *gaps; i++) {
+        g->now += gaps[i] - 1;
+        rig_run(g, 1);
+    }
+    assert_expires(g, 1, start + 501 + 60000);
+}
+
+static void a_paused_leader_does_not_answer_from_its_old_state(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    g->stopped[1] = true;
+    raft_id leader = successor(g);
+    assert_expires(g, leader, g->now);
+    g->stopped[1] = false;
+    assert_int_equal(item_of(g, renew(g, 1, 1)).ttl_s, 0);
+}
+
+static void a_slow_disk_takes_no_time_from_a_lease(void **state)
+{
+    struct rig *g = cluster(state, 1, 1);
+
+    g->disk_held[1] = true;
+    uint64_t token = submit(g, 1, grant_of(1));
+    rig_run(g, 2 * TTL_MS);
+    g->disk_held[1] = false;
+    succeeds(g, token);
+    assert_expires(g, 1, g->now);
+}
+
+static void a_lease_is_renewed_while_all_disks_are_slow(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    memset(g->disk_held, true, sizeof g->disk_held);
+    submit(g, 1, put_of("k", 1));
+    rig_run(g, TTL_MS - 100);
+    uint64_t token = renew(g, 2, 1);
+    rig_run(g, 1000);
+    memset(g->disk_held, false, sizeof g->disk_held);
+    assert_int_equal(item_of(g, token).remaining_ms, TTL_MS);
+    rig_run(g, 900);
+    assert_non_null(state_lease(state_at(g, 2), 1));
+}
+
+static void a_low_disk_allows_revocations_and_refuses_grants(void **state)
+{
+    struct rig *g = cluster(state, 1, 1);
+    const struct node_space low = {.low = true, .path = "/d", .log_reserve_bytes = 1 << 20};
+    mono_ms start = grant(g, 1);
+
+    grant(g, 2);
+    node_set_space(g->nodes[1], &low);
+    assert_code(rig_wait(g, transact(g, 1, grant_of(3))), -RD_ENO_SPACE);
+    succeeds(g, transact(g, 1, revocation_of(2)));
+    assert_expires(g, 1, start);
+}
+
+static void a_refused_revocation_is_proposed_again(void **state)
+{
+    struct rig *g = cluster(state, 1, 1);
+
+    grant(g, 1);
+    node_set_log_use(g->nodes[1], 99, 100);
+    rig_run(g, 2 * TTL_MS);
+    assert_int_equal(state_leases(state_at(g, 1)), 1);
+    node_set_log_use(g->nodes[1], 0, 0);
+    rig_run(g, 101);
+    assert_int_equal(state_leases(state_at(g, 1)), 0);
+}
+
+static void a_new_leader_times_more_than_8192_leases(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    repeat_op(g, (struct state_op){.type = STATE_OP_GRANT, .ttl_s = 2}, 8200);
+    rig_kill(g, 1);
+    raft_id leader = successor(g);
+    raft_index last = rig_view(g, leader).last;
+    rig_run(g, TTL_MS - 1);
+    succeeds(g, renew(g, leader, 8199));
+    assert_int_equal(rig_view(g, leader).last, last);
+    rig_run(g, 1);
+    assert_int_equal(rig_view(g, leader).last, last + 1024);
+    rig_run(g, 100);
+    assert_int_equal(rig_view(g, leader).last, last + 8199);
+    assert_int_equal(state_leases(state_at(g, leader)), 1);
+    assert_non_null(state_lease(state_at(g, leader), 8199));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        rig_test(a_lease_expires_with_its_keys),
+        rig_test(a_single_voter_renews_and_revokes),
+        rig_test(a_ttl_is_at_least_two_seconds_and_four_timeouts),
+        rig_test(expiry_spares_an_id_that_was_granted_again),
+        rig_test(each_member_renews_without_an_entry),
+        rig_test(a_question_for_the_time_does_not_renew),
+        rig_test(a_turn_sends_one_message_for_1024_items),
+        rig_test(at_most_4096_requests_are_open),
+        rig_test(a_keepalive_is_repeated_until_its_deadline),
+        rig_test(a_reply_to_an_earlier_process_is_ignored),
+        rig_test(a_keepalive_that_waits_for_its_proof_delays_expiry),
+        rig_test(a_keepalive_fails_if_the_revocation_is_committed),
+        rig_test(a_keepalive_succeeds_if_the_revocation_is_lost),
+        rig_test(a_new_leader_gives_the_full_ttl),
+        rig_test(a_leader_forgets_its_times_at_a_hand_over),
+        rig_test(only_a_gap_above_the_timeout_extends_a_lease),
+        rig_test(a_paused_leader_does_not_answer_from_its_old_state),
+        rig_test(a_slow_disk_takes_no_time_from_a_lease),
+        rig_test(a_lease_is_renewed_while_all_disks_are_slow),
+        rig_test(a_low_disk_allows_revocations_and_refuses_grants),
+        rig_test(a_refused_revocation_is_proposed_again),
+        rig_test(a_new_leader_times_more_than_8192_leases),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
