@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""run.py - check that the tests find every mutant (mutants.toml).
+"""run.py - check that the tests find every mutant (mutants.toml, level-2.toml).
 
 usage: run.py BUILD [--seeds N] [--jobs N] [--only PART_OF_A_NAME]
 

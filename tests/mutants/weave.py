@@ -4,7 +4,7 @@
 usage: weave.py SOURCE OUTPUT     SOURCE is a file below daemon/
        weave.py --list            number, name and place of each mutant
 
-A mutant is a small violation of one rule. mutants.toml has the text in the source and its
+A mutant is a small violation of one rule. The .toml files have the text in the source and its
 replacement. Each text has to occur exactly once, so an outdated row is an error. An expression
 becomes a choice, a statement becomes an if. The environment variable RAFT_MUTANT (a number, 0: none)
 selects the mutant when the program starts. The product's own sources do not change.
@@ -15,17 +15,18 @@ import tomllib
 
 HERE = pathlib.Path(__file__).resolve().parent
 DAEMON = HERE.parents[1] / "daemon"
+TABLES = ("mutants.toml", "level-2.toml")
 
 
 def mutants():
     """All of them, each with its number, from 1."""
-    rows = tomllib.loads((HERE / "mutants.toml").read_text())["mutant"]
+    rows = [row for table in TABLES for row in tomllib.loads((HERE / table).read_text())["mutant"]]
     names = [row["name"] for row in rows]
     if len(set(names)) != len(names):
-        sys.exit("mutants.toml: two mutants have one name")
+        sys.exit("weave.py: two mutants have one name")
     for row in rows:
         if not (DAEMON / row["file"]).exists():
-            sys.exit(f"mutants.toml: {row['name']}: there is no daemon/{row['file']}")
+            sys.exit(f"weave.py: {row['name']}: there is no daemon/{row['file']}")
     return [{**row, "number": i} for i, row in enumerate(rows, 1)]
 
 
@@ -35,7 +36,7 @@ def place(text, row):
     old, _, after = rest.partition("»")
     found = text.count(before + old + after)
     if found != 1:
-        sys.exit(f"mutants.toml: {row['name']}: its text occurs {found} times in "
+        sys.exit(f"weave.py: {row['name']}: its text occurs {found} times in "
                  f"{row['file']}, not once:\n{before + old + after}")
     begin = text.index(before + old + after) + len(before)
     return begin, begin + len(old)
@@ -66,7 +67,7 @@ def weave(source, output):
     out = f'extern int raft_mutant;\n#line 1 "{path}"\n'
     for (begin, end), rows in sorted(places.items()):
         if begin < end_before:
-            sys.exit(f"mutants.toml: {rows[0]['name']}: its text overlaps with another mutant's")
+            sys.exit(f"weave.py: {rows[0]['name']}: its text overlaps with another mutant's")
         out += text[end_before:begin] + choice(text[begin:end], rows)
         end_before = end
     pathlib.Path(output).write_text(out + text[end_before:])

@@ -50,6 +50,7 @@ static void view_get(const struct sim_host *h, struct raft_view *v)
 void check_started(struct sim *s, struct sim_host *h)
 {
     view_get(h, &h->view);
+    h->loyal_until = h->store->disk.term ? host_clock(s, h) + h->store->disk.loyal_ms : 0;
     if (h->view.term < h->store->disk.term ||
         (h->view.term == h->store->disk.term && h->view.vote != h->store->disk.vote) ||
         h->view.last != states_durable(h->store)) {
@@ -233,6 +234,7 @@ static void check_state(struct sim *s, struct sim_host *h, const struct raft_vie
     if (!c->digest_known) {
         c->digest = state_digest(state);
         c->digest_known = true;
+        grants_check_state(s, h);
     } else if (c->digest != state_digest(state)) {
         sim_breaks(s, h, 8, "the digest at index %llu differs from another node's", (ull)applied);
     }
@@ -294,6 +296,7 @@ void check_turn(struct sim *s, struct sim_host *h)
     view_get(h, &v);
     take_membership(s, h);
     check_terms(s, h, &v);
+    expiry_proposals(s, h, &v, &before);
     check_cut(s, h, &v);
     check_commit(s, h, &v, &before);
     check_state(s, h, &v);
@@ -371,12 +374,27 @@ static void check_acknowledged(struct sim *s, struct sim_host *h, const struct r
     }
 }
 
+static void check_pre_vote(struct sim *s, struct sim_host *h, const struct raft_msg *m)
+{
+    /* Only pre-votes count: a request for votes from before the removal may still wait for the
+     * disk. */
+    if (m->type == RAFT_MSG_PRE_VOTE && h->knew_removed && is_removed(h)) {
+        sim_violation(s, h, "trap 46: campaigns in term %llu and knows that it was removed",
+                      (ull)m->term);
+    }
+    if (m->type == RAFT_MSG_PRE_VOTE_REPLY && !m->reject && host_clock(s, h) < h->loyal_until) {
+        sim_breaks(s, h, 15, "grants a pre-vote %llu ms too early after its restart",
+                   (ull)(h->loyal_until - host_clock(s, h)));
+    }
+}
+
 void check_send(struct sim *s, struct sim_host *h, const struct node_send *send)
 {
     const struct raft_msg *m = &send->msg.raft;
 
     h->spoke_at = s->now;
     if (send->msg.type != PEER_RAFT) {
+        gate_check_send(s, h, send);
         return;
     }
     if (m->from != h->id || m->to != send->to || m->term >= SIM_TERMS_MAX) {
@@ -388,12 +406,7 @@ void check_send(struct sim *s, struct sim_host *h, const struct node_send *send)
         sim_breaks(s, h, 3, "%s of term %llu leaves, durable is term %llu", msgs_type_name(m->type),
                    (ull)m->term, (ull)h->told_term);
     }
-    /* Only pre-votes count: a request for votes from before the removal may still wait for the
-     * disk. */
-    if (m->type == RAFT_MSG_PRE_VOTE && h->knew_removed && is_removed(h)) {
-        sim_violation(s, h, "trap 46: campaigns in term %llu and knows that it was removed",
-                      (ull)m->term);
-    }
+    check_pre_vote(s, h, m);
     switch (m->type) {
     case RAFT_MSG_TIMEOUT_NOW:
         claims_sent(s, h, m);

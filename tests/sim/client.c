@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/err.h"
 
-static struct sim_op *op_new(struct sim *s, struct sim_host *h, enum sim_op_kind kind, int client)
+struct sim_op *client_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, int client)
 {
     if (s->ops_count == s->ops_capacity) {
         s->ops_capacity = s->ops_capacity ? s->ops_capacity * 2 : 64;
@@ -122,7 +122,7 @@ static void op_start(struct sim *s, struct sim_host *h, struct sim_op *op, uint6
 
 uint64_t client_change(struct sim *s, struct sim_host *h, int client)
 {
-    return op_number(s, op_new(s, h, SIM_OP_CHANGE, client));
+    return op_number(s, client_op(s, h, SIM_OP_CHANGE, client));
 }
 
 void client_change_start(struct sim *s, struct sim_host *h, uint64_t op,
@@ -159,7 +159,7 @@ void client_act(struct sim *s, uint64_t client)
     if (sim_chance(s, 300000)) {
         kind = SIM_OP_GET;
     }
-    struct sim_op *op = op_new(s, h, kind, (int)client);
+    struct sim_op *op = client_op(s, h, kind, (int)client);
     op->key = (uint8_t)sim_range(s, 0, SIM_KEYS - 1);
     if (kind == SIM_OP_CAS) {
         op->expect = s->key_revision[op->key];
@@ -175,7 +175,7 @@ void client_act(struct sim *s, uint64_t client)
 
 void client_probe(struct sim *s, struct sim_host *h)
 {
-    struct sim_op *op = op_new(s, h, SIM_OP_PUT, SIM_BY_PROBE);
+    struct sim_op *op = client_op(s, h, SIM_OP_PUT, SIM_BY_PROBE);
 
     h->probing = true;
     op_start(s, h, op, (sim_timeouts(s, 3) + 8 * sim_slowness(s)) / 1000);
@@ -189,7 +189,7 @@ bool client_bootstrap(struct sim *s, struct sim_host *h)
     if (uuid_is_set(&v.cluster) || v.last > 0) {
         return false;
     }
-    op_start(s, h, op_new(s, h, SIM_OP_BOOT, SIM_BY_PROBE), sim_timeouts(s, 4) / 1000);
+    op_start(s, h, client_op(s, h, SIM_OP_BOOT, SIM_BY_PROBE), sim_timeouts(s, 4) / 1000);
     return true;
 }
 
@@ -331,7 +331,11 @@ static void answer_result(struct sim *s, struct sim_host *h, struct sim_op *op,
                    "which was complete when it was asked",
                    number, (unsigned long long)a->result.index, (unsigned long long)op->floor);
     }
-    if (a->code == 0) {
+    if (op->kind >= SIM_OP_GRANT && h->applied < op->applied_at) {
+        sim_breaks(s, h, 16, "operation %llu of version 2 is answered before this node applied it",
+                   number);
+    }
+    if (a->code == 0 && op->kind < SIM_OP_GRANT) {
         s->key_revision[op->key] = op->kind == SIM_OP_DEL ? 0 : a->result.revision;
     }
     raise_floor(s, a->result.index, a->result.revision);
@@ -392,9 +396,13 @@ void client_answer(struct sim *s, struct sim_host *h, const struct node_answer *
         finish(s, op, a->code ? SIM_OP_UNKNOWN : SIM_OP_DONE);
     } else if (op->kind == SIM_OP_GET && a->code == 0) {
         answer_read(s, h, op);
-    } else if (op->kind == SIM_OP_GET) {
+    } else if (op->kind >= SIM_OP_RENEW && a->code == 0) {
+        grants_answer(s, h, op, a->leases);
+        finish(s, op, SIM_OP_DONE);
+    } else if (op->kind == SIM_OP_GET || op->kind >= SIM_OP_RENEW) {
         finish(s, op, SIM_OP_UNKNOWN);
-    } else if (a->code == 0 || a->code == -RD_ECONFLICT || a->code == -RD_ESTALE_FENCE) {
+    } else if (a->code == 0 || a->code == -RD_ECONFLICT || a->code == -RD_ESTALE_FENCE ||
+               a->code == -RD_ENO_LEASE || a->code == -RD_ELEASE_EXISTS) {
         answer_result(s, h, op, a);
     } else {
         answer_refusal(s, h, op, a);

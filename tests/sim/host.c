@@ -113,6 +113,7 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
     config->raft.seed = prng_next(&s->prng);
     config->incarnation = h->store->incarnation;
     config->process = h->process = prng_next(&s->prng) | 1;
+    config->history_bytes = sim_dice(s, 3) ? sim_dice(s, 8) * 400 : 1 << 20;
     (void)snprintf(config->name, sizeof config->name, "n%u", h->id);
     (void)snprintf(config->address, sizeof config->address, "10.0.%u.%u:7400", h->place, h->id);
     (void)snprintf(config->version, sizeof config->version, "0.1.0");
@@ -168,6 +169,11 @@ void host_start(struct sim *s, struct sim_host *h)
     node_set_stall_timeout(h->node, (uint32_t)(s->knobs.stall_after / 1000));
     states_source(h);
     restore(s, h);
+    gate_start(s, h);
+    h->timeout_ms = config.raft.election_timeout_ms;
+    h->expiry = (struct sim_expiry){.turn_at = host_clock(s, h)};
+    h->history = (struct sim_history){.bytes_max = config.history_bytes,
+                                      .base = state_revision(node_state(h->node))};
     h->crash = SIM_CRASH_NONE;
     h->batch = NULL;
     h->stalled = false;
@@ -211,6 +217,7 @@ void host_crash(struct sim *s, struct sim_host *h, const char *why)
     node_free(h->node);
     h->node = NULL;
     execs_host_down(h);
+    watchers_host_down(s, h);
     h->crash = SIM_CRASH_NONE;
     network_host_down(s, h);
     client_host_down(s, h);
@@ -298,7 +305,8 @@ void host_begin(struct sim *s, struct sim_host *h)
 {
     s->stats.turns++;
     check_turn_begins(s, h);
-    node_begin(h->node, host_clock(s, h), 1700000000000U + s->now / 1000);
+    expiry_turn_begins(s, h);
+    node_begin(h->node, host_clock(s, h), SIM_EPOCH_MS + s->now / 1000);
 }
 
 static void leave(struct sim *s, struct sim_host *h, const struct node_out *out, uint32_t sends,
@@ -358,6 +366,8 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
         sim_violation(s, h, "the node wants to stop: %s: %s", err_name(out->fatal), out->fatal_why);
     }
     check_turn(s, h);
+    expiry_turn(s, h, out);
+    watchers_turn(s, h);
     if (crash_is_due(h, out, was_persisted)) {
         bool at_output = h->crash == SIM_CRASH_AT_OUTPUT;
         uint32_t sends = at_output ? (uint32_t)sim_range(s, 0, out->sends_count) : 0;
@@ -404,6 +414,14 @@ static void give(struct sim *s, struct sim_host *h, const struct sim_event *e)
     bool is_of_claims = e->msg->type == PEER_RAFT && e->msg->raft.type == RAFT_MSG_CLAIMS_LEFT;
     struct raft_view before;
 
+    if (gate_is_old(h) && gate_needs_level_2(e->msg)) { /* it was sent to an earlier process */
+        peer_msg_done(e->msg);
+        return;
+    }
+    if (e->msg->type == PEER_LEASES) {
+        owners_keep_reply(h, (raft_id)e->peer + 1, e->msg->leases);
+        expiry_hears(s, h, e->msg->leases);
+    }
     raft_view_get(node_raft(h->node), &before);
     node_message(h->node, (raft_id)e->peer + 1, e->msg);
     if (is_of_claims) {
@@ -420,10 +438,13 @@ static void take_message(struct sim *s, struct sim_host *h, struct sim_event *e)
         sim_trace(s, h, "gets %s", buf_str(&text));
         buf_done(&text);
     } else if (s->verbose) {
-        static const char *const names[] = {
-            [PEER_FORWARD] = "a forwarded write", [PEER_FORWARD_REPLY] = "an answer",
-            [PEER_PROGRESS_ASK] = "a question",   [PEER_PROGRESS] = "progress",
-            [PEER_CHANGE] = "a change",           [PEER_CHANGE_REPLY] = "word of a change"};
+        static const char *const names[] = {[PEER_FORWARD] = "a forwarded write",
+                                            [PEER_FORWARD_REPLY] = "an answer",
+                                            [PEER_PROGRESS_ASK] = "a question",
+                                            [PEER_PROGRESS] = "progress",
+                                            [PEER_CHANGE] = "a change",
+                                            [PEER_CHANGE_REPLY] = "word of a change",
+                                            [PEER_LEASES] = "a message about leases"};
 
         sim_trace(s, h, "gets %s from %u", names[e->msg->type], (unsigned)e->peer + 1);
     }
@@ -446,6 +467,7 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
         return false;
     case SIM_EV_LINK_DOWN:
         s->links[e->host][e->peer].down_pending = false;
+        h->offers[e->peer].is_linked = false;
         node_link_down(h->node, (raft_id)e->peer + 1);
         return false;
     case SIM_EV_REFUSAL:
@@ -482,6 +504,8 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
     case SIM_EV_SIDECAR:
     case SIM_EV_EXEC:
     case SIM_EV_AIM:
+    case SIM_EV_OWNER:
+    case SIM_EV_WATCHER:
     default:
         return false;
     }

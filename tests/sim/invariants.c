@@ -30,4 +30,21 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "once.",
     [17] = "Queues and messages stay within their limits.",
     [18] = "A message is the same after it was encoded and decoded.",
+    [19] = "A key lease does not expire within one TTL after its grant or an answered keepalive "
+           "was sent, or while a keepalive that reached the leader in time waits. Pauses of the "
+           "leader do not count.",
+    [20] = "Answers about key leases are true, and keys are deleted with their lease. A node sends "
+           "a keepalive to each new leader until it is answered. A revocation is proposed before "
+           "the transactions of its turn.",
+    [21] = "A key lease that is not renewed ends. The leader proposes that one TTL after the "
+           "grant, the last keepalive or the first entry of its term. Only a pause, a hand-over or "
+           "a wait for the proof that it leads delays this.",
+    [22] = "A watch gets each change of its keys once and in order. It is cancelled only if the "
+           "history has lost its position, and never while it has nothing to read. It can then "
+           "start again at the oldest revision.",
+    [23] = "A history has the newest revision, and as many earlier ones as fit its limit. A read "
+           "at one of them returns the keys as they were.",
+    [24] = "The first entry of version 2 is proposed only while the leader has a link to each "
+           "member, and each one offers protocol 4. A node refuses lower protocols exactly while "
+           "it has such an entry. No request of level 2 is sent to an earlier raftd.",
 };

@@ -3,6 +3,7 @@
  *   sim --seed N [--verbose]              one seed in this process
  *   sim --seeds FROM..TO [--jobs N]       a range, spread over worker processes
  *       [--failures N]                    stop after so many violations (default 5)
+ *   --level-1                             with both: no leases, no watches and no upgrades
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -24,7 +25,8 @@ enum { JOBS_MAX = 64, CHUNK = 16 };
 
 struct options {
     uint64_t from, to; /* inclusive */
-    bool single, verbose;
+    bool single;
+    struct sim_options run;
     uint64_t jobs, failures;
 };
 
@@ -44,8 +46,8 @@ static void where(void *arg, char *text, unsigned text_size)
 
 static int usage(void)
 {
-    (void)fprintf(stderr, "usage: sim --seed N [--verbose]\n"
-                          "       sim --seeds FROM..TO [--jobs N] [--failures N]\n");
+    (void)fprintf(stderr, "usage: sim --seed N [--verbose] [--level-1]\n"
+                          "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1]\n");
     return 2;
 }
 
@@ -71,7 +73,11 @@ static bool parse(int argc, char **argv, struct options *o)
         const char *value = i + 1 < argc ? argv[i + 1] : "";
 
         if (strcmp(argv[i], "--verbose") == 0) {
-            o->verbose = true;
+            o->run.verbose = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--level-1") == 0) {
+            o->run.level_1 = true;
             continue;
         }
         i++;
@@ -109,7 +115,7 @@ static void work(struct shared *sh, const struct options *o, uint64_t slot)
             uint64_t seed = chunk[0]++;
 
             sh->seed[slot] = seed;
-            sim_run(seed, false, &sh->stats[slot]);
+            sim_run(seed, &(struct sim_options){.level_1 = o->run.level_1}, &sh->stats[slot]);
             atomic_fetch_add(&sh->done, 1);
         }
     }
@@ -144,10 +150,13 @@ static void report(const struct shared *sh, const struct options *o, time_t star
         " messages, %" PRIu64 " crashes, %" PRIu64 " elections, %" PRIu64 " entries, %" PRIu64
         " writes, %" PRIu64 " reads, %" PRIu64 " changes asked, %" PRIu64 " hand-overs, %" PRIu64
         " claims, %" PRIu64 " released, %" PRIu64 " hand-overs shortened, %" PRIu64
-        " wipes, %" PRIu64 " trims, %" PRIu64 " snapshots, %" PRIu64 " older copies\n",
+        " wipes, %" PRIu64 " trims, %" PRIu64 " snapshots, %" PRIu64 " older copies, ",
         last ? "done: " : "", sh->done, o->to - o->from + 1, (long long)(time(NULL) - started),
         t.turns, t.messages, t.crashes, t.elections, t.entries, t.ops_done, t.reads_done, t.changes,
         t.handovers, t.claims, t.releases, t.shortened, t.wipes, t.trims, t.snapshots, t.restored);
+    (void)printf("%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
+                 " events, %" PRIu64 " cancellations\n",
+                 t.leases, t.expiries, t.keepalives, t.watched, t.cancellations);
     (void)fflush(stdout);
 }
 
@@ -225,7 +234,7 @@ int main(int argc, char **argv)
     if (o.single) {
         struct sim_stats stats = {0};
 
-        sim_run(o.from, o.verbose, &stats);
+        sim_run(o.from, &o.run, &stats);
         (void)printf("seed %" PRIu64 " passed: %" PRIu64 " turns, %" PRIu64 " messages, %" PRIu64
                      " entries\n",
                      o.from, stats.turns, stats.messages, stats.entries);

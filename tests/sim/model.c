@@ -6,11 +6,23 @@
 
 #include "base/err.h"
 
+const char model_keys[SIM_ALL_KEYS][3] = {"k0", "k1", "k2", "k3", "k4", "k5", "l6", "l7", "l8"};
+
 uint32_t model_key_number(const uint8_t *key, size_t size)
 {
-    return size == 2 && key[0] == 'k' && key[1] >= '0' && key[1] < '0' + SIM_KEYS
-               ? (uint32_t)(key[1] - '0')
-               : SIM_KEYS;
+    uint32_t number = size == 2 ? (uint32_t)(key[1] - '0') : SIM_ALL_KEYS;
+
+    return number < SIM_ALL_KEYS && memcmp(key, model_keys[number], 2) == 0 ? number : SIM_ALL_KEYS;
+}
+
+bool model_matches(const struct sim_version *v, const struct state_kv *kv)
+{
+    if (!v || !kv) {
+        return !v && !kv;
+    }
+    return kv->value_size == v->size && memcmp(kv->value, &v->op, sizeof v->op) == 0 &&
+           kv->mod_revision == v->mod && kv->create_revision == v->create &&
+           kv->version == v->version && kv->lease == v->lease;
 }
 
 const struct sim_version *model_at(const struct sim *s, uint32_t key, raft_index index)
@@ -25,12 +37,31 @@ const struct sim_version *model_at(const struct sim *s, uint32_t key, raft_index
     return NULL;
 }
 
-static void set_key(struct sim *s, uint32_t key, raft_index index, uint64_t op, uint64_t revision)
+static void add_edit(struct sim *s, uint32_t key, const struct sim_version *old,
+                     const struct sim_version *v)
+{
+    uint64_t bytes = s->edits_count ? s->edits[s->edits_count - 1].bytes : 0;
+
+    bytes += STATE_CHANGE_COST + (old ? STATE_KEY_COST + 2 + old->size : 0);
+    s->edits = mem_grow(s->edits, s->edits_count, &s->edits_capacity, sizeof *s->edits);
+    s->edits[s->edits_count++] =
+        (struct sim_edit){v->mod, v->index, key, v->op == SIM_NEVER, bytes};
+}
+
+/* In the next revision. Without `put`, the key is deleted. */
+static void set_key(struct sim *s, uint32_t key, raft_index index, const struct state_op *put)
 {
     struct sim_key *k = &s->keys[key];
     const struct sim_version *old = model_at(s, key, index);
-    struct sim_version v = {.index = index, .op = op, .mod = revision};
+    uint64_t revision = s->revision + 1;
+    struct sim_version v = {.index = index, .op = SIM_NEVER, .mod = revision};
 
+    if (put) {
+        memcpy(&v.op, put->value, sizeof v.op);
+        v.lease = put->lease;
+        v.size = put->value_size;
+    }
+    add_edit(s, key, old, &v);
     v.create = old ? old->create : revision;
     v.version = old ? old->version + 1 : 1;
     if (k->count == k->capacity) {
@@ -77,18 +108,19 @@ static bool request_is_new(struct sim *s, const struct sim_host *h, const struct
 static int compare(const struct sim *s, const struct state_compare *c, const struct raft_entry *e)
 {
     if (c->type == STATE_COMPARE_TERM) {
-        return c->number == e->term ? 0 : -RD_ESTALE_FENCE;
+        return (c->number == e->term) == (c->relation == STATE_EQUAL) ? 0 : -RD_ESTALE_FENCE;
     }
     const struct sim_version *v = model_at(s, model_key_number(c->key, c->key_size), e->index);
 
     return c->number == (v ? v->mod : 0) ? 0 : -RD_ECONFLICT;
 }
 
-/* The operation whose number is in the transaction's value. */
-static struct sim_op *txn_op(struct sim *s, const struct sim_host *h, const struct state_txn *txn,
-                             raft_index index)
+/* Its number is in the value, or in a compare that always holds. */
+struct sim_op *model_op(struct sim *s, const struct sim_host *h, const struct state_txn *txn,
+                        raft_index index)
 {
-    uint64_t number = SIM_NEVER;
+    bool is_marked = txn->compares_count > 0 && txn->compares[0].relation == STATE_NOT_EQUAL;
+    uint64_t number = is_marked ? txn->compares[0].number - SIM_TERMS_MAX : SIM_NEVER;
 
     for (uint32_t i = 0; i < txn->ops_count; i++) {
         if (txn->ops[i].type == STATE_OP_PUT && txn->ops[i].value_size >= sizeof number) {
@@ -100,6 +132,57 @@ static struct sim_op *txn_op(struct sim *s, const struct sim_host *h, const stru
                    (unsigned long long)index);
     }
     return &s->ops[number];
+}
+
+static void end_lease(struct sim *s, struct sim_lease *lease, raft_index index)
+{
+    lease->ended = index;
+    for (uint32_t key = 0; key < SIM_ALL_KEYS; key++) {
+        const struct sim_version *v = model_at(s, key, index);
+
+        if (v && v->lease == lease->id) {
+            set_key(s, key, index, NULL);
+        }
+    }
+}
+
+static int run_op(struct sim *s, const struct state_op *o, raft_index index, sim_us sent_at)
+{
+    struct sim_lease *lease = o->lease ? grants_at(s, o->lease, index) : NULL;
+    uint32_t key = model_key_number(o->key, o->key_size);
+
+    if (o->type == STATE_OP_GRANT) {
+        if (lease) {
+            return -RD_ELEASE_EXISTS;
+        }
+        grants_add(s, o, index, sent_at);
+    } else if (o->lease && (!lease || (o->granted_by && lease->granted > o->granted_by))) {
+        return -RD_ENO_LEASE;
+    } else if (o->type == STATE_OP_REVOKE) {
+        end_lease(s, lease, index);
+    } else if (o->type == STATE_OP_PUT) {
+        set_key(s, key, index, o);
+    } else if (model_at(s, key, index)) {
+        set_key(s, key, index, NULL);
+    }
+    return 0;
+}
+
+/* In the clients' transactions only the first operation can fail, so nothing has to be undone. */
+static int run(struct sim *s, const struct raft_entry *e, const struct state_txn *txn,
+               sim_us sent_at)
+{
+    uint32_t edits = s->edits_count;
+    int code = 0;
+
+    for (uint32_t i = 0; i < txn->compares_count && code == 0; i++) {
+        code = compare(s, &txn->compares[i], e);
+    }
+    for (uint32_t i = 0; i < txn->ops_count && code == 0; i++) {
+        code = run_op(s, &txn->ops[i], e->index, sent_at);
+    }
+    s->revision += s->edits_count > edits;
+    return code;
 }
 
 static void apply(struct sim *s, const struct sim_host *h, const struct raft_entry *e,
@@ -117,23 +200,29 @@ static void apply(struct sim *s, const struct sim_host *h, const struct raft_ent
                    (unsigned long long)e->index);
     }
     op->applied_at = e->index;
-    for (uint32_t i = 0; i < txn->compares_count && op->code == 0; i++) {
-        op->code = compare(s, &txn->compares[i], e);
-    }
-    if (op->code == 0) {
-        s->revision++;
-        for (uint32_t i = 0; i < txn->ops_count; i++) {
-            const struct state_op *o = &txn->ops[i];
-            uint32_t key = model_key_number(o->key, o->key_size);
-
-            if (o->type == STATE_OP_PUT) {
-                set_key(s, key, e->index, number, s->revision);
-            } else if (model_at(s, key, e->index)) {
-                set_key(s, key, e->index, SIM_NEVER, s->revision);
-            }
-        }
-    }
+    op->code = run(s, e, txn, op->sent_at);
     op->revision = s->revision;
+}
+
+static void apply_command(struct sim *s, const struct sim_host *h, const struct raft_entry *e,
+                          const struct state_command *c, const struct state_txn *txn)
+{
+    if (s->level_revision == 0 && state_txn_version(c->txn, c->txn_size) == 2) {
+        s->level_revision = ++s->revision;
+    }
+    if (c->request.node == 0 && txn->ops_count == 1 && txn->ops[0].type == STATE_OP_REVOKE) {
+        struct sim_lease *lease = grants_at(s, txn->ops[0].lease, e->index);
+
+        if (run(s, e, txn, 0) == 0) {
+            grants_expired(s, lease, s->leader_of[e->term], c->time_ms);
+        }
+        return;
+    }
+    struct sim_op *op = model_op(s, h, txn, e->index);
+
+    if (request_is_new(s, h, &c->request)) {
+        apply(s, h, e, txn, op);
+    }
 }
 
 void model_commit(struct sim *s, const struct sim_host *h, const struct raft_entry *e,
@@ -153,11 +242,7 @@ void model_commit(struct sim *s, const struct sim_host *h, const struct raft_ent
             sim_violation(s, h, "index %llu holds a command that cannot be decoded",
                           (unsigned long long)e->index);
         }
-        struct sim_op *op = txn_op(s, h, &txn, e->index);
-
-        if (request_is_new(s, h, &c.request)) {
-            apply(s, h, e, &txn, op);
-        }
+        apply_command(s, h, e, &c, &txn);
     }
     s->commits[s->commits_count++] = (struct sim_commit){
         .term = e->term, .committed_in = committed_in, .chain = e->chain, .revision = s->revision};
@@ -169,13 +254,15 @@ void model_commit(struct sim *s, const struct sim_host *h, const struct raft_ent
 
 void model_done(struct sim *s)
 {
-    for (uint32_t i = 0; i < SIM_KEYS; i++) {
+    for (uint32_t i = 0; i < SIM_ALL_KEYS; i++) {
         mem_free(s->keys[i].versions);
     }
     for (uint32_t i = 0; i <= SIM_HOSTS_MAX; i++) {
         mem_free(s->origins[i].applied);
     }
     mem_free(s->commits);
+    mem_free(s->leases);
+    mem_free(s->edits);
     mem_free(s->committed);
     mem_free(s->proposed);
     mem_free(s->changes);

@@ -93,17 +93,12 @@ bool network_is_mixed(const struct sim *s)
     return s->seed % 2 == 1;
 }
 
-static uint16_t protocol_of(const struct sim *s, const struct sim_host *h)
-{
-    bool is_old = network_is_mixed(s) && (h->process >> 8) % 4 == 0;
-
-    return is_old ? PEER_PROTOCOL_MAX - 1 : PEER_PROTOCOL_MAX;
-}
-
-static void hello_get(const struct sim *s, const struct sim_host *h, struct peer_hello *out)
+static void hello_get(struct sim *s, const struct sim_host *h, struct peer_hello *out)
 {
     node_hello_get(h->node, out);
-    out->protocol_max = protocol_of(s, h);
+    gate_check_hello(s, h, out);
+    out->protocol_min = gate_is_old(h) ? PEER_PROTOCOL_MIN : out->protocol_min;
+    out->protocol_max = h->protocol;
     out->found_count = out->protocol_max < PEER_PROTOCOL_ADDRESSES ? 0 : out->found_count;
 }
 
@@ -186,6 +181,7 @@ static bool hello_passes(struct sim *s, struct sim_host *h, struct sim_host *fro
     int code = node_hello_check(h->node, hello, &refusal);
 
     if (code == 0) {
+        gate_check_passed(s, h, hello);
         return true;
     }
     sim_trace(s, h, "refuses the hello of %u: %s: %s", hello->id, err_name(code), refusal.why);
@@ -222,6 +218,7 @@ static void hello_give(struct sim *s, struct sim_host *h, const struct peer_hell
     network_copy(s, &in, &out);
     peer_msg_done(&in);
     host_begin(s, h);
+    gate_hello_given(h, hello, dialled);
     node_hello(h->node, out.hello);
     if (dialled) {
         node_link_up(h->node, out.hello->id, dialled);

@@ -83,6 +83,11 @@ uint64_t sim_range(struct sim *s, uint64_t low, uint64_t high)
     return low >= high ? low : prng_range(&s->prng, low, high);
 }
 
+uint64_t sim_dice(struct sim *s, uint64_t sides)
+{
+    return prng_range(&s->level_2_prng, 0, sides);
+}
+
 sim_us sim_timeouts(const struct sim *s, double n)
 {
     return (sim_us)(n * (double)s->knobs.timeout_ms * 1000.0);
@@ -293,6 +298,11 @@ static void setup(struct sim *s)
         sim_push(s, SIM_EV_SIDECAR, sim_timeouts(s, 2), 0);
         execs_setup(s);
     }
+    s->upgrade_at = SIM_NEVER;
+    if (!s->level_1) {
+        owners_setup(s);
+        watchers_setup(s);
+    }
     sim_push(s, SIM_EV_NEMESIS, s->knobs.faults_early ? 1000 : sim_timeouts(s, 4), 0);
     sim_trace(s, NULL,
               "%u nodes, founders %x, T %u ms, clocks %s, %s, faults %x, loss %u dup %u hold %u, "
@@ -309,6 +319,7 @@ static void setup(struct sim *s)
 
 static void look_after(struct sim *s)
 {
+    gate_upgrade(s);
     network_links(s);
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         struct sim_host *h = &s->hosts[i];
@@ -382,6 +393,19 @@ static void dispatch_churn(struct sim *s, struct sim_event *e)
     }
 }
 
+static void dispatch_client(struct sim *s, const struct sim_event *e)
+{
+    if (e->type == SIM_EV_CLIENT) {
+        client_act(s, e->number);
+    } else if (e->type == SIM_EV_CANCEL) {
+        client_cancel(s, e->number);
+    } else if (e->type == SIM_EV_OWNER) {
+        owner_act(s, e->number);
+    } else {
+        watcher_act(s, e->number);
+    }
+}
+
 static void dispatch(struct sim *s, struct sim_event *e)
 {
     switch (e->type) {
@@ -394,10 +418,10 @@ static void dispatch(struct sim *s, struct sim_event *e)
         }
         return;
     case SIM_EV_CLIENT:
-        client_act(s, e->number);
-        return;
     case SIM_EV_CANCEL:
-        client_cancel(s, e->number);
+    case SIM_EV_OWNER:
+    case SIM_EV_WATCHER:
+        dispatch_client(s, e);
         return;
     case SIM_EV_LINKS:
         look_after(s);
@@ -441,8 +465,18 @@ static void dispatch(struct sim *s, struct sim_event *e)
     }
 }
 
-/* Run until `until`, or with `may_end` until the cluster has recovered. */
-static bool run_until(struct sim *s, sim_us until, bool may_end)
+static bool has_recovered(struct sim *s)
+{
+    return recovery_is_done(s, false);
+}
+
+static bool has_had_a_lease(struct sim *s)
+{
+    return s->leases_count > 0;
+}
+
+/* Run until `until`. True: the goal, which may be NULL, was reached before. */
+static bool run_until(struct sim *s, sim_us until, bool (*goal)(struct sim *s))
 {
     struct sim_event e;
     sim_us next_look = s->now;
@@ -456,8 +490,8 @@ static bool run_until(struct sim *s, sim_us until, bool may_end)
         s->now = e.at > s->now ? e.at : s->now;
         s->stats.events++;
         dispatch(s, &e);
-        if (may_end && s->now >= next_look) {
-            if (recovery_is_done(s, false)) {
+        if (goal && s->now >= next_look) {
+            if (goal(s)) {
                 return true;
             }
             next_look = s->now + sim_timeouts(s, 0.1);
@@ -476,6 +510,7 @@ static void finish(struct sim *s)
         }
         disks_done(&s->hosts[i]);
         execs_host_down(&s->hosts[i]);
+        mem_free(s->hosts[i].late_reply);
     }
     while (heap_pop(&s->heap, &e)) {
         sim_event_done(&e);
@@ -508,6 +543,11 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->restored += from->restored;
     to->trims += from->trims;
     to->snapshots += from->snapshots;
+    to->leases += from->leases;
+    to->expiries += from->expiries;
+    to->keepalives += from->keepalives;
+    to->watched += from->watched;
+    to->cancellations += from->cancellations;
 }
 
 /* A long log that is sent in small pieces to one new member after the other needs time. That is no
@@ -519,23 +559,51 @@ static void finish_while_it_progresses(struct sim *s)
 
     for (uint64_t left = recovery_left(s); left + ENTRIES <= before; left = recovery_left(s)) {
         before = left;
-        if (run_until(s, s->now + sim_timeouts(s, 10) + 10 * sim_slowness(s), true)) {
+        if (run_until(s, s->now + sim_timeouts(s, 10) + 10 * sim_slowness(s), has_recovered)) {
             return;
         }
     }
     (void)recovery_is_done(s, true);
 }
 
-void sim_run(uint64_t seed, bool verbose, struct sim_stats *total)
+/* If faults or old processes have kept the gate closed so far, it has to open now. The upgrade
+ * restarts hosts, so the cluster gets the time of a recovery again. */
+static void get_a_lease(struct sim *s, sim_us grace)
+{
+    s->needs_lease = true;
+    s->upgrade_at = s->now;
+    if (!run_until(s, s->now + grace, has_had_a_lease)) {
+        sim_violation(s, NULL, "no recovery: no lease is granted after the upgrade");
+    }
+}
+
+/* expiry.c checks when each revocation is proposed. Here they have to be committed, too. Each new
+ * leader counts the TTL again, and SIM_TERMS_MAX limits their number. */
+static void outlast_leases(struct sim *s, sim_us grace)
+{
+    sim_us ttl = 2 * owners_ttl_max_s(s) * 1000000; /* by the slowest clock */
+    uint64_t elections = s->stats.elections;
+
+    while (!run_until(s, s->now + ttl + grace, grants_have_ended)) {
+        if (elections == s->stats.elections) {
+            sim_breaks(s, NULL, 21, "a lease does not end after the faults");
+        }
+        elections = s->stats.elections;
+    }
+}
+
+void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->seed = seed;
-    s->verbose = verbose;
+    s->verbose = options->verbose;
+    s->level_1 = options->level_1;
+    prng_seed(&s->level_2_prng, seed ^ UINT64_C(0x1ea5e5) << 40);
     prng_seed(&s->prng, seed);
     current = s;
     setup(s);
-    (void)run_until(s, s->knobs.faults_until, false);
+    (void)run_until(s, s->knobs.faults_until, NULL);
 
     sim_trace(s, NULL, "the faults stop");
     s->recovering = true;
@@ -544,10 +612,17 @@ void sim_run(uint64_t seed, bool verbose, struct sim_stats *total)
     sim_us grace = sim_timeouts(s, 3.0 + 40.0 / (s->knobs.bounded_clocks ? 0.9 : 0.5));
     grace += s->knobs.churn ? sim_timeouts(s, 40) : 0; /* for the last changes */
     grace += (s->knobs.churn ? 160 : 40) * sim_slowness(s);
-    if (!run_until(s, s->now + grace - sim_timeouts(s, 10), true)) {
+    if (!run_until(s, s->now + grace - sim_timeouts(s, 10), has_recovered)) {
         finish_while_it_progresses(s);
     }
     sim_trace(s, NULL, "all nodes agree at index %llu", (unsigned long long)s->commits_count);
+    if (!s->level_1) {
+        if (!has_had_a_lease(s)) {
+            get_a_lease(s, grace);
+        }
+        outlast_leases(s, grace);
+        watchers_finish(s);
+    }
     add_stats(total, &s->stats);
     finish(s);
     current = NULL;

@@ -15,11 +15,15 @@
 #include "node/node.h"
 #include "raftd/holders.h"
 #include "raftd/stall.h"
+#include "state/watch.h"
 #include "vdisk.h"
 
 enum {
     SIM_HOSTS_MAX = 7,
-    SIM_KEYS = 6, /* "k0".. ; the last one takes the marks of deletions */
+    SIM_KEYS = 6,      /* "k0".. ; the last one takes the marks of deletions */
+    SIM_ALL_KEYS = 9,  /* then "l6".., which only the owners of leases write */
+    SIM_LEASE_IDS = 3, /* from 1 */
+    SIM_WATCHERS = 4,
     SIM_CLIENTS_MAX = 8,
     SIM_OPEN_MAX = 64,
     SIM_RESTLESS_MAX = 3000, /* turns without a pause: more than there are entries to apply */
@@ -28,6 +32,7 @@ enum {
     SIM_EXECS = 2,           /* beside each host */
 };
 #define SIM_NEVER UINT64_MAX
+#define SIM_EPOCH_MS UINT64_C(1700000000000) /* all wall clocks at true time 0 */
 
 typedef uint64_t sim_us;
 
@@ -56,6 +61,8 @@ enum sim_event_type {
     SIM_EV_SIDECAR,  /* a sidecar asks a host whether it leads */
     SIM_EV_EXEC,     /* the program `number` beside `host` acts (execs.c) */
     SIM_EV_AIM,      /* a fault hits `host`, which a change concerns */
+    SIM_EV_OWNER,    /* an owner of leases acts; `number`: a lease that is about to expire, or 0 */
+    SIM_EV_WATCHER,  /* watcher `number` acts */
 };
 
 struct sim_event {
@@ -144,6 +151,37 @@ struct sim_exec {
     sim_us until;    /* when its child stops at the latest; true time; 0: there is none */
 };
 
+/* When a leader may revoke a key lease. Times are as sim_expiry.ran. */
+struct sim_timer {
+    raft_index granted; /* 0: the leader has no lease with this id */
+    mono_ms ttl_ms;
+    mono_ms earliest, latest;
+    bool is_asked;   /* a keepalive may wait for its proof */
+    bool is_revoked; /* the revocation was proposed */
+};
+
+struct sim_expiry {     /* of one process */
+    mono_ms turn_at;    /* its clock at the last turn */
+    mono_ms ran;        /* its clock without the pauses */
+    mono_ms held_until; /* it need not propose a revocation before */
+    raft_term term;     /* that it leads, and of which it has applied an entry; 0: none */
+    bool waited;        /* for a proof, when the turn began */
+    struct sim_timer timers[SIM_LEASE_IDS + 1];
+};
+
+struct sim_history { /* of one process */
+    uint64_t bytes_max;
+    uint64_t base;     /* revision of its start, or of its last snapshot */
+    uint64_t revision; /* as of the last check */
+    raft_index snapshot;
+};
+
+struct sim_offer { /* the last hello that a host got from another one */
+    uint64_t process;
+    uint16_t protocol;
+    bool is_linked; /* to that process, as far as the host knows */
+};
+
 struct sim_host {
     struct sim *sim;
     raft_id id;        /* index + 1 */
@@ -157,6 +195,13 @@ struct sim_host {
     struct sim_store copy;                  /* of an earlier state of one of them: */
     const struct sim_store *copy_of;        /* NULL: there is none */
     struct sim_promise told[SIM_HOSTS_MAX]; /* by sender: promises received since the start */
+    struct sim_offer offers[SIM_HOSTS_MAX];
+    struct sim_expiry expiry;
+    struct peer_leases *late_reply; /* a copy, for its next process; NULL: none */
+    raft_id late_reply_from;
+    struct sim_history history;
+    uint16_t protocol;   /* the highest that its process offers */
+    uint32_t timeout_ms; /* T of its process */
     bool founder_listed;
     bool bootstraps;
     bool retiring;
@@ -198,6 +243,7 @@ struct sim_host {
     struct sim_exec execs[SIM_EXECS];
     struct holders holders; /* as its process counts them */
     uint64_t clients;       /* number of connections so far */
+    mono_ms loyal_until;    /* a lease may rest on what its last process acknowledged; its clock */
     bool knew_removed;
     sim_us spoke_at; /* when it sent its last message */
     uint64_t hello_version;
@@ -222,7 +268,12 @@ enum sim_op_kind {
     SIM_OP_DEL,
     SIM_OP_FENCED,
     SIM_OP_BOOT,
-    SIM_OP_CHANGE
+    SIM_OP_CHANGE,
+    SIM_OP_GRANT, /* this one and those after it need level 2 */
+    SIM_OP_ATTACH,
+    SIM_OP_REVOKE,
+    SIM_OP_RENEW,
+    SIM_OP_TIME,
 };
 enum sim_op_state {
     SIM_OP_OPEN,
@@ -236,6 +287,7 @@ enum sim_by {                    /* the sender of a request, if it is not one of
               SIM_BY_OPERATOR = -2,
               SIM_BY_FINAL = -3,  /* one of the last changes, which have to succeed */
               SIM_BY_REPAIR = -4, /* a member without its data is removed */
+              SIM_BY_OWNER = -5,
 };
 
 struct sim_op {
@@ -254,6 +306,13 @@ struct sim_op {
     int code;
     uint64_t revision;
     uint32_t change; /* number of it, of SIM_OP_CHANGE */
+    /* Requests about leases: */
+    uint64_t lease; /* TIME: 0, because it asks for all */
+    sim_us sent_at;
+    raft_index committed; /* at that time */
+    raft_term asked_in;   /* RENEW: when its host last asked a leader, on the host's clock */
+    mono_ms asked_at;
+    bool is_overdue; /* the host had to ask again in its last turn */
 };
 
 struct sim_change { /* a request of the operator */
@@ -270,6 +329,37 @@ struct sim_version { /* of one key */
     raft_index index;
     uint64_t op; /* the operation that wrote it; SIM_NEVER: deleted */
     uint64_t mod, create, version;
+    uint64_t lease;
+    uint32_t size; /* of the value */
+};
+
+struct sim_edit { /* one change of a key, as a watch has to see it */
+    uint64_t revision;
+    raft_index index;
+    uint32_t key;
+    bool deleted;
+    uint64_t bytes; /* that it and all earlier ones take in a history */
+};
+
+struct sim_lease { /* one grant */
+    uint64_t id, ttl_s;
+    raft_index granted, ended;      /* ended 0: not yet */
+    raft_id expired_by;             /* the leader that revoked it; 0: none did */
+    sim_us expired_at;              /* when it proposed that, rounded up */
+    sim_us promised[SIM_HOSTS_MAX]; /* to clients; for the clock rate of each host */
+};
+
+struct sim_watcher {
+    struct sim_host *host; /* NULL: it has no watch */
+    struct watch *watch;
+    const char *prefix; /* with two letters: one key */
+    bool no_puts, no_deletes;
+    bool is_slow;
+    bool is_taken;   /* watch_take_ready() has returned it */
+    bool was_idle;   /* and has had no event and no snapshot since */
+    uint64_t resume; /* the revision at which its next watch starts; 0: the next one */
+    uint32_t at;     /* it needs no edit before this one, */
+    uint64_t start;  /* and none before this revision */
 };
 
 struct sim_key {
@@ -339,12 +429,19 @@ struct sim_stats {
     uint64_t events, turns, messages, crashes, elections, entries, ops_done, reads_done;
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
+    uint64_t leases, expiries, keepalives, watched, cancellations;
+};
+
+struct sim_options {
+    bool verbose;
+    bool level_1; /* no leases, no watches and no upgrades */
 };
 
 struct sim {
     uint64_t seed;
-    bool verbose;
+    bool verbose, level_1;
     struct prng prng;
+    struct prng level_2_prng; /* for all that `level_1` leaves out */
     sim_us now;
     struct sim_heap heap;
     struct sim_knobs knobs;
@@ -370,7 +467,7 @@ struct sim {
     /* model and history */
     struct sim_commit *commits; /* [index - 1] */
     uint64_t commits_count, commits_capacity;
-    struct sim_key keys[SIM_KEYS];
+    struct sim_key keys[SIM_ALL_KEYS];
     uint64_t revision;
     struct sim_origin origins[SIM_HOSTS_MAX + 1];
     struct sim_slot *slots; /* [index] */
@@ -388,12 +485,24 @@ struct sim {
     raft_term fence_told; /* the highest in a claim */
     uint32_t final_steps; /* changes that are left to prove that the cluster works */
     bool final_open;      /* one of them is under way */
+
+    /* level 2 */
+    sim_us upgrade_at; /* from then on, processes of earlier versions are replaced */
+    raft_index version_2_at[SIM_TERMS_MAX]; /* by term: the first such entry; 0: none */
+    raft_term version_2_term;               /* the last term with one */
+    uint64_t level_revision;                /* with which level 2 began; 0: it has not */
+    bool needs_lease;                       /* the cluster has recovered, and has never had one */
+    struct sim_lease *leases;
+    uint32_t leases_count, leases_capacity;
+    struct sim_edit *edits;
+    uint32_t edits_count, edits_capacity;
+    struct sim_watcher watchers[SIM_WATCHERS];
 };
 
 /* ---- sim.c: one simulation ---- */
 
 /* Run one seed to its end. A violation ends the process with status 1. */
-void sim_run(uint64_t seed, bool verbose, struct sim_stats *total);
+void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total);
 
 /* Something happened that must never happen: print it with seed and time, and exit. host may be
  * NULL. */
@@ -409,6 +518,7 @@ void sim_trace(struct sim *s, const struct sim_host *h, const char *format, ...)
 struct sim_event *sim_push(struct sim *s, enum sim_event_type type, sim_us at, uint8_t host);
 bool sim_chance(struct sim *s, uint32_t per_million);
 uint64_t sim_range(struct sim *s, uint64_t low, uint64_t high);
+uint64_t sim_dice(struct sim *s, uint64_t sides);   /* from 0, with level_2_prng */
 sim_us sim_timeouts(const struct sim *s, double n); /* n times T */
 /* The extra time for a disk commit and a message if this simulation is slow. */
 sim_us sim_slowness(const struct sim *s);
@@ -417,7 +527,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 18 };
+enum { SIM_INVARIANTS = 24 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */
@@ -578,6 +688,8 @@ uint64_t recovery_left(const struct sim *s);
 
 /* ---- client.c ---- */
 
+/* A new open operation. The pointer is valid until the next one. */
+struct sim_op *client_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, int client);
 void client_act(struct sim *s, uint64_t client);
 void client_cancel(struct sim *s, uint64_t op);
 void client_answer(struct sim *s, struct sim_host *h, const struct node_answer *a);
@@ -594,7 +706,61 @@ void model_commit(struct sim *s, const struct sim_host *h, const struct raft_ent
 /* The version of a key that holds at an index, or NULL when it does not exist. */
 const struct sim_version *model_at(const struct sim *s, uint32_t key, raft_index index);
 void model_done(struct sim *s);
-uint32_t model_key_number(const uint8_t *key, size_t size); /* SIM_KEYS: not one of ours */
+uint32_t model_key_number(const uint8_t *key, size_t size); /* SIM_ALL_KEYS: none */
+extern const char model_keys[SIM_ALL_KEYS][3];
+/* Is `kv` this version? Both may be NULL, for a key that does not exist. */
+bool model_matches(const struct sim_version *v, const struct state_kv *kv);
+/* The operation that a client's transaction belongs to. */
+struct sim_op *model_op(struct sim *s, const struct sim_host *h, const struct state_txn *txn,
+                        raft_index index);
+
+/* ---- owners.c: clients that own key leases ---- */
+
+void owners_setup(struct sim *s);
+void owner_act(struct sim *s, uint64_t expiring);
+void owners_keep_reply(struct sim_host *h, raft_id from, const struct peer_leases *m);
+uint64_t owners_ttl_max_s(const struct sim *s);
+
+/* ---- grants.c: key leases in the model, and what clients learn about them ---- */
+
+struct sim_lease *grants_at(const struct sim *s, uint64_t id, raft_index index); /* NULL: none */
+bool grants_have_ended(struct sim *s);
+void grants_add(struct sim *s, const struct state_op *grant, raft_index index, sim_us sent_at);
+void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t wall_ms);
+void grants_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
+                   const struct peer_leases *answer);
+void grants_check_state(struct sim *s, struct sim_host *h);
+
+/* ---- expiry.c: when a leader revokes a key lease ---- */
+
+void expiry_turn_begins(const struct sim *s, struct sim_host *h);
+void expiry_keepalive(struct sim_host *h, uint64_t id); /* a client gives it to `h` */
+void expiry_hears(struct sim *s, struct sim_host *h, const struct peer_leases *m);
+/* Checks the entries that `h` proposed in this turn. `before`: its membership when the turn began. */
+void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v,
+                      const struct sim_members *before);
+void expiry_turn(struct sim *s, struct sim_host *h, const struct node_out *out);
+
+/* ---- watchers.c: watches and the history ---- */
+
+void watchers_setup(struct sim *s);
+void watcher_act(struct sim *s, uint64_t number);
+void watchers_turn(struct sim *s, struct sim_host *h);
+void watchers_host_down(struct sim *s, const struct sim_host *h);
+void watchers_finish(struct sim *s); /* each one reads all that its host has */
+
+/* ---- gate.c: processes of earlier versions, and the gate to level 2 ---- */
+
+void gate_start(struct sim *s, struct sim_host *h); /* chooses the version of a new process */
+bool gate_is_old(const struct sim_host *h);
+void gate_upgrade(struct sim *s);
+bool gate_needs_level_2(const struct peer_msg *msg);
+void gate_hello_given(struct sim_host *h, const struct peer_hello *hello, bool dialled);
+void gate_check_hello(struct sim *s, const struct sim_host *h, const struct peer_hello *own);
+void gate_check_passed(struct sim *s, const struct sim_host *h, const struct peer_hello *hello);
+void gate_check_send(struct sim *s, const struct sim_host *h, const struct node_send *send);
+void gate_proposed(struct sim *s, const struct sim_host *h, const struct raft_entry *e,
+                   const struct sim_members *before);
 
 /* ---- check.c: most of the invariants ---- */
 

@@ -1,0 +1,148 @@
+/* Key leases as clients see them, in true time: invariants 19 and 20. A lease counts as expired
+ * from the moment at which a leader proposed the revocation that ended it. */
+#include "sim.h"
+
+typedef unsigned long long ull;
+
+struct sim_lease *grants_at(const struct sim *s, uint64_t id, raft_index index)
+{
+    for (uint32_t i = s->leases_count; i > 0; i--) {
+        struct sim_lease *lease = &s->leases[i - 1];
+
+        if (lease->id == id && lease->granted <= index) {
+            return lease->ended && lease->ended <= index ? NULL : lease;
+        }
+    }
+    return NULL;
+}
+
+bool grants_have_ended(struct sim *s)
+{
+    for (uint64_t id = 1; id <= SIM_LEASE_IDS; id++) {
+        if (grants_at(s, id, s->commits_count)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- Promises ---- */
+
+static void check_promise(struct sim *s, const struct sim_lease *lease)
+{
+    raft_id by = lease->expired_by;
+
+    if (by && lease->expired_at < lease->promised[by - 1]) {
+        sim_breaks(
+            s, &s->hosts[by - 1], 19,
+            "lease %llu of index %llu expired %llu us before the time that a client was promised",
+            (ull)lease->id, (ull)lease->granted,
+            (ull)(lease->promised[by - 1] - lease->expired_at));
+    }
+}
+
+/* An answer may arrive after its lease has ended. */
+static void promise(struct sim *s, struct sim_lease *lease, sim_us sent_at, uint64_t ms)
+{
+    for (uint32_t i = 0; i < s->knobs.hosts; i++) {
+        sim_us until = sent_at + (sim_us)((double)ms * 1000 / s->hosts[i].rate);
+
+        lease->promised[i] = until > lease->promised[i] ? until : lease->promised[i];
+    }
+    check_promise(s, lease);
+}
+
+void grants_add(struct sim *s, const struct state_op *grant, raft_index index, sim_us sent_at)
+{
+    s->leases = mem_grow(s->leases, s->leases_count, &s->leases_capacity, sizeof *s->leases);
+    struct sim_lease *lease = &s->leases[s->leases_count++];
+
+    *lease = (struct sim_lease){.id = grant->lease, .ttl_s = grant->ttl_s, .granted = index};
+    sim_trace(s, NULL, "index %llu grants lease %llu for %llu s", (ull)index, (ull)lease->id,
+              (ull)lease->ttl_s);
+    promise(s, lease, sent_at, lease->ttl_s * 1000);
+    s->stats.leases++;
+}
+
+void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t wall_ms)
+{
+    lease->expired_by = by;
+    lease->expired_at = (wall_ms - SIM_EPOCH_MS + 1) * 1000;
+    check_promise(s, lease);
+    s->stats.expiries++;
+}
+
+/* ---- Answers ---- */
+
+/* The answer was true at some index between the request and now. If several grants fit, the promise
+ * holds for the last one, because that was committed after the request. With wild clocks a deposed
+ * leader may answer, as for reads. */
+static void check_item(struct sim *s, struct sim_host *h, const struct sim_op *op,
+                       const struct peer_lease *item)
+{
+    raft_index first = s->knobs.bounded_clocks ? op->committed : 0;
+
+    for (raft_index index = s->commits_count + 1; index-- > first;) {
+        struct sim_lease *lease = grants_at(s, item->id, index);
+
+        if (item->ttl_s == (lease ? lease->ttl_s : 0)) {
+            if (lease && item->remaining_ms > 0 && s->knobs.bounded_clocks) {
+                promise(s, lease, op->sent_at, item->remaining_ms);
+            }
+            return;
+        }
+    }
+    sim_breaks(s, h, 20, "lease %llu has not had a TTL of %llu s since index %llu", (ull)item->id,
+               (ull)item->ttl_s, (ull)first);
+}
+
+void grants_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
+                   const struct peer_leases *answer)
+{
+    bool keep = op->kind == SIM_OP_RENEW;
+
+    if (!answer || answer->count != (keep ? 1 : SIM_LEASE_IDS)) {
+        sim_breaks(s, h, 20, "an answer has another number of leases than its request");
+    }
+    for (uint32_t i = 0; i < answer->count; i++) {
+        const struct peer_lease *item = &answer->items[i];
+        uint64_t ttl_ms = item->ttl_s * 1000;
+
+        if (item->id != (keep ? op->lease : i + 1) || item->keep != keep) {
+            sim_breaks(s, h, 20, "operation %llu gets the answer to another one",
+                       (ull)(op - s->ops));
+        }
+        if (keep ? item->remaining_ms != ttl_ms : item->remaining_ms > ttl_ms) {
+            sim_breaks(s, h, 20, "operation %llu (kind %d): %llu of %llu ms are left",
+                       (ull)(op - s->ops), (int)op->kind, (ull)item->remaining_ms, (ull)ttl_ms);
+        }
+        check_item(s, h, op, item);
+        s->stats.keepalives += keep && ttl_ms > 0;
+    }
+}
+
+/* For the first host at an index. The others have the same digest. */
+void grants_check_state(struct sim *s, struct sim_host *h)
+{
+    const struct state *state = node_state(h->node);
+    struct state_kv kv;
+
+    for (uint64_t id = 1; id <= SIM_LEASE_IDS; id++) {
+        const struct sim_lease *want = grants_at(s, id, h->applied);
+        const struct state_lease *got = state_lease(state, id);
+
+        if (want ? !got || got->ttl_s != want->ttl_s || got->granted != want->granted
+                 : got != NULL) {
+            sim_breaks(s, h, 20, "lease %llu at index %llu differs from the model", (ull)id,
+                       (ull)h->applied);
+        }
+    }
+    for (uint32_t key = 0; key < SIM_ALL_KEYS; key++) {
+        bool found = state_get(state, model_keys[key], 2, &kv);
+
+        if (!model_matches(model_at(s, key, h->applied), found ? &kv : NULL)) {
+            sim_breaks(s, h, 20, "%s at index %llu differs from the model", model_keys[key],
+                       (ull)h->applied);
+        }
+    }
+}
