@@ -1,1 +1,2 @@
 executable('reference', 'reference.c', dependencies: [base, lmdb], include_directories: inc, c_args: warnings)
+executable('state_scale', 'state_scale.c', dependencies: [state], include_directories: inc, c_args: warnings)
