@@ -166,7 +166,7 @@ static bool begins_command(const struct command *commands, const char *text, siz
  * comment and valid without it. In place of an optional argument it also needs a blank after it. */
 static size_t size_without_comment(const struct command *commands, const char *text, size_t size)
 {
-    if (!memchr(text, ';', size) || memchr(text, 0, size) ||
+    if (size == 0 || !memchr(text, ';', size) || memchr(text, 0, size) ||
         is_command(commands, text, size, false)) {
         return size;
     }
