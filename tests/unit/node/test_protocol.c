@@ -51,11 +51,33 @@ static void a_refusal_names_both_versions(void **state)
     rig_done(&g);
 }
 
+static void hellos_of_strangers_do_not_displace_those_of_members(void **state)
+{
+    struct peer_hello hello = offering(PEER_PROTOCOL_MIN, PEER_PROTOCOL_MAX);
+    uint32_t known = 0;
+    struct rig g;
+
+    (void)state;
+    rig_init(&g, 3, 3);
+    (void)rig_leader(&g);
+    for (hello.id = 100; hello.id < 200; hello.id++) {
+        node_hello(g.nodes[1], &hello);
+        assert_non_null(node_peer_hello(g.nodes[1], hello.id));
+    }
+    for (raft_id id = 1; id < 200; id++) {
+        known += node_peer_hello(g.nodes[1], id) != NULL;
+    }
+    assert_int_equal(known, RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX);
+    assert_true(node_peer_hello(g.nodes[1], 2) && node_peer_hello(g.nodes[1], 3));
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_highest_that_both_speak),
         cmocka_unit_test(a_refusal_names_both_versions),
+        cmocka_unit_test(hellos_of_strangers_do_not_displace_those_of_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
