@@ -231,7 +231,8 @@ def test_a_hand_over(trio):
         assert after[0].fence > before[0].fence
         assert jobs[leader.id].wait() == LOST
         assert re.search(rf"raftctl: exec: not_leader: leadership with fence {before[0].fence} is lost: .*\. "
-                         r"sh was stopped within \d+ ?ms\n$", jobs[leader.id].err)
+                         rf"sh was stopped within \d+ ?ms( \(the leader is node {done['to']}\))?\n$",
+                         jobs[leader.id].err)
     finally:
         for job in jobs.values():
             job.__exit__()
