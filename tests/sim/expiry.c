@@ -49,6 +49,7 @@ void expiry_turn_begins(const struct sim *s, struct sim_host *h)
     x->turn_at += gap;
     x->ran += gap > h->timeout_ms ? 0 : gap;
     note_hand_over(s, h);
+    x->members = h->force.index;
     x->waited = waits_for_proof(h);
     if (x->waited) { /* it is answered at the end of a turn */
         x->held_until = later(x->held_until, x->ran);
@@ -229,8 +230,8 @@ static void check_reply(struct sim *s, struct sim_host *h, const struct peer_lea
     if (x->term == 0) {
         sim_breaks(s, h, 20, "answers about leases, and does not lead with an applied entry");
     }
-    /* A hand-over may have ended the leader's lease after the proof. */
-    if (!x->waited && h->force.voters > 1 && !h->view.transfer &&
+    /* A hand-over or a promotion may have ended the leader's lease after the proof. */
+    if (!x->waited && h->force.voters > 1 && !h->view.transfer && x->members == h->force.index &&
         raft_lease_remaining(node_raft(h->node), x->turn_at) == 0) {
         sim_breaks(s, h, 20, "answers about leases at once, without a proof that it leads");
     }

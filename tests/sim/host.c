@@ -467,6 +467,10 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
         return false;
     case SIM_EV_LINK_DOWN:
         s->links[e->host][e->peer].down_pending = false;
+        if (s->links[e->host][e->peer].up) { /* it is connected again: as in raftd/inbox.c */
+            node_messages_lost(h->node, (raft_id)e->peer + 1);
+            return false;
+        }
         h->offers[e->peer].is_linked = false;
         node_link_down(h->node, (raft_id)e->peer + 1);
         return false;

@@ -165,6 +165,7 @@ struct sim_expiry {     /* of one process */
     mono_ms ran;        /* its clock without the pauses */
     mono_ms held_until; /* it need not propose a revocation before */
     raft_term term;     /* that it leads, and of which it has applied an entry; 0: none */
+    raft_index members; /* the membership in force when the turn began */
     bool waited;        /* for a proof, when the turn began */
     struct sim_timer timers[SIM_LEASE_IDS + 1];
 };
