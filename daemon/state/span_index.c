@@ -52,11 +52,38 @@ static int row_order(const struct span_row *a, const struct span_row *b)
                               : (a->hash > b->hash) - (a->hash < b->hash);
 }
 
+/* Hashes are spread evenly, so two estimates come within a few rows of the right one. */
+static uint32_t estimate(const struct span_list *list, uint32_t hash)
+{
+    const int64_t hashes = INT64_C(1) << 32, count = list->count;
+    int64_t at = hash * count / hashes;
+
+    at += ((int64_t)hash - list->rows[at].hash) * count / hashes;
+    return (uint32_t)(at < 0 ? 0 : at < count ? at : count);
+}
+
+/* Every put searches here. A binary search would miss the cache in most of its steps. */
+static uint32_t last_key_up_to(const struct span_list *list, struct span_row wanted)
+{
+    uint32_t at = list->count ? estimate(list, wanted.hash) : 0;
+
+    while (at > 0 && row_order(&list->rows[at - 1], &wanted) > 0) {
+        at--;
+    }
+    while (at < list->count && row_order(&list->rows[at], &wanted) <= 0) {
+        at++;
+    }
+    return at;
+}
+
 /* The last row that does not sort after the wanted one. */
 static uint32_t last_up_to(const struct span_list *list, struct span_row wanted)
 {
     uint32_t low = 0, high = list->count;
 
+    if (wanted.span->end_size == 0) {
+        return last_key_up_to(list, wanted);
+    }
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
