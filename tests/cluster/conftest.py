@@ -71,6 +71,12 @@ def single(make_cluster):
     return make_cluster(1).formed()
 
 
+@pytest.fixture
+def api_trio(make_cluster):
+    """Three nodes that answer on their [api] ports."""
+    return make_cluster(3, api=True).formed()
+
+
 def unmoved(cluster):
     """For a fixture: at the end, the cluster has the same leader and term as at the start, and it
     works."""

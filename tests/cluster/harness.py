@@ -20,7 +20,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple, TypeVar
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("RAFTD_BUILD", ROOT / "build")).resolve()
@@ -34,6 +35,7 @@ CALM = {"raft.election_timeout": "5s", "raft.heartbeat_interval": "500ms", "raft
 ANSWER_TIMEOUT = f"{10 * SLOWDOWN:g}s" if SLOWDOWN > 1 else None  # of raftctl; None: its default, 10 s
 SOCKET_PATH_MAX = 107     # sun_path without its NUL
 POLL_S = 0.02
+WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]  # before a command: it ends with the thread that started it
 
 EXIT_USAGE = 64
 EXIT_BUG = 70
@@ -66,7 +68,10 @@ class Answer(NamedTuple):
         return self.obj["error"]["message"]
 
 
-def wait_until(predicate, seconds, what):
+Found = TypeVar("Found")
+
+
+def wait_until(predicate: Callable[[], Found | None], seconds: float, what: str) -> Found:
     """Poll until the predicate returns a true value, and return that value. After `seconds` (times
     the slowdown), raises an AssertionError with `what` and the last value."""
     end = time.monotonic() + seconds * SLOWDOWN
@@ -89,7 +94,7 @@ def _is_free(address, port):
     return True
 
 
-def free_ports(address, count):
+def free_ports(address: str, count: int) -> list[int]:
     """Ports below the range from which the kernel takes ports for outgoing connections. So the port
     of a stopped node is still free when the node starts again."""
     low = int(pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
@@ -101,7 +106,7 @@ def free_ports(address, count):
     return ports
 
 
-def free_address():
+def free_address() -> str:
     return f"127.{random.randrange(1, 255)}.{random.randrange(256)}.{random.randrange(1, 255)}"
 
 
@@ -167,7 +172,7 @@ class Node:
     """One raftd: its directory, its configuration, and its process while it runs."""
 
     def __init__(self, cluster, node_id):
-        port, http_port = cluster.new_ports(2)
+        port, http_port, self.api_port = cluster.new_ports(3)
         self.cluster = cluster
         self.id = node_id
         self.dir = cluster.dir / f"n{node_id}"
@@ -176,6 +181,7 @@ class Node:
         self.sock = self.dir / "raftd.sock"
         self.http = f"{cluster.address}:{http_port}"
         self.http_sock = self.dir / "http.sock"
+        self.api = f"{cluster.address}:{self.api_port}"  # open only in a cluster with api=True
         self.conf = self.dir / "raftd.conf"
         self.data = self.dir / "data"
         self.log_path = self.dir / "raftd.log"
@@ -221,6 +227,7 @@ class Node:
                    "admin.group": "", "http.listen": [self.http, f"unix:{self.http_sock}"],
                    "storage.map_size": "1G", "raft.election_timeout": f"{int(1000 * ELECTION_TIMEOUT_S)}ms",
                    "raft.heartbeat_interval": f"{int(200 * ELECTION_TIMEOUT_S)}ms",
+                   **({"api.listen": self.api} if self.cluster.api else {}),
                    **self.cluster.options, **self.options}
         sections = {}
         for name, value in options.items():
@@ -401,8 +408,7 @@ class Conversation:
         # setpriv, not preexec_fn: to fork a test that holds a lot of data would stop all its
         # threads for long.
         self.node = node
-        self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *prefix,
-                                         *node.command(*words, timeout=timeout)],
+        self.process = subprocess.Popen([*WITH_PARENT, *prefix, *node.command(*words, timeout=timeout)],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         stderr=subprocess.PIPE)
         os.set_blocking(self.process.stdout.fileno(), False)
@@ -486,18 +492,19 @@ class Watch(Conversation):
 
 class Cluster:
     """N nodes with one founding member list (founding=False: without a list), not started yet.
-    add_node() makes more, which are on no list.
+    add_node() makes more, which are on no list. With api=True each node opens its [api] port.
 
     As a context manager it starts no node. At the end it ends the nodes that run, and checks that
     all exit statuses were expected, that no log has a report of a failed assertion or a sanitizer,
     and that no term had two leaders."""
 
-    def __init__(self, count, founding=True, options=None, name="c"):
+    def __init__(self, count, founding=True, options=None, name="c", api=False):
         base = os.environ.get("TMPDIR", "/tmp")
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix=f"raftd-{name[:20]}-", dir=base))
         self.dir.chmod(0o755)
         self.address = free_address()
         self.options = options or {}
+        self.api = api
         self.complaints = []
         self.has_led = False  # a leader was seen: its log has to name it, too
         self.ports = set()
@@ -595,6 +602,8 @@ class Cluster:
     def formed(self):
         """Start all nodes, and wait until all know the leader and have applied what it committed."""
         self.start()
+        if self.api:
+            wait_until(lambda: all(node.status()["level"] >= 2 for node in self), 30, "level 2, which [api] needs")
         self.settled()
         return self
 
