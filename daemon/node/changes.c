@@ -5,6 +5,7 @@
  * leader is asked, and it is over when another node leads. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "node/internal.h"
 
@@ -73,17 +74,21 @@ static struct node_answer *answer(struct node *n, const struct node_change_slot 
     return a;
 }
 
-static void refuse(struct node *n, const struct node_change_slot *s, int code, const char *why)
+__attribute__((format(printf, 4, 5))) static void
+refuse(struct node *n, const struct node_change_slot *s, int code, const char *format, ...)
 {
     struct node_answer *a = output_answer(n, s->token, code);
+    va_list args;
 
     if (s->replaced_by) {
         (void)snprintf(a->message, sizeof a->message,
-                       "node %" PRIu32 " was added; the removal of node %" PRIu32 ": %s",
-                       s->replaced_by, s->change.id, why);
-    } else {
-        (void)snprintf(a->message, sizeof a->message, "%s", why);
+                       "node %" PRIu32 " was added; the removal of node %" PRIu32 ": ",
+                       s->replaced_by, s->change.id);
     }
+    size_t used = strlen(a->message);
+    va_start(args, format);
+    (void)vsnprintf(a->message + used, sizeof a->message - used, format, args);
+    va_end(args);
 }
 
 /* The new server was added. Now remove the one that it replaces. */
@@ -126,9 +131,7 @@ static void on_refused(struct node *n, struct node_change_slot *s,
      * lost. */
     bool begun = (s->begun || code == -RD_ECONFLICT) && s->change.kind != PEER_CHANGE_TRANSFER;
     static const char changed[] = "it was begun, but undone or changed since: ";
-    char why[PEER_WHY_SIZE + sizeof changed];
-    (void)snprintf(why, sizeof why, "%s%s", begun ? changed : "", reply->why);
-    refuse(n, s, begun ? -RD_ECONFLICT : code, why);
+    refuse(n, s, begun ? -RD_ECONFLICT : code, "%s%s", begun ? changed : "", reply->why);
     slot_close(n, s);
 }
 
@@ -216,16 +219,14 @@ static void answer_handed_over(struct node *n, const struct node_change_slot *s,
                                             .to = leader,
                                             .term = term,
                                             .gap_ms = PEER_GAP_UNKNOWN};
-    char why[PEER_WHY_SIZE];
 
     bool again = leader == s->ends;
     if (s->change.id == leader || (s->change.id == 0 && !again)) {
         (void)answer(n, s, 0, &reply);
         return;
     }
-    (void)snprintf(why, sizeof why, "node %" PRIu32 " leads %s, in term %" PRIu64, leader,
-                   again ? "again" : "now", term);
-    refuse(n, s, -RD_ETRANSFER_FAILED, why);
+    refuse(n, s, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads %s, in term %" PRIu64, leader,
+           again ? "again" : "now", term);
 }
 
 /* Another node leads, so the old leadership has ended. The old leader's answer has better
@@ -319,7 +320,7 @@ static void expire(struct node *n, struct node_change_slot *s)
     if (s->told.step == PEER_CHANGE_CATCHING_UP && !s->replaced_by) {
         expire_catching_up(n, s);
     } else if (s->was_asked || s->replaced_by) {
-        refuse(n, s, -RD_EUNKNOWN_OUTCOME, advice(s));
+        refuse(n, s, -RD_EUNKNOWN_OUTCOME, "%s", advice(s));
     } else {
         expire_unasked(n, s);
     }
@@ -337,16 +338,12 @@ static bool leader_knows(const struct node *n, const struct node_change_slot *s,
 
 static void refuse_older(struct node *n, struct node_change_slot *s, raft_id leader)
 {
-    char why[PEER_WHY_SIZE];
-
-    (void)snprintf(why, sizeof why,
-                   "node %" PRIu32
-                   " leads with an earlier version of raftd, which cannot change an "
-                   "address: %s",
-                   leader,
-                   s->was_asked ? "the leader before it may have done it; raftctl members shows it"
-                                : "upgrade it first");
-    refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EINVALID, why);
+    refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EINVALID,
+           "node %" PRIu32 " leads with an earlier version of raftd, which cannot change an "
+           "address: %s",
+           leader,
+           s->was_asked ? "the leader before it may have done it; raftctl members shows it"
+                        : "upgrade it first");
     slot_close(n, s);
 }
 
@@ -358,7 +355,7 @@ static void turn_slot(struct node *n, struct node_change_slot *s, const struct r
     if (n->now >= s->deadline) {
         expire(n, s);
     } else if (self_is_removed(n)) {
-        refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EREMOVED, self_removed_text);
+        refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EREMOVED, "%s", self_removed_text);
         slot_close(n, s);
     } else if (!self_reaches_leader(n, view) || !may_ask(s, view) || !is_due(n, s, view)) {
         return;
