@@ -17,7 +17,8 @@ enum {
     DIAL_RETRY_MS = 1000,
     DIAL_MAX_MS = 3500, /* for this long, a new server that does not answer is dialled */
     TELL_PROGRESS_MS = 200,
-    KEEP_TIMEOUTS = 10, /* election timeouts for which a final answer is kept */
+    ALIVE_TIMEOUTS = 3, /* election timeouts for which a task goes on after a question */
+    KEEP_TIMEOUTS = 10, /* and for which a final answer, or a task that has not begun, is kept */
     PENDING_MS = 3000,  /* for this long, a change waits for another one to be committed */
 };
 
@@ -29,6 +30,15 @@ void tasks_free(struct node *n)
 static void task_close(struct node *n, struct node_task *t)
 {
     *t = n->tasks.items[--n->tasks.count];
+}
+
+/* The asking node repeats its question after its own election timeout, which may be longer. */
+static mono_ms question_interval(const struct node *n, raft_id origin)
+{
+    const struct peer_hello *hello = node_peer_hello(n, origin);
+    uint32_t own = n->config.raft.election_timeout_ms;
+
+    return hello && hello->election_timeout_ms > own ? hello->election_timeout_ms : own;
 }
 
 /* ---- Answers to the asking node ---- */
@@ -51,7 +61,7 @@ static bool finish(struct node *n, struct node_task *t, struct peer_change_reply
     t->state = NODE_TASK_OVER;
     t->hands_over = false;
     t->told = *reply;
-    t->alive_until = n->now + KEEP_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    t->alive_until = n->now + KEEP_TIMEOUTS * question_interval(n, t->origin);
     t->retry_at = t->alive_until;
     tell(n, t, reply);
     return false;
@@ -617,6 +627,16 @@ static bool leads_still(const struct node *n, const struct node_task *t)
            raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
 }
 
+/* The task is not asked for any more, so it takes no step. If it has not begun, it is kept for a
+ * while: a new task would need a new proof for leads_still(), which may be as late as this one. */
+static void rest_or_close(struct node *n, struct node_task *t)
+{
+    t->retry_at = t->alive_until + KEEP_TIMEOUTS * question_interval(n, t->origin);
+    if (t->state != NODE_TASK_NEW || n->now >= t->retry_at) {
+        task_close(n, t);
+    }
+}
+
 static void turn_task(struct node *n, struct node_task *t, const struct raft_view *view)
 {
     if (is_waiting_for_handover(t)) {
@@ -626,7 +646,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
     }
     t->retry_at = t->alive_until;
     if (n->now >= t->alive_until) {
-        task_close(n, t); /* it is not asked for any more */
+        rest_or_close(n, t);
     } else if (t->state == NODE_TASK_OVER) {
         return;
     } else if (view->state != RAFT_LEADER || view->term != t->leads_in) {
@@ -684,7 +704,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
 void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change)
 {
     struct node_task *t = task_find(n, from, change);
-    mono_ms alive_until = n->now + 3 * (mono_ms)n->config.raft.election_timeout_ms;
+    mono_ms alive_until = n->now + ALIVE_TIMEOUTS * question_interval(n, from);
     struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED};
     struct raft_view view;
 

@@ -20,7 +20,7 @@ struct node_task {
     enum node_task_state state;
     raft_term leads_in; /* the term in which this node was asked */
     mono_ms asked_at;
-    mono_ms alive_until; /* the origin asks again before this time; if not, the task ends */
+    mono_ms alive_until; /* the origin asks again before this time; if not, the task stops */
     mono_ms retry_at;    /* when to look at it again; UINT64_MAX: when its hand-over ends */
     mono_ms dial_since;
     /* the member to change is the leader: it hands over, and its successor makes the change */

@@ -259,6 +259,60 @@ static void the_leader_knows_that_a_change_was_begun(void **state)
     rig_done(&g);
 }
 
+/* ---- An asking node that repeats its question rarely ---- */
+
+static void a_task_lives_by_the_timeout_of_the_asking_node(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct peer_change c = rig_add(4);
+
+    rig_grow(&g, 4, 3);
+    g.timeout_ms[2] = 6000;
+    rig_restart(&g, 2);
+    rig_cut(&g, 4, true);
+    assert_code(rig_do(&g, 2, &c), -RD_EUNREACHABLE); /* after 7 of the leader's timeouts */
+    rig_done(&g);
+}
+
+/* Answers to the leader are 4 election timeouts old, so it has no lease. */
+static bool age_answers(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    if (msg->type != PEER_RAFT || msg->raft.type != RAFT_MSG_APPEND_REPLY) {
+        return false;
+    }
+    struct rig_flight *late = &g->queue[g->queue_count++];
+    *late = (struct rig_flight){.from = from, .to = to, .msg = *msg};
+    late->msg.raft.stamp -= 2000;
+    return true;
+}
+
+static bool age_answers_and_drop_changes(struct rig *g, raft_id from, raft_id to,
+                                         const struct peer_msg *msg)
+{
+    return age_answers(g, from, to, msg) || drop_changes(g, from, to, msg);
+}
+
+static void a_late_proof_counts_for_the_next_question(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct peer_change c = change_of(PEER_CHANGE_REMOVE, 3);
+
+    rig_grow(&g, 3, 3);
+    rig_run(&g, 2000);
+    g.drop = age_answers;
+    rig_run(&g, 3000);
+    rig_change(&g, 2, 1, &c, 20000);
+    g.drop = age_answers_and_drop_changes;
+    rig_run(&g, 2900);
+    assert_non_null(rig_member(&g, 1, 3)); /* the client may have left */
+    g.drop = age_answers;
+    rig_run(&g, 600);
+    assert_null(rig_member(&g, 1, 3));
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +325,8 @@ int main(void)
         cmocka_unit_test(a_server_removed_while_catching_up_is_not_added_again),
         cmocka_unit_test(a_change_that_was_begun_is_not_reported_as_refused),
         cmocka_unit_test(the_leader_knows_that_a_change_was_begun),
+        cmocka_unit_test(a_task_lives_by_the_timeout_of_the_asking_node),
+        cmocka_unit_test(a_late_proof_counts_for_the_next_question),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
