@@ -15,4 +15,6 @@ foreach seed : ['10003660', '10053698', '10068025', '10077588', '10077719', '300
     '400054845', '400129005', '500144593']
   test('seed-' + seed, sim, args: ['--seed', seed, '--level-1'], suite: 'seeds', timeout: 60)
 endforeach
-test('seed-900003078', sim, args: ['--seed', '900003078'], suite: 'seeds', timeout: 60)
+foreach seed : ['900003078', '900090239', '3396256270646']
+  test('seed-' + seed, sim, args: ['--seed', seed], suite: 'seeds', timeout: 60)
+endforeach

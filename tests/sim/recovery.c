@@ -129,6 +129,35 @@ bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h)
     return !is_alone && !reaches_a_member(s, h);
 }
 
+/* Has the member moved, while its log lists no member that still has its data? Then neither side
+ * has stored an address of the other. */
+static bool is_stranded(struct sim *s, const struct sim_members *now, const struct sim_host *h)
+{
+    for (uint32_t i = 0; i < s->knobs.hosts; i++) {
+        if (i != h->id - 1 && h->force.of[i].role && members_has(now, &s->hosts[i])) {
+            return false;
+        }
+    }
+    return now->of[h->id - 1].place != h->place && recovery_is_out_of_sight(s, h);
+}
+
+bool recovery_moves_back(struct sim *s)
+{
+    const struct sim_members *now = members_now(s);
+
+    for (uint32_t i = 0; now && !leader(s) && i < s->knobs.hosts; i++) {
+        struct sim_host *h = &s->hosts[i];
+
+        if (host_is_up(h) && members_has(now, h) && is_stranded(s, now, h)) {
+            h->restart_in = 1000;
+            host_crash(s, h, "it moves back to its address in the membership");
+            h->place = now->of[i].place;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- Removed hosts ---- */
 
 static bool removed_know(struct sim *s, bool complain)

@@ -566,6 +566,18 @@ static void finish_while_it_progresses(struct sim *s)
     (void)recovery_is_done(s, true);
 }
 
+static void recover(struct sim *s, sim_us grace)
+{
+    bool done = run_until(s, s->now + grace, has_recovered);
+
+    if (!done && recovery_moves_back(s)) {
+        done = run_until(s, s->now + grace, has_recovered);
+    }
+    if (!done) {
+        finish_while_it_progresses(s);
+    }
+}
+
 /* If faults or old processes have kept the gate closed so far, it has to open now. The upgrade
  * restarts hosts, so the cluster gets the time of a recovery again. */
 static void get_a_lease(struct sim *s, sim_us grace)
@@ -612,9 +624,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     sim_us grace = sim_timeouts(s, 3.0 + 40.0 / (s->knobs.bounded_clocks ? 0.9 : 0.5));
     grace += s->knobs.churn ? sim_timeouts(s, 40) : 0; /* for the last changes */
     grace += (s->knobs.churn ? 160 : 40) * sim_slowness(s);
-    if (!run_until(s, s->now + grace - sim_timeouts(s, 10), has_recovered)) {
-        finish_while_it_progresses(s);
-    }
+    recover(s, grace - sim_timeouts(s, 10));
     sim_trace(s, NULL, "all nodes agree at index %llu", (unsigned long long)s->commits_count);
     if (!s->level_1) {
         if (!has_had_a_lease(s)) {

@@ -684,6 +684,9 @@ bool recovery_agreed(struct sim *s, bool complain);
 bool recovery_is_done(struct sim *s, bool complain);
 /* No member knows the host's address, and the host knows no member's: only an operator can help. */
 bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h);
+/* set-address needs a leader. Without one, the operator gives such a host its old address again
+ * (docs/recovery.md). false: there is a leader, or no such host. */
+bool recovery_moves_back(struct sim *s);
 /* The remaining work, as the number of entries that still have to be sent. */
 uint64_t recovery_left(const struct sim *s);
 

@@ -660,6 +660,31 @@ static void a_single_node_reports_its_own_address(void **state)
     rig_done(&g);
 }
 
+/* Node 3 knows only nodes 1 and 2, which are gone. Nodes 4 and 5 need its vote. */
+static void a_voter_that_knows_no_member_votes_at_its_listed_address(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    forget();
+    rig_grow(&g, 5, 3);
+    rig_kill(&g, 3);
+    assert_code(add(&g, 1, 4), 0);
+    assert_code(add(&g, 1, 5), 0);
+    assert_code(remove_server(&g, 1, 2, false), 0);
+    rig_kill(&g, 1);
+    rig_kill(&g, 2);
+    g.reaches = reaches;
+    wall(0, "h3:7400");
+    restart_saying(&g, 3, "h3.new:7400");
+    rig_run(&g, 5000);
+    assert_int_equal(rig_public(&g, 4).leader, 0);
+    forget();
+    rig_restart(&g, 3);
+    assert_in_range(rig_leader(&g), 4, 5);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -688,6 +713,7 @@ int main(void)
         cmocka_unit_test(an_address_by_hand_stays_if_it_works),
         cmocka_unit_test(a_wrong_address_by_hand_is_corrected_soon),
         cmocka_unit_test(a_single_node_reports_its_own_address),
+        cmocka_unit_test(a_voter_that_knows_no_member_votes_at_its_listed_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
