@@ -233,10 +233,19 @@ int state_txn_encode(const struct state_txn *txn, struct buf *out)
     return 0;
 }
 
+struct blob *state_txn_blob(const struct state_txn *txn)
+{
+    struct buf bytes = BUF_INIT;
+
+    rd_assert(state_txn_encode(txn, &bytes) == 0);
+    struct blob *blob = blob_copy(bytes.data, bytes.size);
+    buf_done(&bytes);
+    return blob;
+}
+
 struct blob *state_txn_of(const struct state_compare *compare, const struct state_op *op)
 {
     struct state_txn txn;
-    struct buf bytes = BUF_INIT;
 
     state_txn_init(&txn);
     txn.is_version_2 = true;
@@ -246,10 +255,7 @@ struct blob *state_txn_of(const struct state_compare *compare, const struct stat
     if (op) {
         txn.ops[txn.ops_count++] = *op;
     }
-    rd_assert(state_txn_encode(&txn, &bytes) == 0);
-    struct blob *blob = blob_copy(bytes.data, bytes.size);
-    buf_done(&bytes);
-    return blob;
+    return state_txn_blob(&txn);
 }
 
 /* ---- Decoding: after the end of the bytes, the cursor returns zeros ---- */

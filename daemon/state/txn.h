@@ -109,8 +109,9 @@ void state_txn_init(struct state_txn *txn);
 int state_txn_encode(const struct state_txn *txn, struct buf *out);
 int state_txn_decode(const void *data, size_t size, struct state_txn *txn);
 
-/* Encodes one compare and one operation in version 2. Each is valid (asserted) or NULL. The caller
- * gets one reference. */
+/* Encodes a valid transaction (asserted). The caller gets one reference. */
+struct blob *state_txn_blob(const struct state_txn *txn);
+/* The same for one compare and one operation, in version 2. Each may be NULL. */
 struct blob *state_txn_of(const struct state_compare *compare, const struct state_op *op);
 
 /* 1 or 2; 0: this raftd does not know the version. The rest is not checked. */

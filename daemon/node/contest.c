@@ -1,0 +1,143 @@
+#include "node/contest.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/err.h"
+
+void contest_init(struct contest *c, const void *name, size_t name_size, uint64_t lease)
+{
+    rd_assert(name_size <= CONTEST_NAME_MAX);
+    *c = (struct contest){.lease = lease, .prefix_size = (uint16_t)(name_size + 1)};
+    if (name_size > 0) {
+        memcpy(c->own.bytes, name, name_size);
+    }
+    int rest = snprintf((char *)c->own.bytes + name_size, sizeof c->own.bytes - name_size,
+                        "/%" PRIx64, lease);
+    c->own.size = (uint16_t)(name_size + (size_t)rest);
+}
+
+/* ---- Entering and leaving ---- */
+
+static struct state_op own_op(const struct contest *c, enum state_op_type type)
+{
+    return (struct state_op){
+        .type = type, .key = c->own.bytes, .key_size = c->own.size, .lease = c->lease};
+}
+
+struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
+                           uint64_t grant_ttl_s)
+{
+    struct state_op put = own_op(c, STATE_OP_PUT);
+    struct state_txn txn;
+
+    put.value = value;
+    put.value_size = (uint32_t)value_size;
+    state_txn_init(&txn);
+    if (grant_ttl_s > 0) {
+        txn.ops[txn.ops_count++] =
+            (struct state_op){.type = STATE_OP_GRANT, .lease = c->lease, .ttl_s = grant_ttl_s};
+    }
+    txn.ops[txn.ops_count++] = put;
+    txn.ops[txn.ops_count++] = own_op(c, STATE_OP_RANGE);
+    return state_txn_blob(&txn);
+}
+
+void contest_entered(struct contest *c, const struct state_answer *found)
+{
+    const struct state_kv own = answer_key(found, 0);
+
+    c->own.fence = own.create_revision;
+    c->revision = own.mod_revision;
+}
+
+struct blob *contest_leave(const struct contest *c)
+{
+    const struct state_op delete = own_op(c, STATE_OP_DELETE);
+    const struct state_compare is_unchanged = {.type = STATE_COMPARE_MOD_REVISION,
+                                               .key = c->own.bytes,
+                                               .key_size = c->own.size,
+                                               .number = c->revision};
+
+    return state_txn_of(&is_unchanged, &delete);
+}
+
+/* ---- The line ---- */
+
+/* The first key of the name in the order of their creation, or the last one. */
+static int find(const struct contest *c, const struct state *state, struct state_op range,
+                struct state_kv *out)
+{
+    uint8_t end[STATE_KEY_MAX];
+    const struct span span = span_of_prefix(c->own.bytes, c->prefix_size, end);
+    struct state_answer *found = mem_zalloc(sizeof *found);
+    struct state_result result;
+
+    range.type = STATE_OP_RANGE;
+    range.key = span.key;
+    range.key_size = span.key_size;
+    range.end = span.end;
+    range.end_size = span.end_size;
+    range.query.sort = STATE_BY_CREATE;
+    range.query.limit = 1;
+    struct blob *txn = state_txn_of(NULL, &range);
+    state_read(state, txn->data, txn->size, &result, found);
+    int code = result.code || found->keys_count ? result.code : -RD_ENOT_FOUND;
+    if (code == 0) {
+        *out = answer_key(found, 0);
+    }
+    blob_unref(txn);
+    answer_free(found);
+    return code;
+}
+
+int contest_holder(const struct contest *c, const struct state *state, uint64_t revision,
+                   struct state_kv *out)
+{
+    return find(c, state, (struct state_op){.query.revision = revision}, out);
+}
+
+/* A key that was deleted and put again is at the end of the line. */
+static bool is_in_line(const struct contest_key *key, const struct state *state)
+{
+    struct state_kv kv;
+
+    return key->fence && state_get(state, key->bytes, key->size, &kv) &&
+           kv.create_revision == key->fence;
+}
+
+/* When a key is deleted, only the contestant behind it reads the whole line. */
+int contest_look(struct contest *c, const struct state *state)
+{
+    const struct state_lease *lease = state_lease(state, c->lease);
+    const struct state_op earlier = {.flags = STATE_DESCENDING,
+                                     .query.create_max = c->own.fence - 1};
+    struct state_kv ahead;
+
+    if (!is_in_line(&c->own, state) || (lease && lease->ended)) {
+        return -RD_ENO_LEASE;
+    }
+    if (is_in_line(&c->ahead, state)) {
+        return CONTEST_WAITS;
+    }
+    int code = find(c, state, earlier, &ahead);
+    if (code) {
+        return code == -RD_ENOT_FOUND ? CONTEST_HOLDS : code;
+    }
+    c->ahead.fence = ahead.create_revision;
+    c->ahead.size = ahead.key_size;
+    memcpy(c->ahead.bytes, ahead.key, ahead.key_size);
+    return CONTEST_WAITS;
+}
+
+struct watch *contest_watch(const struct contest *c, const struct state *state, uint64_t token)
+{
+    uint8_t end[STATE_KEY_MAX];
+    const struct watch_wish wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
+                                    .no_puts = c->lease != 0,
+                                    .token = token};
+
+    return watch_open(state_watches(state), &wish);
+}

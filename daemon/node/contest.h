@@ -1,0 +1,57 @@
+/* contest.h - elections and locks, which are the same thing.
+ *
+ * A contestant puts the key NAME/LEASE, with the id of its lease in hex. It holds NAME if no other
+ * key under NAME/ was created before its own. The create revision of its key is its fence.
+ *
+ * The caller gives contest_enter() to node_transact(), and the answer to contest_entered(). Then it
+ * calls contest_look(), now and whenever the watch of contest_watch() is ready.
+ *
+ * Threads: that of the state. Ownership: the caller gets one reference to each transaction. */
+#ifndef RAFTD_NODE_CONTEST_H
+#define RAFTD_NODE_CONTEST_H
+
+#include "state/answer.h"
+#include "state/watch.h"
+
+enum { CONTEST_NAME_MAX = STATE_KEY_MAX - 17 }; /* a slash and 16 digits follow it */
+
+struct contest_key {
+    uint64_t fence; /* 0: none */
+    uint16_t size;
+    uint8_t bytes[STATE_KEY_MAX + 1];
+};
+
+struct contest {
+    uint64_t lease;
+    uint64_t revision;    /* of this contestant's put */
+    uint16_t prefix_size; /* NAME/ */
+    struct contest_key own;
+    struct contest_key ahead; /* the key just before it in the line, as of the last look */
+};
+
+/* The name has at most CONTEST_NAME_MAX bytes (asserted). An observer has lease 0. */
+void contest_init(struct contest *c, const void *name, size_t name_size, uint64_t lease);
+
+/* A contestant that enters again with the same lease keeps its place. With a TTL above 0, the
+ * transaction grants the lease first. The value has at most STATE_VALUE_MAX bytes (asserted). */
+struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
+                           uint64_t grant_ttl_s);
+void contest_entered(struct contest *c, const struct state_answer *found);
+/* Deletes the key, unless a later attempt of the same client has put it again. */
+struct blob *contest_leave(const struct contest *c);
+
+enum { CONTEST_WAITS, CONTEST_HOLDS };
+/* One of these. -RD_ENO_LEASE: its key is gone, or its lease is ending. -RD_ETOO_LARGE: the name
+ * has more than STATE_EXAMINED_MAX keys. */
+int contest_look(struct contest *c, const struct state *state);
+
+/* The key that holds the name at this revision (0: now). It is borrowed until the state changes.
+ * 0, -RD_ENOT_FOUND, or a refusal of state_read(). */
+int contest_holder(const struct contest *c, const struct state *state, uint64_t revision,
+                   struct state_kv *out);
+
+/* Watches the keys of the name from the next revision on; for a contestant, only their deletion.
+ * NULL: too many watches are open. */
+struct watch *contest_watch(const struct contest *c, const struct state *state, uint64_t token);
+
+#endif
