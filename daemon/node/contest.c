@@ -47,10 +47,7 @@ struct blob *contest_enter(const struct contest *c, const void *value, size_t va
 
 void contest_entered(struct contest *c, const struct state_answer *found)
 {
-    const struct state_kv own = answer_key(found, 0);
-
-    c->own.fence = own.create_revision;
-    c->revision = own.mod_revision;
+    c->own.fence = answer_key(found, 0).create_revision;
 }
 
 struct blob *contest_leave(const struct contest *c)
@@ -59,7 +56,7 @@ struct blob *contest_leave(const struct contest *c)
     const struct state_compare is_unchanged = {.type = STATE_COMPARE_MOD_REVISION,
                                                .key = c->own.bytes,
                                                .key_size = c->own.size,
-                                               .number = c->revision};
+                                               .number = c->own.fence};
 
     return state_txn_of(&is_unchanged, &delete);
 }
@@ -100,31 +97,41 @@ int contest_holder(const struct contest *c, const struct state *state, uint64_t 
 }
 
 /* A key that was deleted and put again is at the end of the line. */
-static bool is_in_line(const struct contest_key *key, const struct state *state)
+static bool is_in_line(const struct contest_key *key, const struct state *state,
+                       struct state_kv *kv)
 {
-    struct state_kv kv;
+    return key->fence && state_get(state, key->bytes, key->size, kv) &&
+           kv->create_revision == key->fence;
+}
 
-    return key->fence && state_get(state, key->bytes, key->size, &kv) &&
-           kv.create_revision == key->fence;
+/* The last key that was created earlier. Without one, the holder: it may have the same fence. */
+static int find_ahead(const struct contest *c, const struct state *state, struct state_kv *out)
+{
+    const struct state_op earlier = {.flags = STATE_DESCENDING,
+                                     .query.create_max = c->own.fence - 1}; /* 0 is no filter */
+    int code = c->own.fence > 1 ? find(c, state, earlier, out) : -RD_ENOT_FOUND;
+
+    return code == -RD_ENOT_FOUND ? contest_holder(c, state, 0, out) : code;
 }
 
 /* When a key is deleted, only the contestant behind it reads the whole line. */
 int contest_look(struct contest *c, const struct state *state)
 {
     const struct state_lease *lease = state_lease(state, c->lease);
-    const struct state_op earlier = {.flags = STATE_DESCENDING,
-                                     .query.create_max = c->own.fence - 1};
-    struct state_kv ahead;
+    struct state_kv own, ahead;
 
-    if (!is_in_line(&c->own, state) || (lease && lease->ended)) {
+    if (!is_in_line(&c->own, state, &own) || own.lease != c->lease || (lease && lease->ended)) {
         return -RD_ENO_LEASE;
     }
-    if (is_in_line(&c->ahead, state)) {
+    if (is_in_line(&c->ahead, state, &ahead)) {
         return CONTEST_WAITS;
     }
-    int code = find(c, state, earlier, &ahead);
+    int code = find_ahead(c, state, &ahead);
     if (code) {
-        return code == -RD_ENOT_FOUND ? CONTEST_HOLDS : code;
+        return code;
+    }
+    if (span_order(ahead.key, ahead.key_size, own.key, own.key_size) == 0) {
+        return CONTEST_HOLDS;
     }
     c->ahead.fence = ahead.create_revision;
     c->ahead.size = ahead.key_size;

@@ -1,10 +1,12 @@
 /* contest.h - elections and locks, which are the same thing.
  *
  * A contestant puts the key NAME/LEASE, with the id of its lease in hex. It holds NAME if no other
- * key under NAME/ was created before its own. The create revision of its key is its fence.
+ * key under NAME/ was created before its own. The create revision of its key is its fence. Keys
+ * that one transaction created are in the order of their names.
  *
  * The caller gives contest_enter() to node_transact(), and the answer to contest_entered(). Then it
- * calls contest_look(), now and whenever the watch of contest_watch() is ready.
+ * calls contest_look(), now and whenever the watch of contest_watch() is ready. If that watch
+ * is cancelled, the caller opens a new one and looks again.
  *
  * Threads: that of the state. Ownership: the caller gets one reference to each transaction. */
 #ifndef RAFTD_NODE_CONTEST_H
@@ -23,10 +25,9 @@ struct contest_key {
 
 struct contest {
     uint64_t lease;
-    uint64_t revision;    /* of this contestant's put */
     uint16_t prefix_size; /* NAME/ */
     struct contest_key own;
-    struct contest_key ahead; /* the key just before it in the line, as of the last look */
+    struct contest_key ahead; /* a key before it in the line, as of the last look */
 };
 
 /* The name has at most CONTEST_NAME_MAX bytes (asserted). An observer has lease 0. */
@@ -37,11 +38,12 @@ void contest_init(struct contest *c, const void *name, size_t name_size, uint64_
 struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
                            uint64_t grant_ttl_s);
 void contest_entered(struct contest *c, const struct state_answer *found);
-/* Deletes the key, unless a later attempt of the same client has put it again. */
+/* Deletes the key, if only this attempt has put it. The order of two puts in the log does not show
+ * which attempt the client still waits for, or has won with. */
 struct blob *contest_leave(const struct contest *c);
 
 enum { CONTEST_WAITS, CONTEST_HOLDS };
-/* One of these. -RD_ENO_LEASE: its key is gone, or its lease is ending. -RD_ETOO_LARGE: the name
+/* One of these. -RD_ENO_LEASE: its key is gone or detached, or its lease is ending. -RD_ETOO_LARGE: the name
  * has more than STATE_EXAMINED_MAX keys. */
 int contest_look(struct contest *c, const struct state *state);
 

@@ -1,0 +1,232 @@
+/* A name has one holder, and its contestants win in the order in which they entered. */
+#include "leasing.h"
+
+#include "node/contest.h"
+
+/* With the leases 1 to 3. */
+static struct rig *begin(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    repeat_op(g, (struct state_op){.type = STATE_OP_GRANT, .ttl_s = 60}, 3);
+    return g;
+}
+
+static struct contest contest_of(const char *name, uint64_t lease)
+{
+    struct contest c;
+
+    contest_init(&c, name, strlen(name), lease);
+    return c;
+}
+
+static struct contest enter(struct rig *g, const char *name, uint64_t lease, const char *value)
+{
+    struct contest c = contest_of(name, lease);
+
+    contest_entered(&c,
+                    succeeds(g, transact(g, 1, contest_enter(&c, value, strlen(value), 0)))->found);
+    return c;
+}
+
+static int look(const struct rig *g, struct contest *c)
+{
+    return contest_look(c, state_at(g, 1));
+}
+
+static int leave(struct rig *g, const struct contest *c)
+{
+    return rig_wait(g, transact(g, 1, contest_leave(c)))->code;
+}
+
+static void assert_holder(const struct rig *g, uint64_t revision, const char *value)
+{
+    const struct contest observer = contest_of("m", 0);
+    struct state_kv kv;
+
+    assert_int_equal(contest_holder(&observer, state_at(g, 1), revision, &kv), 0);
+    assert_int_equal(kv.value_size, strlen(value));
+    assert_memory_equal(kv.value, value, kv.value_size);
+}
+
+static void contestants_win_in_order(void **state)
+{
+    struct rig *g = begin(state);
+    struct contest a = enter(g, "m", 3, "a"), b = enter(g, "m", 1, "b"), c = enter(g, "m", 2, "c");
+    struct state_kv kv;
+
+    assert_int_equal(look(g, &a), CONTEST_HOLDS);
+    assert_int_equal(look(g, &c), CONTEST_WAITS);
+    assert_int_equal(c.ahead.fence, b.own.fence);
+    assert_int_equal(leave(g, &b), 0);
+    assert_int_equal(look(g, &c), CONTEST_WAITS);
+    succeeds(g, transact(g, 1, revocation_of(3)));
+    assert_int_equal(look(g, &b), -RD_ENO_LEASE);
+    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+    assert_holder(g, 0, "c");
+    assert_holder(g, c.own.fence, "a");
+    assert_int_equal(contest_holder(&c, state_at(g, 1), a.own.fence - 1, &kv), -RD_ENOT_FOUND);
+}
+
+static void names_are_independent(void **state)
+{
+    struct rig *g = begin(state);
+    const char *names[] = {"m0", "m.", "mm", "m", "", "\xff"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct contest c = enter(g, names[i], 1, "");
+        assert_int_equal(look(g, &c), CONTEST_HOLDS);
+    }
+}
+
+static void the_longest_name_fits_with_a_new_lease(void **state)
+{
+    struct rig *g = begin(state);
+    const char name[CONTEST_NAME_MAX] = {0};
+    struct contest c;
+
+    contest_init(&c, name, sizeof name, STATE_LEASE_ID_MAX);
+    assert_string_equal((const char *)c.own.bytes + sizeof name, "/7fffffffffffffff");
+    assert_code(rig_wait(g, transact(g, 1, contest_enter(&c, NULL, 0, 0))), -RD_ENO_LEASE);
+    contest_entered(&c, succeeds(g, transact(g, 1, contest_enter(&c, NULL, 0, 2)))->found);
+    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+    run_until(g, look(g, &c) == -RD_ENO_LEASE);
+}
+
+static void a_second_attempt_keeps_the_place_and_the_key(void **state)
+{
+    struct rig *g = begin(state);
+    struct contest first = enter(g, "m", 1, "old");
+
+    enter(g, "m", 2, "other");
+    struct contest second = enter(g, "m", 1, "new");
+    assert_int_equal(second.own.fence, first.own.fence);
+    assert_int_equal(leave(g, &first), -RD_ECONFLICT);
+    assert_int_equal(look(g, &second), CONTEST_HOLDS);
+    assert_holder(g, 0, "new");
+}
+
+static void an_overtaken_attempt_spares_the_key_of_the_winner(void **state)
+{
+    struct rig *g = begin(state);
+    struct contest first = contest_of("m", 1);
+
+    rig_cut(g, 3, true);
+    uint64_t token = transact(g, 3, contest_enter(&first, NULL, 0, 0));
+    struct contest second = enter(g, "m", 1, "");
+    assert_int_equal(look(g, &second), CONTEST_HOLDS);
+    rig_cut(g, 3, false);
+    contest_entered(&first, succeeds(g, token)->found);
+    assert_int_equal(leave(g, &first), -RD_ECONFLICT);
+    assert_int_equal(look(g, &second), CONTEST_HOLDS);
+}
+
+static void a_key_that_returns_is_last_in_line(void **state)
+{
+    struct rig *g = begin(state);
+    struct contest a = enter(g, "m", 1, ""), b = enter(g, "m", 2, "");
+
+    assert_int_equal(look(g, &b), CONTEST_WAITS);
+    assert_int_equal(leave(g, &a), 0);
+    struct contest again = enter(g, "m", 1, "");
+    assert_int_equal(leave(g, &a), -RD_ECONFLICT);
+    assert_int_equal(look(g, &a), -RD_ENO_LEASE);
+    assert_int_equal(look(g, &b), CONTEST_HOLDS);
+    assert_int_equal(look(g, &again), CONTEST_WAITS);
+}
+
+static void keys_of_one_transaction_have_one_holder(void **state)
+{
+    struct rig *g = begin(state);
+    static const struct state_txn both = {
+        .ops_count = 2,
+        .ops = {{.type = STATE_OP_PUT, .key = (const uint8_t *)"m/2", .key_size = 3},
+                {.type = STATE_OP_PUT, .key = (const uint8_t *)"m/1", .key_size = 3}}};
+
+    succeeds(g, transact(g, 1, state_txn_blob(&both)));
+    struct contest b = enter(g, "m", 2, "b"), a = enter(g, "m", 1, "a");
+    assert_int_equal(look(g, &a), CONTEST_HOLDS);
+    assert_int_equal(look(g, &b), CONTEST_WAITS);
+    assert_holder(g, 0, "a");
+    succeeds(g, transact(g, 1, revocation_of(1)));
+    assert_int_equal(look(g, &b), CONTEST_HOLDS);
+}
+
+static void a_key_of_revision_1_wins(void **state)
+{
+    struct rig *g = cluster(state, 1, 1);
+
+    succeeds(g, submit(g, 1, rig_put("m/1", "")));
+    grant(g, 1);
+    struct contest c = enter(g, "m", 1, "");
+    enter(g, "m/later", 1, "");
+    assert_int_equal(c.own.fence, 1);
+    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+}
+
+static void a_key_without_its_lease_does_not_win(void **state)
+{
+    struct rig *g = begin(state);
+    struct contest c = enter(g, "m", 1, "");
+
+    succeeds(g, transact(g, 1, put_of("m/1", 0)));
+    assert_int_equal(look(g, &c), -RD_ENO_LEASE);
+}
+
+static void a_partly_revoked_lease_does_not_win(void **state)
+{
+    struct rig *g = begin(state);
+    struct state_kv kv;
+
+    repeat_op(g, (struct state_op){.type = STATE_OP_PUT, .lease = 1}, STATE_DELETES_MAX);
+    struct contest c = enter(g, "m", 1, "");
+    transact(g, 1, revocation_of(1));
+    run_until(g, state_keys(state_at(g, 1)) == 1);
+    assert_true(state_get(state_at(g, 1), "m/1", 3, &kv));
+    assert_int_equal(look(g, &c), -RD_ENO_LEASE);
+}
+
+static uint32_t events_of(struct watch *w)
+{
+    uint64_t budget = UINT64_MAX;
+    struct watch_event event;
+    uint32_t count = 0;
+
+    while (watch_read(w, &budget, &event) == WATCH_EVENT) {
+        count++;
+    }
+    return count;
+}
+
+static void only_an_observer_watches_puts(void **state)
+{
+    struct rig *g = begin(state);
+    const struct contest observer = contest_of("m", 0), contestant = enter(g, "m", 1, "");
+    struct watch *all = contest_watch(&observer, state_at(g, 1), 1);
+    struct watch *deletes = contest_watch(&contestant, state_at(g, 1), 2);
+
+    enter(g, "m", 2, "");
+    enter(g, "mm", 2, "");
+    succeeds(g, transact(g, 1, revocation_of(2)));
+    assert_int_equal(events_of(all), 2);
+    assert_int_equal(events_of(deletes), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        rig_test(contestants_win_in_order),
+        rig_test(names_are_independent),
+        rig_test(the_longest_name_fits_with_a_new_lease),
+        rig_test(a_second_attempt_keeps_the_place_and_the_key),
+        rig_test(an_overtaken_attempt_spares_the_key_of_the_winner),
+        rig_test(a_key_that_returns_is_last_in_line),
+        rig_test(keys_of_one_transaction_have_one_holder),
+        rig_test(a_key_of_revision_1_wins),
+        rig_test(a_key_without_its_lease_does_not_win),
+        rig_test(a_partly_revoked_lease_does_not_win),
+        rig_test(only_an_observer_watches_puts),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
