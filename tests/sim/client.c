@@ -3,6 +3,7 @@
  * Every write has its number in its value, so each committed entry belongs to a known operation,
  * and each value that is read to a known write. `floor` is the highest index that any client has
  * seen complete. An operation that begins later must not be answered from a lower index. */
+#include "contestants.h"
 #include "sim.h"
 
 #include <stdio.h>
@@ -340,6 +341,9 @@ static void answer_result(struct sim *s, struct sim_host *h, struct sim_op *op,
     }
     raise_floor(s, a->result.index, a->result.revision);
     s->stats.ops_done++;
+    if (op->kind == SIM_OP_CAMPAIGN && a->code == 0) {
+        contestants_entered(s, a);
+    }
     if (op->client == SIM_BY_PROBE && a->code == 0) {
         h->recovered = true;
     }

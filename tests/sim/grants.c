@@ -2,6 +2,8 @@
  * from the moment at which a leader proposed the revocation that ended it. */
 #include "sim.h"
 
+#include <string.h>
+
 typedef unsigned long long ull;
 
 struct sim_lease *grants_at(const struct sim *s, uint64_t id, raft_index index)
@@ -138,7 +140,7 @@ void grants_check_state(struct sim *s, struct sim_host *h)
         }
     }
     for (uint32_t key = 0; key < SIM_ALL_KEYS; key++) {
-        bool found = state_get(state, model_keys[key], 2, &kv);
+        bool found = state_get(state, model_keys[key], strlen(model_keys[key]), &kv);
 
         if (!model_matches(model_at(s, key, h->applied), found ? &kv : NULL)) {
             sim_breaks(s, h, 20, "%s at index %llu differs from the model", model_keys[key],

@@ -1,5 +1,6 @@
 /* A host: one node, its clock and its disk. Its turns are those of the product (node.h). The
  * simulator adds the places where a crash can interrupt a turn. */
+#include "contestants.h"
 #include "sim.h"
 
 #include <stdio.h>
@@ -218,6 +219,7 @@ void host_crash(struct sim *s, struct sim_host *h, const char *why)
     h->node = NULL;
     execs_host_down(h);
     watchers_host_down(s, h);
+    contestants_host_down(s, h);
     h->crash = SIM_CRASH_NONE;
     network_host_down(s, h);
     client_host_down(s, h);
@@ -368,6 +370,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     check_turn(s, h);
     expiry_turn(s, h, out);
     watchers_turn(s, h);
+    contestants_turn(s, h);
     if (crash_is_due(h, out, was_persisted)) {
         bool at_output = h->crash == SIM_CRASH_AT_OUTPUT;
         uint32_t sends = at_output ? (uint32_t)sim_range(s, 0, out->sends_count) : 0;
@@ -510,6 +513,7 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
     case SIM_EV_AIM:
     case SIM_EV_OWNER:
     case SIM_EV_WATCHER:
+    case SIM_EV_CONTESTANT:
     default:
         return false;
     }

@@ -4,6 +4,7 @@
  *   sim --seeds FROM..TO [--jobs N]       a range, spread over worker processes
  *       [--failures N]                    stop after so many violations (default 5)
  *   --level-1                             with both: no leases, no watches and no upgrades
+ *   --no-contests                         with both: no contestants
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -46,8 +47,10 @@ static void where(void *arg, char *text, unsigned text_size)
 
 static int usage(void)
 {
-    (void)fprintf(stderr, "usage: sim --seed N [--verbose] [--level-1]\n"
-                          "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1]\n");
+    (void)fprintf(
+        stderr,
+        "usage: sim --seed N [--verbose] [--level-1] [--no-contests]\n"
+        "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1] [--no-contests]\n");
     return 2;
 }
 
@@ -74,6 +77,10 @@ static bool parse(int argc, char **argv, struct options *o)
 
         if (strcmp(argv[i], "--verbose") == 0) {
             o->run.verbose = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--no-contests") == 0) {
+            o->run.no_contests = true;
             continue;
         }
         if (strcmp(argv[i], "--level-1") == 0) {
@@ -115,7 +122,10 @@ static void work(struct shared *sh, const struct options *o, uint64_t slot)
             uint64_t seed = chunk[0]++;
 
             sh->seed[slot] = seed;
-            sim_run(seed, &(struct sim_options){.level_1 = o->run.level_1}, &sh->stats[slot]);
+            sim_run(
+                seed,
+                &(struct sim_options){.level_1 = o->run.level_1, .no_contests = o->run.no_contests},
+                &sh->stats[slot]);
             atomic_fetch_add(&sh->done, 1);
         }
     }
@@ -155,8 +165,8 @@ static void report(const struct shared *sh, const struct options *o, time_t star
         t.turns, t.messages, t.crashes, t.elections, t.entries, t.ops_done, t.reads_done, t.changes,
         t.handovers, t.claims, t.releases, t.shortened, t.wipes, t.trims, t.snapshots, t.restored);
     (void)printf("%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
-                 " events, %" PRIu64 " cancellations\n",
-                 t.leases, t.expiries, t.keepalives, t.watched, t.cancellations);
+                 " events, %" PRIu64 " cancellations, %" PRIu64 " wins\n",
+                 t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.wins);
     (void)fflush(stdout);
 }
 

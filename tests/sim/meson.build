@@ -1,6 +1,6 @@
 # scripts/test runs more seeds.
 sim_sources = files(
-  'check.c', 'claims.c', 'client.c', 'disks.c', 'execs.c', 'expiry.c', 'gate.c', 'grants.c', 'heap.c',
+  'check.c', 'claims.c', 'client.c', 'contestants.c', 'disks.c', 'execs.c', 'expiry.c', 'gate.c', 'grants.c', 'heap.c',
   'host.c', 'invariants.c', 'main.c', 'members.c', 'model.c', 'nemesis.c', 'network.c', 'operator.c',
   'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sim.c', 'states.c', 'watchers.c',
   '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/holders.c', '../../daemon/raftd/stall.c')
@@ -9,12 +9,12 @@ sim = executable('sim', sim_sources,
   dependencies: [base, raft, state, node, wire], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
 test('sim', sim, args: ['--seeds', '1..2000'], timeout: 600)
 
-# Each of these seeds has found a mistake that the regular seeds do not show. With leases and watches,
-# they would run differently.
+# Each of these seeds has found a mistake that the regular seeds do not show. With the clients that were
+# added later, they would run differently.
 foreach seed : ['10003660', '10053698', '10068025', '10077588', '10077719', '300000056', '400015499', '400030627',
     '400054845', '400129005', '500144593']
   test('seed-' + seed, sim, args: ['--seed', seed, '--level-1'], suite: 'seeds', timeout: 60)
 endforeach
 foreach seed : ['900003078', '900090239', '3396256270646']
-  test('seed-' + seed, sim, args: ['--seed', seed], suite: 'seeds', timeout: 60)
+  test('seed-' + seed, sim, args: ['--seed', seed, '--no-contests'], suite: 'seeds', timeout: 60)
 endforeach

@@ -1,18 +1,23 @@
 /* A second, simpler implementation of the state. It applies each entry once, in order, as soon
  * as the first node commits it. */
+#include "contestants.h"
 #include "sim.h"
 
 #include <string.h>
 
 #include "base/err.h"
 
-const char model_keys[SIM_ALL_KEYS][3] = {"k0", "k1", "k2", "k3", "k4", "k5", "l6", "l7", "l8"};
+const char model_keys[SIM_ALL_KEYS][4] = {"k0", "k1", "k2", "k3",  "k4",  "k5",
+                                          "l6", "l7", "l8", "m/1", "m/2", "m/3"};
 
 uint32_t model_key_number(const uint8_t *key, size_t size)
 {
-    uint32_t number = size == 2 ? (uint32_t)(key[1] - '0') : SIM_ALL_KEYS;
-
-    return number < SIM_ALL_KEYS && memcmp(key, model_keys[number], 2) == 0 ? number : SIM_ALL_KEYS;
+    for (uint32_t number = 0; size > 0 && number < SIM_ALL_KEYS; number++) {
+        if (size == strlen(model_keys[number]) && memcmp(key, model_keys[number], size) == 0) {
+            return number;
+        }
+    }
+    return SIM_ALL_KEYS;
 }
 
 bool model_matches(const struct sim_version *v, const struct state_kv *kv)
@@ -42,7 +47,7 @@ static void add_edit(struct sim *s, uint32_t key, const struct sim_version *old,
 {
     uint64_t bytes = s->edits_count ? s->edits[s->edits_count - 1].bytes : 0;
 
-    bytes += STATE_CHANGE_COST + (old ? STATE_KEY_COST + 2 + old->size : 0);
+    bytes += STATE_CHANGE_COST + (old ? STATE_KEY_COST + strlen(model_keys[key]) + old->size : 0);
     s->edits = mem_grow(s->edits, s->edits_count, &s->edits_capacity, sizeof *s->edits);
     s->edits[s->edits_count++] =
         (struct sim_edit){v->mod, v->index, key, v->op == SIM_NEVER, bytes};
@@ -162,7 +167,7 @@ static int run_op(struct sim *s, const struct state_op *o, raft_index index, sim
         end_lease(s, lease, index);
     } else if (o->type == STATE_OP_PUT) {
         set_key(s, key, index, o);
-    } else if (model_at(s, key, index)) {
+    } else if (o->type == STATE_OP_DELETE && model_at(s, key, index)) {
         set_key(s, key, index, NULL);
     }
     return 0;
@@ -202,6 +207,9 @@ static void apply(struct sim *s, const struct sim_host *h, const struct raft_ent
     op->applied_at = e->index;
     op->code = run(s, e, txn, op->sent_at);
     op->revision = s->revision;
+    if (op->kind == SIM_OP_LEAVE) {
+        contestants_check_leave(s, op);
+    }
 }
 
 static void apply_command(struct sim *s, const struct sim_host *h, const struct raft_entry *e,

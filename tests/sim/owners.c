@@ -23,18 +23,25 @@ uint64_t owners_ttl_max_s(const struct sim *s)
 
 /* ---- Requests ---- */
 
-/* A compare that always holds has the number of the operation. Most grants also put a key. */
+/* A compare that always holds has the number of the operation. */
+struct state_compare owners_mark(const struct sim *s, const struct sim_op *op)
+{
+    return (struct state_compare){.type = STATE_COMPARE_TERM,
+                                  .relation = STATE_NOT_EQUAL,
+                                  .number = SIM_TERMS_MAX + (uint64_t)(op - s->ops)};
+}
+
+/* Most grants also put a key. */
 static struct blob *encode(struct sim *s, const struct sim_op *op)
 {
     static struct state_txn txn;
     uint64_t number = (uint64_t)(op - s->ops);
     uint64_t first_key = sim_dice(s, 2) ? SIM_KEYS : 0;
-    const char *key = model_keys[first_key + sim_dice(s, SIM_ALL_KEYS - first_key)];
+    const char *key = model_keys[first_key + sim_dice(s, SIM_PLAIN_KEYS - first_key)];
     struct buf out = BUF_INIT;
 
     state_txn_init(&txn);
-    txn.compares[txn.compares_count++] = (struct state_compare){
-        .type = STATE_COMPARE_TERM, .relation = STATE_NOT_EQUAL, .number = SIM_TERMS_MAX + number};
+    txn.compares[txn.compares_count++] = owners_mark(s, op);
     if (op->kind == SIM_OP_REVOKE) {
         txn.ops[txn.ops_count++] =
             (struct state_op){.type = STATE_OP_REVOKE, .flags = STATE_IN_PARTS, .lease = op->lease};
@@ -76,10 +83,8 @@ static void give_late_reply(struct sim_host *h)
     }
 }
 
-/* Within a turn. */
-static void ask(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64_t id)
+struct sim_op *owners_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64_t id)
 {
-    static const uint64_t all[SIM_LEASE_IDS] = {1, 2, 3};
     struct sim_op *op = client_op(s, h, kind, SIM_BY_OWNER);
     uint64_t token = s->ops_count;
     uint64_t patience_ms = (sim_timeouts(s, 4) + 8 * sim_slowness(s)) / 1000;
@@ -93,6 +98,16 @@ static void ask(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64
     if (sim_dice(s, 20) == 0) {
         sim_push(s, SIM_EV_CANCEL, s->now + sim_dice(s, sim_timeouts(s, 1)), 0)->number = token - 1;
     }
+    return op;
+}
+
+/* Within a turn. */
+static void ask(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64_t id)
+{
+    static const uint64_t all[SIM_LEASE_IDS] = {1, 2, 3};
+    const struct sim_op *op = owners_op(s, h, kind, id);
+    uint64_t token = s->ops_count;
+
     if (kind == SIM_OP_RENEW) {
         expiry_keepalive(h, id);
         node_renew_lease(h->node, token, id, op->deadline);
@@ -110,7 +125,7 @@ static void ask(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64
 /* ---- What to ask, and when ---- */
 
 /* Mostly a member. NULL: none takes requests of level 2. */
-static struct sim_host *pick_host(struct sim *s)
+struct sim_host *owners_pick_host(struct sim *s)
 {
     uint64_t start = sim_dice(s, s->knobs.hosts);
 
@@ -181,7 +196,7 @@ static void act(struct sim *s, struct sim_host *h, uint64_t id)
 void owner_act(struct sim *s, uint64_t expiring)
 {
     bool rests = s->recovering && !(s->needs_lease && s->leases_count == 0);
-    struct sim_host *h = rests || s->open_count > SIM_OPEN_MAX / 2 ? NULL : pick_host(s);
+    struct sim_host *h = rests || s->open_count > SIM_OPEN_MAX / 2 ? NULL : owners_pick_host(s);
 
     if (!expiring) {
         sim_push(s, SIM_EV_OWNER, s->now + 1 + sim_dice(s, sim_timeouts(s, 2)), 0);

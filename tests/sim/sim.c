@@ -1,5 +1,6 @@
 /* One simulation: the settings of a seed, the loop of events, and the end. */
 #include "sim.h"
+#include "contestants.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -401,6 +402,8 @@ static void dispatch_client(struct sim *s, const struct sim_event *e)
         client_cancel(s, e->number);
     } else if (e->type == SIM_EV_OWNER) {
         owner_act(s, e->number);
+    } else if (e->type == SIM_EV_CONTESTANT) {
+        contestant_act(s, e->number);
     } else {
         watcher_act(s, e->number);
     }
@@ -421,6 +424,7 @@ static void dispatch(struct sim *s, struct sim_event *e)
     case SIM_EV_CANCEL:
     case SIM_EV_OWNER:
     case SIM_EV_WATCHER:
+    case SIM_EV_CONTESTANT:
         dispatch_client(s, e);
         return;
     case SIM_EV_LINKS:
@@ -521,6 +525,7 @@ static void finish(struct sim *s)
     mem_free(s->slots);
     mem_free(s->heap.events);
     mem_free(s->ops);
+    mem_free(s->contest);
     model_done(s);
 }
 
@@ -548,6 +553,7 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->keepalives += from->keepalives;
     to->watched += from->watched;
     to->cancellations += from->cancellations;
+    to->wins += from->wins;
 }
 
 /* A long log that is sent in small pieces to one new member after the other needs time. That is no
@@ -589,6 +595,11 @@ static void get_a_lease(struct sim *s, sim_us grace)
     }
 }
 
+static bool leases_and_contests_have_ended(struct sim *s)
+{
+    return grants_have_ended(s) && !contestants_wait(s);
+}
+
 /* expiry.c checks when each revocation is proposed. Here they have to be committed, too. Each new
  * leader counts the TTL again, and SIM_TERMS_MAX limits their number. */
 static void outlast_leases(struct sim *s, sim_us grace)
@@ -596,7 +607,10 @@ static void outlast_leases(struct sim *s, sim_us grace)
     sim_us ttl = 2 * owners_ttl_max_s(s) * 1000000; /* by the slowest clock */
     uint64_t elections = s->stats.elections;
 
-    while (!run_until(s, s->now + ttl + grace, grants_have_ended)) {
+    while (!run_until(s, s->now + ttl + grace, leases_and_contests_have_ended)) {
+        if (elections == s->stats.elections && grants_have_ended(s)) {
+            sim_breaks(s, NULL, 26, "a contestant gets no answer after the faults");
+        }
         if (elections == s->stats.elections) {
             sim_breaks(s, NULL, 21, "a lease does not end after the faults");
         }
@@ -615,6 +629,9 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     prng_seed(&s->prng, seed);
     current = s;
     setup(s);
+    if (!s->level_1 && !options->no_contests) {
+        contestants_setup(s);
+    }
     (void)run_until(s, s->knobs.faults_until, NULL);
 
     sim_trace(s, NULL, "the faults stop");

@@ -20,9 +20,10 @@
 
 enum {
     SIM_HOSTS_MAX = 7,
-    SIM_KEYS = 6,      /* "k0".. ; the last one takes the marks of deletions */
-    SIM_ALL_KEYS = 9,  /* then "l6".., which only the owners of leases write */
-    SIM_LEASE_IDS = 3, /* from 1 */
+    SIM_KEYS = 6,       /* "k0".. ; the last one takes the marks of deletions */
+    SIM_PLAIN_KEYS = 9, /* then "l6".., which only the owners of leases write */
+    SIM_ALL_KEYS = 12,  /* then "m/1".., of the contestants */
+    SIM_LEASE_IDS = 3,  /* from 1 */
     SIM_WATCHERS = 4,
     SIM_CLIENTS_MAX = 8,
     SIM_OPEN_MAX = 64,
@@ -63,6 +64,7 @@ enum sim_event_type {
     SIM_EV_AIM,      /* a fault hits `host`, which a change concerns */
     SIM_EV_OWNER,    /* an owner of leases acts; `number`: a lease that is about to expire, or 0 */
     SIM_EV_WATCHER,  /* watcher `number` acts */
+    SIM_EV_CONTESTANT, /* the contestant with the lease `number` acts */
 };
 
 struct sim_event {
@@ -273,6 +275,9 @@ enum sim_op_kind {
     SIM_OP_GRANT, /* this one and those after it need level 2 */
     SIM_OP_ATTACH,
     SIM_OP_REVOKE,
+    SIM_OP_CAMPAIGN,
+    SIM_OP_LEAVE,
+    SIM_OP_RESIGN,
     SIM_OP_RENEW,
     SIM_OP_TIME,
 };
@@ -299,7 +304,7 @@ struct sim_op {
     bool answered; /* or cancelled: no (other) answer may come */
     uint64_t life;
     mono_ms deadline; /* the host's clock */
-    uint64_t expect;  /* CAS: mod revision; FENCED: term */
+    uint64_t expect;  /* CAS: mod revision; FENCED: term; LEAVE: the number of its CAMPAIGN */
     raft_index floor; /* last index known to be complete when it was invoked */
     uint64_t floor_revision;
     /* What the model says, once committed: */
@@ -430,12 +435,13 @@ struct sim_stats {
     uint64_t events, turns, messages, crashes, elections, entries, ops_done, reads_done;
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
-    uint64_t leases, expiries, keepalives, watched, cancellations;
+    uint64_t leases, expiries, keepalives, watched, cancellations, wins;
 };
 
 struct sim_options {
     bool verbose;
     bool level_1; /* no leases, no watches and no upgrades */
+    bool no_contests;
 };
 
 struct sim {
@@ -498,6 +504,7 @@ struct sim {
     struct sim_edit *edits;
     uint32_t edits_count, edits_capacity;
     struct sim_watcher watchers[SIM_WATCHERS];
+    struct sim_contest *contest; /* NULL: there are no contestants */
 };
 
 /* ---- sim.c: one simulation ---- */
@@ -528,7 +535,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 24 };
+enum { SIM_INVARIANTS = 26 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */
@@ -711,7 +718,7 @@ void model_commit(struct sim *s, const struct sim_host *h, const struct raft_ent
 const struct sim_version *model_at(const struct sim *s, uint32_t key, raft_index index);
 void model_done(struct sim *s);
 uint32_t model_key_number(const uint8_t *key, size_t size); /* SIM_ALL_KEYS: none */
-extern const char model_keys[SIM_ALL_KEYS][3];
+extern const char model_keys[SIM_ALL_KEYS][4];
 /* Is `kv` this version? Both may be NULL, for a key that does not exist. */
 bool model_matches(const struct sim_version *v, const struct state_kv *kv);
 /* The operation that a client's transaction belongs to. */
@@ -723,6 +730,10 @@ struct sim_op *model_op(struct sim *s, const struct sim_host *h, const struct st
 void owners_setup(struct sim *s);
 void owner_act(struct sim *s, uint64_t expiring);
 void owners_keep_reply(struct sim_host *h, raft_id from, const struct peer_leases *m);
+struct sim_host *owners_pick_host(struct sim *s);
+/* A new operation with a deadline. It may be cancelled. */
+struct sim_op *owners_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64_t id);
+struct state_compare owners_mark(const struct sim *s, const struct sim_op *op);
 uint64_t owners_ttl_max_s(const struct sim *s);
 
 /* ---- grants.c: key leases in the model, and what clients learn about them ---- */

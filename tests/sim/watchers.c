@@ -1,5 +1,6 @@
 /* Clients that watch keys, and the history that serves them: invariants 22 and 23. Each watcher has
  * a position in the model's list of all changes. */
+#include "contestants.h"
 #include "sim.h"
 
 #include <string.h>
@@ -72,7 +73,7 @@ static void check_history(struct sim *s, const struct sim_host *h)
 static void check_past_read(struct sim *s, const struct sim_host *h, uint64_t revision)
 {
     const struct state *state = node_state(h->node);
-    uint32_t key = (uint32_t)sim_dice(s, SIM_ALL_KEYS), after = edit_from(s, revision + 1);
+    uint32_t key = (uint32_t)sim_dice(s, SIM_PLAIN_KEYS), after = edit_from(s, revision + 1);
     const struct state_op range = {.type = STATE_OP_RANGE,
                                    .key = (const uint8_t *)model_keys[key],
                                    .key_size = 2,
@@ -105,7 +106,11 @@ static void take_ready(struct sim *s, const struct sim_host *h)
     uint64_t token;
 
     while (watch_take_ready(state_watches(node_state(h->node)), &token)) {
-        s->watchers[token].is_taken = true;
+        if (token < SIM_WATCHERS) {
+            s->watchers[token].is_taken = true;
+        } else {
+            contestants_ready(s, token);
+        }
     }
     for (struct sim_watcher *w = s->watchers; w < s->watchers + SIM_WATCHERS; w++) {
         if (w->host == h && !w->is_taken && next_wanted(s, w) <= h->history.revision) {
