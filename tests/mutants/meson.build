@@ -1,4 +1,4 @@
-# The simulator and the golden program with all mutants. Only run.py needs them.
+# The simulator, the golden program and some unit tests with all mutants. Only run.py needs them.
 weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources}
@@ -6,12 +6,21 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
   foreach source : sources
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
-      depend_files: files('mutants.toml', 'level-2.toml'), build_by_default: false)
+      depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml'), build_by_default: false)
   endforeach
   woven += {room: made}
 endforeach
-executable('sim-mutants', sim_sources, woven['raft'], woven['node'], woven['state'], 'switch.c',
+mutated = static_library('mutated', woven['raft'], woven['node'], woven['state'], 'switch.c',
+  dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
+executable('sim-mutants', sim_sources, link_whole: mutated,
   dependencies: [base, libbsd_headers, wire], include_directories: sim_inc, c_args: ['-DSIM_WIRE'],
   build_by_default: false)
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
+unit_mutants = []
+foreach name : ['node/contest', 'node/leases', 'node/repeats', 'node/transactions', 'state/level_2']
+  unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
+    objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
+    dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc, build_by_default: false)
+endforeach
+alias_target('unit-mutants', unit_mutants)

@@ -1,15 +1,16 @@
 #!/usr/bin/python3
-"""run.py - check that the tests find every mutant (mutants.toml, level-2.toml).
+"""run.py - check that the tests find every mutant of the .toml files.
 
 usage: run.py BUILD [--seeds N] [--jobs N] [--only PART_OF_A_NAME]
 
-First build the simulator and the golden program with all mutants, in the build directory BUILD:
-ninja -C BUILD tests/mutants/sim-mutants tests/mutants/golden-mutants. The script switches on one
-mutant after the other. The simulator has to find it within N seeds (default 2000), or a golden trace
-has to if mutants.toml says so. Without a mutant, the first 100 seeds and all traces have to pass.
+First build the programs with all mutants, in the build directory BUILD:
+meson compile -C BUILD sim-mutants golden-mutants unit-mutants. The script switches on one mutant
+after the other. The simulator has to find it within N seeds (default 2000), or a golden trace or a
+unit test has to if its row says so. Without a mutant, the first 100 seeds and these tests have to pass.
 Prints one line for each mutant. Exit status 1 if one was not found.
 """
 import argparse
+import functools
 import os
 import pathlib
 import re
@@ -45,7 +46,16 @@ def compare(build, number, _):
     return None, ""
 
 
-SEEKERS = {"sim": simulate, "golden": compare}
+def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple[str | None, str]:
+    """Run one program of unit tests with one mutant: (its name or None, the test that failed)."""
+    done = subprocess.run([f"{build}/tests/mutants/{name.replace('/', '-')}-mutants"], check=False,
+                          env={**os.environ, "RAFT_MUTANT": str(number)}, capture_output=True, text=True)
+    failed = re.search(r"FAILED +\] (\w+)", done.stdout)
+    return name if done.returncode else None, failed[1] if failed else " ".join(done.stderr.split())
+
+
+UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
+SEEKERS = {"sim": simulate, "golden": compare} | {name: functools.partial(run_unit, name) for name in UNITS}
 
 
 def main():

@@ -78,11 +78,18 @@ static void a_single_voter_renews_and_revokes(void **state)
     assert_expires(g, 1, g->now);
 }
 
+static void beat_faster(raft_id id, struct node_config *c)
+{
+    (void)id;
+    c->raft.heartbeat_ms = 50;
+}
+
 static void a_ttl_is_at_least_two_seconds_and_four_timeouts(void **state)
 {
     struct rig *g = cluster(state, 2, 1);
 
-    g->timeout_ms[1] = 300;
+    g->configure = beat_faster;
+    g->timeout_ms[1] = 200;
     g->timeout_ms[2] = 1001;
     rig_restart(g, 1);
     rig_restart(g, 2);
@@ -221,6 +228,40 @@ static void a_keepalive_that_waits_for_its_proof_delays_expiry(void **state)
     ask_times(g, 1, 1); /* begins another round */
     assert_int_equal(item_of(g, token).remaining_ms, TTL_MS);
     assert_expires(g, 1, g->now);
+}
+
+static bool drop_read_replies(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)from, (void)to;
+    return msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_READ_INDEX_REPLY;
+}
+
+/* The core refuses the oldest read if 4,096 more wait for a round. */
+static void a_refused_proof_is_retried(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    g->drop = drop_acks;
+    rig_run(g, 410);
+    uint64_t token = renew(g, 2, 1);
+    rig_run(g, 5);
+    for (uint64_t seq = 1; seq <= 4096; seq++) {
+        struct peer_msg read = {.type = PEER_RAFT,
+                                .raft = {.type = RAFT_MSG_READ_INDEX,
+                                         .from = 3,
+                                         .to = 1,
+                                         .term = rig_view(g, 1).term,
+                                         .seq = seq}};
+        read.raft.cluster = rig_view(g, 1).cluster;
+        node_message(g->nodes[1], 3, &read);
+    }
+    rig_run(g, 5);
+    assert_null(rig_answer(g, token));
+    g->drop = drop_read_replies;
+    submit(g, 1, put_of("k", 1));
+    rig_run(g, 20); /* node 2 has not asked again yet */
+    assert_code(rig_answer(g, token), 0);
 }
 
 static uint64_t renew_during_revocation(struct rig *g)
@@ -396,6 +437,7 @@ int main(void)
         rig_test(a_keepalive_is_repeated_until_its_deadline),
         rig_test(a_reply_to_an_earlier_process_is_ignored),
         rig_test(a_keepalive_that_waits_for_its_proof_delays_expiry),
+        rig_test(a_refused_proof_is_retried),
         rig_test(a_keepalive_fails_if_the_revocation_is_committed),
         rig_test(a_keepalive_succeeds_if_the_revocation_is_lost),
         rig_test(a_new_leader_gives_the_full_ttl),

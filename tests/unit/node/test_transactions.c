@@ -169,6 +169,16 @@ static void a_partial_delete_has_an_unknown_outcome(void **state)
     assert_code(rig_wait(g, token), -RD_EUNKNOWN_OUTCOME);
 }
 
+static void a_delete_whose_second_part_is_refused_has_an_unknown_outcome(void **state)
+{
+    struct rig *g = cluster(state, 1, 1);
+
+    put_keys(g, 10001);
+    uint64_t token = submit(g, 1, delete_of(STATE_IN_PARTS));
+    node_set_log_use(g->nodes[1], 99, 100);
+    assert_code(rig_wait(g, token), -RD_EUNKNOWN_OUTCOME);
+}
+
 static void the_next_leader_completes_a_revocation_at_once(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
@@ -303,6 +313,7 @@ int main(void)
         rig_test(a_large_delete_has_parts_and_one_answer),
         rig_test(a_delete_continues_with_the_next_leader),
         rig_test(a_partial_delete_has_an_unknown_outcome),
+        rig_test(a_delete_whose_second_part_is_refused_has_an_unknown_outcome),
         rig_test(the_next_leader_completes_a_revocation_at_once),
         rig_test(a_large_revocation_is_answered_after_its_last_part),
         rig_test(a_late_part_spares_an_id_that_was_granted_again),
