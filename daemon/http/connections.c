@@ -5,7 +5,7 @@
  * The read watermark is set only while libevent does not parse. Otherwise the loop could hang:
  * if a reader leaves a full buffer unread (the line of a chunk that does not end), a bufferevent
  * with a watermark calls it again at once, without end. */
-#include "http/internal.h"
+#include "http/server_internal.h"
 
 #include "base/check.h"
 #include "base/mem.h"
@@ -15,6 +15,7 @@ enum {
     READ_AHEAD_MAX = 2 * HTTP_HEADERS_MAX, /* bytes of pipelined requests */
     UNPARSED_MAX = 2 * READ_AHEAD_MAX,     /* no valid request needs that much */
     TAKES_MAX = 2 * HTTP_LINES_MAX,        /* libevent reads a line, and then its end */
+    BYTES_PER_TAKE = 8,                    /* beyond TAKES_MAX, for the chunks of a body */
 };
 
 static int conn_compare(struct http_conn *a, struct http_conn *b)
@@ -32,28 +33,71 @@ RB_GENERATE_INTERNAL(http_conns, http_conn, link, conn_compare, CONNS_LOCAL)
 
 /* ---- Bytes that come and go ---- */
 
+static enum http_excess excess_of(const struct http_conn *c, size_t unparsed)
+{
+    const struct http_server *h = c->http;
+
+    if (h->config.body_max == 0) {
+        return c->takes > TAKES_MAX || unparsed > UNPARSED_MAX ? HTTP_TOO_GREEDY
+                                                               : HTTP_WITHIN_LIMITS;
+    }
+    if (c->takes > TAKES_MAX + c->received / BYTES_PER_TAKE) {
+        return HTTP_TOO_GREEDY;
+    }
+    if (c->received > h->config.body_max + UNPARSED_MAX) {
+        return HTTP_TOO_LARGE;
+    }
+    return c->received > HTTP_SMALL_MAX && h->received > HTTP_MEMORY_MAX ? HTTP_TOO_MANY
+                                                                         : HTTP_WITHIN_LIMITS;
+}
+
+static void set_received(struct http_conn *c, size_t size)
+{
+    c->http->received = c->http->received - c->received + size;
+    c->received = size;
+}
+
 static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info, void *conn)
 {
     struct http_conn *c = conn;
 
-    if (c->phase == CONN_ASKS) {
-        c->takes += info->n_deleted > 0;
-        c->is_greedy = c->takes > TAKES_MAX || evbuffer_get_length(input) > UNPARSED_MAX;
-        c->http->sweep_now |= c->is_greedy;
+    if (c->phase != CONN_ASKS) {
+        return;
     }
+    if (c->http->config.body_max && c->patience_ms > HTTP_REQUEST_MS) { /* no longer idle */
+        c->patience_ms = HTTP_REQUEST_MS;
+        c->due = 0;
+    }
+    set_received(c, c->received + info->n_added);
+    c->takes += info->n_deleted > 0;
+    c->excess = excess_of(c, evbuffer_get_length(input));
+    c->http->sweep_now |= c->excess != HTTP_WITHIN_LIMITS;
+}
+
+static size_t unsent_of(const struct http_conn *c)
+{
+    return evbuffer_get_length(bufferevent_get_output(c->bev));
+}
+
+bool http_server_is_crowded(const struct http_server *h)
+{
+    return h->unsent > HTTP_MEMORY_MAX;
 }
 
 static void output_cb(struct evbuffer *output, const struct evbuffer_cb_info *info, void *conn)
 {
     struct http_conn *c = conn;
 
-    (void)output;
+    c->http->unsent = c->http->unsent + info->n_added - info->n_deleted;
+    if (evbuffer_get_length(output) < HTTP_UNREAD_MAX) {
+        c->behind_since = 0;
+    }
     if (c->phase == CONN_STREAMS && info->n_deleted) {
         c->due = 0; /* the client is still reading */
     }
 }
 
-struct http_conn *conns_add(struct http *h)
+struct http_conn *conns_add(struct http_server *h)
 {
     struct bufferevent *bev = bufferevent_socket_new(h->base, -1, BEV_OPT_CLOSE_ON_FREE);
 
@@ -69,11 +113,11 @@ struct http_conn *conns_add(struct http *h)
     rd_assert(c->input_cb && c->output_cb);
     RB_INSERT(http_conns, &h->conns, c);
     h->conns_count++;
-    h->sweep_now |= h->conns_count > h->config.watchers_max + HTTP_CONNECTIONS_SPARE;
+    h->sweep_now |= h->conns_count > h->config.connections_max;
     return c;
 }
 
-struct http_conn *conns_find(struct http *h, struct evhttp_request *req)
+struct http_conn *conns_find(struct http_server *h, struct evhttp_request *req)
 {
     struct http_conn key = {
         .bev = evhttp_connection_get_bufferevent(evhttp_request_get_connection(req))};
@@ -96,12 +140,18 @@ static void enter(struct http_conn *c, enum conn_phase phase, uint32_t patience_
 
 void conn_asks(struct http_conn *c)
 {
-    enter(c, CONN_ASKS, HTTP_IDLE_MS);
+    enter(c, CONN_ASKS, c->http->config.idle_ms);
+    set_received(c, 0);
 }
 
+/* Stops reading, so that the request is carried out even if its client has left. */
 void conn_waits(struct http_conn *c)
 {
     enter(c, CONN_WAITS, 0);
+    if (c->http->config.body_max) {
+        c->excess = HTTP_WITHIN_LIMITS;
+        rd_assert(bufferevent_disable(c->bev, EV_READ) == 0);
+    }
 }
 
 void conn_watch_end(struct http_conn *c)
@@ -152,11 +202,13 @@ void conn_entered(struct http_conn *c)
 
 static void conn_free(struct http_conn *c)
 {
-    struct http *h = c->http;
+    struct http_server *h = c->http;
 
     conn_entered(c);
     RB_REMOVE(http_conns, &h->conns, c);
     h->conns_count--;
+    h->unsent -= unsent_of(c);
+    set_received(c, 0);
     (void)evbuffer_remove_cb_entry(bufferevent_get_input(c->bev), c->input_cb);
     (void)evbuffer_remove_cb_entry(bufferevent_get_output(c->bev), c->output_cb);
     (void)bufferevent_decref(c->bev); /* the last reference: this closes the connection */
@@ -175,10 +227,59 @@ void conn_hang_up(struct http_conn *c)
     conn_free(c);
 }
 
+static void discard_cb(struct bufferevent *bev, void *arg)
+{
+    (void)arg;
+    (void)evbuffer_drain(bufferevent_get_input(bev),
+                         evbuffer_get_length(bufferevent_get_input(bev)));
+}
+
+/* Answers while the body still arrives. The rest is read and dropped, because most clients read
+ * the answer only when they have sent everything. */
+static void refuse_body(struct http_conn *c)
+{
+    size_t unparsed = evbuffer_get_length(bufferevent_get_input(c->bev));
+    struct buf json = BUF_INIT;
+    int status = c->http->config.put_refusal(c->excess, &json);
+    bufferevent_event_cb event_cb;
+    void *arg;
+
+    enter(c, CONN_TAKES, HTTP_STALL_MS);
+    c->excess = HTTP_WITHIN_LIMITS;
+    set_received(c, c->received > unparsed ? c->received - unparsed : 0);
+    discard_cb(c->bev, NULL);
+    bufferevent_getcb(c->bev, NULL, NULL, &event_cb, &arg);
+    bufferevent_setcb(c->bev, discard_cb, NULL, event_cb, arg);
+    (void)evbuffer_add_printf(bufferevent_get_output(c->bev),
+                              "HTTP/1.1 %d %s\r\nContent-Type: " HTTP_TYPE_JSON
+                              "\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
+                              status, http_reason(status), json.size, buf_str(&json));
+    rd_assert(bufferevent_enable(c->bev, EV_READ | EV_WRITE) == 0);
+    buf_done(&json);
+}
+
+static bool is_in_the_way(struct http_conn *c)
+{
+    if (!c->behind_since && unsent_of(c) >= HTTP_UNREAD_MAX) {
+        c->behind_since = c->http->now;
+    }
+    return c->behind_since && c->http->now >= c->behind_since + HTTP_CROWDED_MS &&
+           http_server_is_crowded(c->http);
+}
+
+/* A client still gets a moment to complete its request, or to read its answer. */
+static bool is_drained(const struct http_conn *c)
+{
+    bool is_idle = c->patience_ms > HTTP_REQUEST_MS;
+    mono_ms grace_ms = c->phase == CONN_ASKS ? HTTP_SWEEP_MS : HTTP_CROWDED_MS;
+
+    return c->http->is_draining && c->phase != CONN_WAITS && c->due &&
+           (is_idle || c->http->now + c->patience_ms >= c->due + grace_ms);
+}
+
 static bool is_overdue(struct http_conn *c)
 {
-    bool owes = c->phase == CONN_STREAMS ? evbuffer_get_length(bufferevent_get_output(c->bev)) > 0
-                                         : c->phase != CONN_WAITS;
+    bool owes = c->phase == CONN_STREAMS ? unsent_of(c) > 0 : c->phase != CONN_WAITS;
 
     if (!owes) {
         c->due = 0;
@@ -190,14 +291,17 @@ static bool is_overdue(struct http_conn *c)
 
 static void sweep_one(struct http_conn *c)
 {
-    struct http *h = c->http;
+    struct http_server *h = c->http;
 
     if (is_let_go(c)) {
         conn_free(c);
-    } else if (c->is_greedy) {
+    } else if (c->excess == HTTP_TOO_GREEDY) {
         h->refused++;
         conn_hang_up(c);
-    } else if (is_overdue(c)) {
+    } else if (excess_of(c, 0) && c->excess) { /* earlier refusals may have made room */
+        h->refused++;
+        refuse_body(c);
+    } else if (is_overdue(c) || is_in_the_way(c) || is_drained(c)) {
         h->cut_off += c->phase != CONN_ASKS;
         conn_hang_up(c);
     }
@@ -205,7 +309,7 @@ static void sweep_one(struct http_conn *c)
 
 /* The connection that has been sending a request, or taking its answer, for the longest time;
  * NULL: there is none. */
-static struct http_conn *slowest(struct http *h)
+static struct http_conn *slowest(struct http_server *h)
 {
     struct http_conn *found = NULL;
     struct http_conn *c;
@@ -219,9 +323,8 @@ static struct http_conn *slowest(struct http *h)
     return found;
 }
 
-void conns_sweep(struct http *h)
+void conns_sweep(struct http_server *h)
 {
-    uint32_t most = h->config.watchers_max + HTTP_CONNECTIONS_SPARE;
     struct http_conn *next;
 
     for (struct http_conn *c = RB_MIN(http_conns, &h->conns); c; c = next) {
@@ -229,7 +332,7 @@ void conns_sweep(struct http *h)
         sweep_one(c);
     }
     struct http_conn *c;
-    while (h->conns_count > most && (c = slowest(h)) != NULL) {
+    while (h->conns_count > h->config.connections_max && (c = slowest(h)) != NULL) {
         h->refused++;
         conn_hang_up(c);
     }
@@ -237,7 +340,7 @@ void conns_sweep(struct http *h)
     h->sweep_at = h->conns_count ? h->now + HTTP_SWEEP_MS : UINT64_MAX;
 }
 
-void conns_free(struct http *h)
+void conns_free(struct http_server *h)
 {
     struct http_conn *next;
 

@@ -1,73 +1,68 @@
-/* Opens, runs and closes the HTTP side. */
-#include "base/check.h"
+/* Opens, runs and closes discovery. */
+#include <string.h>
+
 #include "base/mem.h"
 #include "http/internal.h"
-#include "net/tunnel.h"
 
-/* All methods, so that raftd itself answers those that it does not allow. */
-enum {
-    METHODS = EVHTTP_REQ_GET | EVHTTP_REQ_POST | EVHTTP_REQ_HEAD | EVHTTP_REQ_PUT |
-              EVHTTP_REQ_DELETE | EVHTTP_REQ_OPTIONS | EVHTTP_REQ_TRACE | EVHTTP_REQ_PATCH
-};
+enum { SOCKET_MODE = 0666 }; /* every local user may ask for the leader */
 
-/* libevent has accepted a connection and asks for its bufferevent. */
-static struct bufferevent *bev_cb(struct event_base *base, void *http)
+static void *on_request(void *http, struct http_request *request)
 {
-    struct http *h = http;
-    struct http_conn *c = conns_add(h);
+    struct http_call *call = mem_zalloc(sizeof *call);
 
-    (void)base;
-    listen_accepted(h);
-    https_accepted(h, c);
-    return c->bev;
+    call->http = http;
+    call->request = request;
+    TAILQ_INSERT_TAIL(&call->http->fresh, call, link);
+    return call;
 }
 
-static void open_evhttp(struct http *h)
+static void on_gone(void *owner)
 {
-    h->evhttp = evhttp_new(h->base);
-    rd_assert(h->evhttp);
-    evhttp_set_max_headers_size(h->evhttp, HTTP_HEADERS_MAX);
-    evhttp_set_max_body_size(h->evhttp, 0);
-    evhttp_set_allowed_methods(h->evhttp, METHODS);
-    evhttp_set_default_content_type(h->evhttp, NULL);
-    evhttp_set_bevcb(h->evhttp, bev_cb, h);
-    evhttp_set_gencb(h->evhttp, routes_request_cb, h);
+    struct http_call *call = owner;
+
+    if (call->is_watcher) {
+        call_gone(call);
+    }
 }
 
 int http_open(struct event_base *base, const struct http_config *config, const struct http_ops *ops,
               struct http **out)
 {
     struct http *h = mem_zalloc(sizeof *h);
+    struct http_server_config server = {
+        .listen = {.count = config->listen_count,
+                   .file = {.option = "[http] listen", .mode = SOCKET_MODE}},
+        .connections_max = config->watchers_max + HTTP_CONNECTIONS_SPARE,
+        .idle_ms = HTTP_IDLE_MS,
+        .tls = config->tls,
+        .user = h,
+        .on_request = on_request,
+        .on_gone = on_gone};
 
-    h->base = base;
+    memcpy(server.listen.addresses, config->listen, sizeof config->listen);
     h->ops = *ops;
     h->config = *config;
-    h->sweep_at = h->beat_at = UINT64_MAX;
-    RB_INIT(&h->conns);
+    h->beat_at = UINT64_MAX;
     TAILQ_INIT(&h->fresh);
     TAILQ_INIT(&h->asked);
     TAILQ_INIT(&h->waiting);
     TAILQ_INIT(&h->streams);
-    h->chunk = evbuffer_new();
-    rd_assert(h->chunk);
-    open_evhttp(h);
-    https_open(h, config->tls);
-    int code = listen_open(h, config);
+    int code = http_server_open(base, &server, &h->server);
     if (code) {
-        http_close(h);
+        mem_free(h);
         return code;
     }
     *out = h;
     return 0;
 }
 
-static void free_all(struct http_calls *calls)
+static void cut_all(struct http_calls *calls)
 {
     struct http_call *call;
 
     while ((call = TAILQ_FIRST(calls)) != NULL) {
         TAILQ_REMOVE(calls, call, link);
-        call_free(call);
+        reply_cut(call);
     }
 }
 
@@ -76,18 +71,18 @@ void http_close(struct http *h)
     if (!h) {
         return;
     }
-    watchers_free(h);
-    evhttp_free(h->evhttp); /* frees the connections and their requests, and informs the calls */
-    free_all(&h->fresh);
-    free_all(&h->asked);
-    conns_free(h);
-    https_close(h);
-    for (size_t i = 0; i < HTTP_LISTEN_MAX; i++) {
-        unix_socket_remove(&h->files[i]);
-    }
-    evbuffer_free(h->chunk);
+    cut_all(&h->fresh);
+    cut_all(&h->asked);
+    cut_all(&h->waiting);
+    cut_all(&h->streams);
+    http_server_close(h->server);
     buf_done(&h->body);
     mem_free(h);
+}
+
+void http_set_tls(struct http *h, struct tls_context *tls)
+{
+    http_server_set_tls(h->server, tls);
 }
 
 static void answer_fresh(struct http *h)
@@ -109,23 +104,14 @@ void http_turn(struct http *h, mono_ms now)
 {
     h->now = now;
     answer_fresh(h);
-    bool is_first = h->conns_count && h->sweep_at == UINT64_MAX;
-    if (is_first || now >= h->sweep_at || h->sweep_now) {
-        conns_sweep(h);
-    }
-    watchers_turn(h); /* also frees the calls of connections that the sweep has closed */
-    listen_turn(h);
-    if (h->tunnels) {
-        tunnels_turn(h->tunnels);
-    }
+    http_server_turn(h->server, now);
+    watchers_turn(h); /* also frees the calls of connections that the server has closed */
 }
 
 mono_ms http_due(const struct http *h)
 {
-    bool has_work = !TAILQ_EMPTY(&h->fresh) || (h->tunnels && tunnels_has_work(h->tunnels));
-    mono_ms due = has_work ? h->now : watchers_due(h);
-
-    return mono_earlier(h->sweep_at, due);
+    return mono_earlier(http_server_due(h->server),
+                        TAILQ_EMPTY(&h->fresh) ? watchers_due(h) : h->now);
 }
 
 bool http_has_watchers(const struct http *h)
@@ -135,15 +121,8 @@ bool http_has_watchers(const struct http *h)
 
 void http_stats_get(const struct http *h, struct http_stats *out)
 {
-    struct tunnels_stats tunnels = {0};
-
-    if (h->tunnels) {
-        tunnels_stats_get(h->tunnels, &tunnels);
-    }
-    *out = (struct http_stats){.requests = h->requests,
-                               .refused = h->refused,
-                               .cut_off = h->cut_off,
-                               .refused_tls = tunnels.refused,
-                               .connections = h->conns_count,
-                               .watchers = h->watchers};
+    http_server_stats(h->server, out);
+    out->refused += h->refused;
+    out->cut_off += h->cut_off;
+    out->watchers = h->watchers;
 }

@@ -4,46 +4,22 @@
  * moment, so a claim to lead is computed when it is sent.
  *
  * Threads:   loop thread only.
- * Limits:    HTTP_HEADERS_MAX and HTTP_LINES_MAX for a request, which has no body.
- *            At most `max_watchers` requests wait or stream; another one gets 503.
- *            At most `max_watchers` + HTTP_CONNECTIONS_SPARE connections are open. If there are
- *            more, raftd closes the one that has been sending a request or reading an answer for
- *            the longest time.
- *            A client is also disconnected if it does not send a whole request within
- *            HTTP_REQUEST_MS, does not take a whole answer within HTTP_STALL_MS, leaves
- *            HTTP_UNREAD_MAX bytes of a stream unread, or reads nothing of it for HTTP_STALL_MS.
- * Errors:    libevent itself answers bytes that are not HTTP, headers that are too large,
- *            requests with a body and unknown methods. It sends an HTML page (400, 413, 417,
- *            501) and disconnects. A client that has closed its sending side still gets its
- *            answer, but waiting requests and streams end.
- * HTTPS:     runs through a tunnel (net/tunnel.h), with the same limits. The handshake counts as
- *            part of the first request. Bytes that the client does not read first fill the
- *            tunnel's buffers, and count only after that. Unix sockets have no HTTPS.
+ * Limits:    those of server.h. A request has no body. At most `max_watchers` requests wait or
+ *            stream; another one gets 503. A client that leaves HTTP_UNREAD_MAX bytes of a stream
+ *            unread is disconnected.
  * Ownership: a call exists from http_ops.status or .members until http_answer(). */
 #ifndef RAFTD_HTTP_HTTP_H
 #define RAFTD_HTTP_HTTP_H
 
-#include <event2/event.h>
-#include <stdbool.h>
-#include <stdint.h>
-
-#include "base/buf.h"
-#include "base/mono.h"
+#include "http/server.h"
 
 struct http;
-struct tls_context;
 struct http_call; /* one request that is answered later */
 
 enum {
-    HTTP_HEADERS_MAX = 8 << 10,
-    HTTP_LINES_MAX = 128, /* each line takes more memory than it has bytes */
-    HTTP_CONNECTIONS_SPARE = 256,
-    HTTP_REQUEST_MS = 10000, /* from the connection to its first whole request */
-    HTTP_IDLE_MS = 75000,    /* from an answer to the next whole request */
-    HTTP_STALL_MS = 10000,
-    HTTP_UNREAD_MAX = 64 << 10, /* bytes of a stream */
-    HTTP_WAIT_MAX_MS = 600000,  /* the longest ?wait= */
-    HTTP_LISTEN_MAX = 8,
+    HTTP_CONNECTIONS_SPARE = 256, /* in addition to max_watchers */
+    HTTP_IDLE_MS = 75000,         /* from an answer to the next whole request */
+    HTTP_WAIT_MAX_MS = 600000,    /* the longest ?wait= */
 };
 
 struct http_state { /* what this node knows of the leader now */
@@ -96,12 +72,6 @@ mono_ms http_due(const struct http *h);
 /* Does any client wait for a change of the state? */
 bool http_has_watchers(const struct http *h);
 
-struct http_stats {
-    uint64_t requests, refused; /* refused: a limit was reached */
-    uint64_t cut_off;           /* clients that read too slowly */
-    uint64_t refused_tls;       /* HTTPS connections that failed in the handshake, or later */
-    uint32_t connections, watchers;
-};
 void http_stats_get(const struct http *h, struct http_stats *out);
 
 /* Calls cb for each row of the table of paths, in order. For the manual and for tests. */

@@ -2,14 +2,14 @@
  * this directory know nothing.
  *
  * libevent accepts connections itself. It asks for a bufferevent first, and gives it the
- * descriptor afterwards. So bev_cb() in http.c activates an event that puts a tunnel in front of
+ * descriptor afterwards. So bev_cb() in server.c activates an event that puts a tunnel in front of
  * the descriptor. It runs before anything is read: events of one priority run in the order in
  * which they became active, and the loop polls the descriptor only after the active events have
  * run. The descriptor keeps its number, because libevent stores it. */
 #include <sys/socket.h>
 
 #include "base/check.h"
-#include "http/internal.h"
+#include "http/server_internal.h"
 #include "net/tunnel.h"
 
 #define PLAIN_TEXT "this port speaks HTTPS: ask https://, and trust the authority of [tls] ca\n"
@@ -25,7 +25,7 @@ static bool is_tcp(int fd)
     return getsockname(fd, (struct sockaddr *)&here, &size) == 0 && here.ss_family != AF_UNIX;
 }
 
-static bool enter(struct http *h, struct http_conn *c, int fd)
+static bool enter(struct http_server *h, struct http_conn *c, int fd)
 {
     if (evbuffer_get_length(bufferevent_get_input(c->bev)) > 0) {
         return false; /* these bytes would be taken for HTTP */
@@ -38,7 +38,7 @@ static bool enter(struct http *h, struct http_conn *c, int fd)
 
 static void accepted_cb(evutil_socket_t fd, short what, void *http)
 {
-    struct http *h = http;
+    struct http_server *h = http;
     struct http_conn *c;
 
     (void)fd;
@@ -53,7 +53,7 @@ static void accepted_cb(evutil_socket_t fd, short what, void *http)
     }
 }
 
-void https_open(struct http *h, struct tls_context *tls)
+void https_open(struct http_server *h, struct tls_context *tls)
 {
     TAILQ_INIT(&h->entering);
     if (tls) {
@@ -62,7 +62,7 @@ void https_open(struct http *h, struct tls_context *tls)
     }
 }
 
-void https_close(struct http *h)
+void https_close(struct http_server *h)
 {
     if (h->tunnels) {
         (void)event_del(&h->accepted_event);
@@ -70,7 +70,7 @@ void https_close(struct http *h)
     }
 }
 
-void https_accepted(struct http *h, struct http_conn *c)
+void https_accepted(struct http_server *h, struct http_conn *c)
 {
     if (h->tunnels) {
         c->is_entering = true;
@@ -79,7 +79,7 @@ void https_accepted(struct http *h, struct http_conn *c)
     }
 }
 
-void http_set_tls(struct http *h, struct tls_context *tls)
+void http_server_set_tls(struct http_server *h, struct tls_context *tls)
 {
     if (h->tunnels) {
         tunnels_set_tls(h->tunnels, tls);

@@ -1,4 +1,4 @@
-/* The listening sockets of the HTTP side. */
+/* The listening sockets of an HTTP server. */
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,18 +8,22 @@
 #include "base/log.h"
 #include "base/shortage.h"
 #include "base/units.h"
-#include "http/internal.h"
+#include "http/server_internal.h"
+#include "net/socket.h"
 
 #define UNIX_PREFIX "unix:"
-#define OPTION "[http] listen"
 
 enum {
-    BACKLOG = 128,
+    BACKLOG = 1024,
     USER_TIMEOUT_MS = HTTP_STALL_MS,
-    SOCKET_MODE = 0666, /* every local user may ask for the leader */
 };
 
 static struct shortage shortage;
+
+static struct evconnlistener *listener_at(const struct http_server *h, uint32_t position)
+{
+    return h->listeners[position % h->listeners_count];
+}
 
 static void retry_cb(evutil_socket_t fd, short what, void *listener)
 {
@@ -30,7 +34,7 @@ static void retry_cb(evutil_socket_t fd, short what, void *listener)
 
 /* The process has no descriptors left. The listener stays readable and the loop would spin, so
  * it pauses. The callback's argument belongs to libevent, so all listeners of the process share
- * `shortage`. The loop does not run after http_close(), so the timer cannot outlive the
+ * `shortage`. The loop does not run after http_server_close(), so the timer cannot outlive the
  * listener. */
 static void accept_error_cb(struct evconnlistener *listener, void *arg)
 {
@@ -44,49 +48,46 @@ static void accept_error_cb(struct evconnlistener *listener, void *arg)
 }
 
 /* libevent accepts as long as connections wait, which would prolong the turn. */
-void listen_accepted(struct http *h)
+void listen_accepted(struct http_server *h)
 {
     shortage_over(&shortage, "http");
     if (++h->accepted < HTTP_ACCEPTS_MAX) {
         return;
     }
     for (uint32_t i = 0; i < h->listeners_count; i++) {
-        (void)evconnlistener_disable(h->listeners[i]);
+        (void)evconnlistener_disable(listener_at(h, i));
     }
 }
 
 /* The listener that is enabled first accepts first. It is another one each time, so that many
  * connections on one listener do not block the others. */
-void listen_turn(struct http *h)
+void listen_turn(struct http_server *h)
 {
-    uint32_t count = h->listeners_count;
-
     if (h->accepted >= HTTP_ACCEPTS_MAX) {
         h->first_listener++;
-        for (uint32_t i = 0; i < count; i++) {
-            (void)evconnlistener_enable(h->listeners[(h->first_listener + i) % count]);
+        for (uint32_t i = 0; i < h->listeners_count; i++) {
+            (void)evconnlistener_enable(listener_at(h, h->first_listener + i));
         }
     }
     h->accepted = 0;
 }
 
 /* Opens and binds the sockets. Returns how many, or -RD_ENO_ADDRESS or -RD_ECONFIG. */
-static int open_sockets(const char *address, struct unix_socket_file *file,
-                        int fds[LISTENER_SOCKETS_MAX])
+static int open_sockets(const char *address, struct unix_socket_config local,
+                        struct unix_socket_file *file, int fds[LISTENER_SOCKETS_MAX])
 {
     struct host_port where;
 
     if (strncmp(address, UNIX_PREFIX, strlen(UNIX_PREFIX)) != 0) {
         rd_assert(units_parse_host_port(address, &where) == 0); /* the configuration was checked */
-        return listener_bind(&where, OPTION, USER_TIMEOUT_MS, fds);
+        return listener_bind(&where, local.option, USER_TIMEOUT_MS, fds);
     }
-    const struct unix_socket_config local = {
-        .option = OPTION, .path = address + strlen(UNIX_PREFIX), .mode = SOCKET_MODE};
+    local.path = address + strlen(UNIX_PREFIX);
     int code = unix_socket_bind(&local, file, &fds[0]);
     return code ? code : 1;
 }
 
-static int take_socket(struct http *h, const char *address, int fd)
+static int take_socket(struct http_server *h, const char *address, int fd)
 {
     struct evconnlistener *listener = evconnlistener_new(
         h->base, NULL, NULL, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, BACKLOG, fd);
@@ -101,10 +102,10 @@ static int take_socket(struct http *h, const char *address, int fd)
     return 0;
 }
 
-static int listen_on(struct http *h, const char *address, uint32_t position)
+static int listen_on(struct http_server *h, const char *address, uint32_t position)
 {
     int fds[LISTENER_SOCKETS_MAX];
-    int count = open_sockets(address, &h->files[position], fds);
+    int count = open_sockets(address, h->config.listen.file, &h->files[position], fds);
     int code = count < 0 ? count : 0;
 
     for (int i = 0; i < count; i++) {
@@ -114,12 +115,35 @@ static int listen_on(struct http *h, const char *address, uint32_t position)
     return code;
 }
 
-int listen_open(struct http *h, const struct http_config *config)
+int listen_open(struct http_server *h, const struct http_listen *listen)
 {
     int code = 0;
 
-    for (uint32_t i = 0; i < config->listen_count && code == 0; i++) {
-        code = listen_on(h, config->listen[i], i);
+    for (uint32_t i = 0; i < listen->count && code == 0; i++) {
+        code = listen_on(h, listen->addresses[i], i);
+    }
+    for (uint32_t i = 0; i < listen->fds_count && code == 0; i++) {
+        (void)evutil_make_socket_nonblocking(listen->fds[i]);
+        (void)socket_tune(listen->fds[i], USER_TIMEOUT_MS); /* fails for a Unix socket */
+        code = take_socket(h, "inherited socket", listen->fds[i]);
     }
     return code;
+}
+
+/* New connections wait: for the next process if systemd holds the socket, else for the exit. */
+void listen_stop(struct http_server *h)
+{
+    while (h->listeners_count > 0) {
+        (void)evconnlistener_disable(h->listeners[--h->listeners_count]);
+    }
+}
+
+bool http_server_is_local(const struct http_server *h)
+{
+    bool is_local = true;
+
+    for (uint32_t i = 0; i < h->listeners_count; i++) {
+        is_local = is_local && listener_socket_is_local(evconnlistener_get_fd(h->listeners[i]));
+    }
+    return is_local;
 }

@@ -1,32 +1,12 @@
 /* Answers, and the end of requests whose client has left. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
-#include "base/check.h"
 #include "base/jw.h"
 #include "base/mem.h"
 #include "http/internal.h"
 
-static const struct {
-    int code;
-    const char *text;
-} reasons[] = {
-    {200, "OK"},        {304, "Not Modified"},       {400, "Bad Request"},
-    {404, "Not Found"}, {405, "Method Not Allowed"}, {503, "Service Unavailable"},
-};
-
-static const char *reason_of(int code)
-{
-    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
-        if (reasons[i].code == code) {
-            return reasons[i].text;
-        }
-    }
-    return "Unknown";
-}
-
-void call_free(struct http_call *call)
+static void call_free(struct http_call *call)
 {
     call->http->watchers -= call->is_watcher;
     mem_free(call);
@@ -40,93 +20,26 @@ void call_gone(struct http_call *call)
     }
 }
 
-/* libevent is about to free the connection. It frees the request with it, or leaves the request
- * to us. */
-static void closed_cb(struct evhttp_connection *connection, void *arg)
+void reply_cut(struct http_call *call)
 {
-    struct http_call *call = arg;
-
-    (void)connection;
-    if (!evhttp_request_get_connection(call->req)) {
-        evhttp_send_reply_end(call->req); /* frees the request */
-    }
-    call->req = NULL;
-    if (call->is_watcher) {
-        call_gone(call);
-    }
-}
-
-void call_watch_end(struct http_call *call)
-{
-    evhttp_connection_set_closecb(evhttp_request_get_connection(call->req), closed_cb, call);
-}
-
-bool call_wants_body(const struct http_call *call)
-{
-    return !(evhttp_request_get_command(call->req) & (EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS));
-}
-
-static void put_header(struct http_call *call, const char *name, const char *value)
-{
-    rd_assert(evhttp_add_header(evhttp_request_get_output_headers(call->req), name, value) == 0);
-}
-
-void reply_headers(struct http_call *call, const char *type, uint64_t etag)
-{
-    char text[24];
-
-    put_header(call, "Cache-Control", "no-store");
-    if (type) {
-        put_header(call, "Content-Type", type);
-    }
-    if (etag) {
-        (void)snprintf(text, sizeof text, "\"%016" PRIx64 "\"", etag);
-        put_header(call, "ETag", text);
-    }
-}
-
-static void taken_cb(struct evhttp_request *req, void *conn)
-{
-    (void)req;
-    conn_asks(conn);
-}
-
-/* libevent adds Content-Length to an answer with a body, but not for HEAD. */
-static void put_length(struct http_call *call, size_t size)
-{
-    char text[24];
-
-    if (evhttp_request_get_command(call->req) == EVHTTP_REQ_HEAD) {
-        (void)snprintf(text, sizeof text, "%zu", size);
-        put_header(call, "Content-Length", text);
-    }
+    http_cut(call->request);
+    call_free(call);
 }
 
 void reply_send(struct http_call *call, const struct http_reply *reply)
 {
-    struct evhttp_request *req = call->req;
-    struct http_conn *conn = call->conn;
+    struct http_request *r = call->request;
+    char etag[24];
 
-    if (!req) {
-        call_free(call);
-        return;
+    if (reply->etag) {
+        (void)snprintf(etag, sizeof etag, "\"%016" PRIx64 "\"", reply->etag);
+        http_put_header(r, "ETag", etag);
     }
-    reply_headers(call, reply->type, reply->etag);
-    if (reply->code == 405 || evhttp_request_get_command(req) == EVHTTP_REQ_OPTIONS) {
-        put_header(call, "Allow", "GET, HEAD, OPTIONS");
+    if (reply->code == 405 || (!http_is_gone(r) && http_method(r) == HTTP_OPTIONS)) {
+        http_put_header(r, "Allow", "GET, HEAD, OPTIONS");
     }
-    if (reply->body) {
-        put_length(call, reply->body->size);
-    }
-    if (reply->body && call_wants_body(call)) {
-        rd_assert(evbuffer_add(evhttp_request_get_output_buffer(req), reply->body->data,
-                               reply->body->size) == 0);
-    }
-    evhttp_connection_set_closecb(evhttp_request_get_connection(req), NULL, NULL);
-    evhttp_request_set_on_complete_cb(req, taken_cb, conn);
+    http_reply(r, reply->code, reply->type, reply->body);
     call_free(call);
-    evhttp_send_reply(req, reply->code, reason_of(reply->code), NULL);
-    conn_takes(conn);
 }
 
 void reply_error(struct http_call *call, int status, const char *code, const char *message)

@@ -1,9 +1,8 @@
 /* The table of paths. */
-#include "base/check.h"
-#include "base/mem.h"
 #include "base/units.h"
 #include "http/internal.h"
 
+#include <event2/http.h>
 #include <event2/keyvalq_struct.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,15 +21,10 @@ struct http_route {
 
 /* ---- Requests: headers, and the query after the '?' ---- */
 
-static const char *header_of(const struct http_call *call, const char *name)
-{
-    return evhttp_find_header(evhttp_request_get_input_headers(call->req), name);
-}
-
 /* Does the Accept header list this media type, and not with q=0? */
 static bool accepts(const struct http_call *call, const char *type)
 {
-    const char *accept = header_of(call, "Accept");
+    const char *accept = http_header(call->request, "Accept");
     size_t size = strlen(type);
 
     for (const char *p = accept ? accept : ""; *p; p += strcspn(p, ","), p += *p == ',') {
@@ -47,17 +41,10 @@ struct query {
     struct evkeyvalq pairs;
 };
 
-static const char *query_text(const struct http_call *call)
-{
-    const char *text = evhttp_uri_get_query(evhttp_request_get_evhttp_uri(call->req));
-
-    return text ? text : "";
-}
-
 static bool query_open(const struct http_call *call, struct query *q)
 {
     TAILQ_INIT(&q->pairs);
-    return evhttp_parse_query_str(query_text(call), &q->pairs) == 0;
+    return evhttp_parse_query_str(http_query(call->request), &q->pairs) == 0;
 }
 
 static const char *query_get(const struct query *q, const char *name)
@@ -122,7 +109,7 @@ static void run_livez(struct http_call *call, const struct http_state *state)
 static void run_readyz(struct http_call *call, const struct http_state *state)
 {
     struct http *h = call->http;
-    bool verbose = has_word(query_text(call), "verbose");
+    bool verbose = has_word(http_query(call->request), "verbose");
 
     h->body.size = 0;
     h->ops.put_ready(h->ops.server, verbose, &h->body);
@@ -202,7 +189,7 @@ static const char *parse_wish(const struct http_call *call, uint64_t etag, struc
         return "the query is invalid: write name=value, with & between them";
     }
     const char *after = query_get(&q, "after");
-    after = after ? after : header_of(call, "If-None-Match");
+    after = after ? after : http_header(call->request, "If-None-Match");
     const char *wait = query_get(&q, "wait");
     out->is_known = after && has_etag(after, etag);
     if (wait && units_parse_duration(wait, &out->wait_ms)) {
@@ -326,10 +313,10 @@ void http_each_path(http_path_cb *cb, void *arg)
 
 static const struct http_route *find(const char *path)
 {
-    if (path && strcmp(path, "*") == 0) { /* `OPTIONS *` asks about the server as a whole */
+    if (strcmp(path, "*") == 0) { /* `OPTIONS *` asks about the server as a whole */
         path = "/";
     }
-    for (size_t i = 0; path && i < ROUTES_COUNT; i++) {
+    for (size_t i = 0; i < ROUTES_COUNT; i++) {
         if (strcmp(routes[i].path, path) == 0) {
             return &routes[i];
         }
@@ -349,34 +336,19 @@ static void refuse_path(struct http_call *call)
     reply_error(call, 404, "not_found", text);
 }
 
-void routes_request_cb(struct evhttp_request *req, void *http)
-{
-    struct http *h = http;
-    const struct evhttp_uri *uri = evhttp_request_get_evhttp_uri(req);
-    struct http_call *call = mem_zalloc(sizeof *call);
-
-    h->requests++;
-    call->http = h;
-    call->req = req;
-    call->route = find(uri ? evhttp_uri_get_path(uri) : NULL);
-    call->conn = conns_find(h, req);
-    conn_waits(call->conn);
-    call_watch_end(call);
-    TAILQ_INSERT_TAIL(&h->fresh, call, link);
-}
-
 void routes_run(struct http_call *call, const struct http_state *state)
 {
-    if (!call->req) { /* the client has left already */
-        call_free(call);
+    if (http_is_gone(call->request)) {
+        reply_cut(call);
         return;
     }
-    enum evhttp_cmd_type method = evhttp_request_get_command(call->req);
-    if (!call->route) {
+    const struct http_route *route = find(http_path(call->request));
+    enum http_method method = http_method(call->request);
+    if (!route) {
         refuse_path(call);
-    } else if (!(method & (EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS))) {
+    } else if (method == HTTP_POST || method == HTTP_OTHER) {
         reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
     } else {
-        call->route->run(call, state);
+        route->run(call, state);
     }
 }

@@ -1,6 +1,4 @@
 /* Clients that watch the state: requests that wait for a change, and streams. */
-#include "base/check.h"
-#include "base/log.h"
 #include "http/internal.h"
 
 #include <inttypes.h>
@@ -8,18 +6,7 @@
 
 #define TYPE_EVENTS "text/event-stream"
 
-/* Of the kernel; small, so that a slow reader is noticed early. */
-enum { STREAM_SEND_BUFFER = 16 << 10 };
-
 /* ---- The client leaves ---- */
-
-static void cut(struct http_call *call)
-{
-    if (call->req) { /* libevent frees it with the connection, and closed_cb() sets it to NULL */
-        evhttp_connection_free(evhttp_request_get_connection(call->req));
-    }
-    rd_assert(!call->req);
-}
 
 static void reap(struct http *h, struct http_calls *calls)
 {
@@ -28,10 +15,9 @@ static void reap(struct http *h, struct http_calls *calls)
     for (struct http_call *call = TAILQ_FIRST(calls); call; call = next) {
         next = TAILQ_NEXT(call, link);
         if (call->is_gone) {
-            cut(call);
             TAILQ_REMOVE(calls, call, link);
             h->gone--;
-            call_free(call);
+            reply_cut(call);
         }
     }
 }
@@ -74,7 +60,7 @@ void watchers_wait(struct http_call *call, uint64_t etag, uint64_t wait_ms)
         call->etag = etag;
         call->until = h->now + wait_ms;
         join(call, &h->waiting);
-        conn_watch_end(call->conn);
+        http_watch_end(call->request);
     }
 }
 
@@ -86,13 +72,12 @@ static void stream_put(struct http_call *call, const struct buf *text)
 {
     struct http *h = call->http;
 
-    if (evbuffer_get_length(bufferevent_get_output(call->conn->bev)) > HTTP_UNREAD_MAX) {
+    if (http_unsent(call->request) > HTTP_UNREAD_MAX) {
         h->cut_off++;
         call_gone(call);
         return;
     }
-    rd_assert(evbuffer_add(h->chunk, text->data, text->size) == 0);
-    evhttp_send_reply_chunk(call->req, h->chunk);
+    http_stream_put(call->request, text);
 }
 
 static void put_state(struct http *h, const struct http_state *state, bool is_ndjson)
@@ -116,21 +101,11 @@ static void put_beat(struct buf *out, bool is_ndjson)
     buf_put_str(out, is_ndjson ? "{\"event\":\"hb\"}\n" : "event: hb\ndata: {}\n\n");
 }
 
-static void begin(struct http_call *call)
-{
-    const int size = STREAM_SEND_BUFFER;
-
-    (void)setsockopt(bufferevent_getfd(call->conn->bev), SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
-    conn_streams(call->conn);
-    reply_headers(call, call->is_ndjson ? HTTP_TYPE_NDJSON : TYPE_EVENTS, 0);
-    evhttp_send_reply_start(call->req, 200, "OK");
-}
-
 void watchers_stream(struct http_call *call, bool is_ndjson, const struct http_state *state)
 {
     struct http *h = call->http;
 
-    if (!call_wants_body(call)) {
+    if (!http_wants_body(call->request)) {
         reply_send(call, &(struct http_reply){.code = 200,
                                               .type = is_ndjson ? HTTP_TYPE_NDJSON : TYPE_EVENTS});
         return;
@@ -141,7 +116,8 @@ void watchers_stream(struct http_call *call, bool is_ndjson, const struct http_s
     call->is_ndjson = is_ndjson;
     call->etag = state->etag;
     join(call, &h->streams);
-    begin(call);
+    http_buffer_little(call->request);
+    http_stream_begin(call->request, is_ndjson ? HTTP_TYPE_NDJSON : TYPE_EVENTS);
     put_state(h, state, is_ndjson);
     stream_put(call, &h->body);
     if (h->beat_at == UINT64_MAX) {
@@ -238,20 +214,4 @@ mono_ms watchers_due(const struct http *h)
         due = call->until < due ? call->until : due;
     }
     return due;
-}
-
-static void cut_all(struct http *h, struct http_calls *calls)
-{
-    struct http_call *call;
-
-    TAILQ_FOREACH (call, calls, link) {
-        call_gone(call);
-    }
-    reap(h, calls);
-}
-
-void watchers_free(struct http *h)
-{
-    cut_all(h, &h->waiting);
-    cut_all(h, &h->streams);
 }

@@ -351,14 +351,20 @@ bool listener_would_be_local(const struct host_port *address)
     return is_local;
 }
 
+bool listener_socket_is_local(int fd)
+{
+    union listener_place place;
+
+    place_of(fd, &place);
+    return place.any.sa_family == AF_UNIX || is_loopback(&place);
+}
+
 bool listener_is_local(const struct listener *l)
 {
     bool is_local = true;
 
     for (int i = 0; i < l->count; i++) {
-        union listener_place place;
-        place_of(l->fds[i], &place);
-        is_local = is_local && is_loopback(&place);
+        is_local = is_local && listener_socket_is_local(l->fds[i]);
     }
     return is_local;
 }

@@ -43,6 +43,7 @@ uint16_t listener_port(const struct listener *l);
 void listener_address(const struct listener *l, char *text, size_t size);
 /* Is it reachable from this host only? */
 bool listener_is_local(const struct listener *l);
+bool listener_socket_is_local(int fd);
 /* The same for an address that is not bound. Blocks while it resolves the host; false if that fails. */
 bool listener_would_be_local(const struct host_port *address);
 

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "http/internal.h"
+#include "http/server_internal.h"
 #include "target.h"
 
 enum { PIECE_MAX = 4096, TURNS_LAST = 20, ASKED_MAX = 64 };

@@ -185,7 +185,7 @@ void fixture_turn(struct fixture *f)
     http_turn(f->http, f->now);
     /* Only work for the next turn may be due at once, or the loop would spin. */
     assert_true(http_due(f->http) > f->now || !TAILQ_EMPTY(&f->http->fresh) ||
-                (f->http->tunnels && tunnels_has_work(f->http->tunnels)));
+                (f->http->server->tunnels && tunnels_has_work(f->http->server->tunnels)));
 }
 
 void fixture_settle(struct fixture *f)
@@ -241,7 +241,7 @@ struct client client_open_raw(struct fixture *f)
     } else {
         struct sockaddr_in at;
         socklen_t size = sizeof at;
-        assert_int_equal(getsockname(evconnlistener_get_fd(f->http->listeners[0]),
+        assert_int_equal(getsockname(evconnlistener_get_fd(f->http->server->listeners[0]),
                                      (struct sockaddr *)(void *)&at, &size),
                          0);
         c.fd = raw_connect(ntohs(at.sin_port));

@@ -14,6 +14,7 @@
 
 #include "base/mem.h"
 #include "http/internal.h"
+#include "http/server_internal.h"
 #include "net/tls.h"
 
 enum { WATCHERS_MAX = 4, BEAT_MS = 100, ASKED_MAX = 512 };

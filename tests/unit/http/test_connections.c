@@ -182,7 +182,7 @@ static void test_read_ahead_is_bounded(void **state)
             client_write(&c, flood, sizeof flood);
             fixture_pass(f, BEAT_MS);
         }
-        struct http_conn *conn = RB_ROOT(&f->http->conns);
+        struct http_conn *conn = RB_ROOT(&f->http->server->conns);
         assert_non_null(conn);
         assert_true(evbuffer_get_length(bufferevent_get_input(conn->bev)) <=
                     (size_t)2 * HTTP_HEADERS_MAX);

@@ -226,7 +226,7 @@ static bool stays_unread(struct fixture *f, struct evbuffer *output)
 /* Sends states until the client has left one unread. */
 static void fill(struct fixture *f)
 {
-    struct evbuffer *output = bufferevent_get_output(RB_ROOT(&f->http->conns)->bev);
+    struct evbuffer *output = bufferevent_get_output(RB_ROOT(&f->http->server->conns)->bev);
 
     f->leader_size = 16 << 10;
     while (!stays_unread(f, output)) {

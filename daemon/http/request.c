@@ -1,0 +1,227 @@
+/* One request: what it says, its answer or stream, and its end if the client leaves. */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "http/server_internal.h"
+
+enum { LITTLE_SEND_BUFFER = 16 << 10 };
+
+/* libevent is about to free the connection. It frees the request with it, or leaves the request
+ * to us. */
+static void closed_cb(struct evhttp_connection *connection, void *request)
+{
+    struct http_request *r = request;
+
+    (void)connection;
+    if (!evhttp_request_get_connection(r->req)) {
+        evhttp_send_reply_end(r->req); /* frees the request */
+    }
+    r->req = NULL;
+    r->conn->http->config.on_gone(r->owner);
+}
+
+void request_cb(struct evhttp_request *req, void *server)
+{
+    struct http_server *h = server;
+    struct http_request *r = mem_zalloc(sizeof *r);
+
+    h->requests++;
+    r->req = req;
+    r->conn = conns_find(h, req);
+    conn_waits(r->conn);
+    evhttp_connection_set_closecb(evhttp_request_get_connection(req), closed_cb, r);
+    r->owner = h->config.on_request(h->config.user, r);
+}
+
+/* ---- Reading ---- */
+
+bool http_is_gone(const struct http_request *r)
+{
+    return !r->req;
+}
+
+enum http_method http_method(const struct http_request *r)
+{
+    static const enum evhttp_cmd_type commands[] = {[HTTP_GET] = EVHTTP_REQ_GET,
+                                                    [HTTP_HEAD] = EVHTTP_REQ_HEAD,
+                                                    [HTTP_OPTIONS] = EVHTTP_REQ_OPTIONS,
+                                                    [HTTP_POST] = EVHTTP_REQ_POST};
+    enum http_method method = HTTP_POST;
+
+    while (method != HTTP_OTHER && commands[method] != evhttp_request_get_command(r->req)) {
+        method--;
+    }
+    return method;
+}
+
+bool http_wants_body(const struct http_request *r)
+{
+    return http_method(r) != HTTP_HEAD && http_method(r) != HTTP_OPTIONS;
+}
+
+const char *http_path(const struct http_request *r)
+{
+    const struct evhttp_uri *uri = evhttp_request_get_evhttp_uri(r->req);
+    const char *path = uri ? evhttp_uri_get_path(uri) : NULL;
+
+    return path ? path : "";
+}
+
+const char *http_query(const struct http_request *r)
+{
+    const char *text = evhttp_uri_get_query(evhttp_request_get_evhttp_uri(r->req));
+
+    return text ? text : "";
+}
+
+const char *http_header(const struct http_request *r, const char *name)
+{
+    return evhttp_find_header(evhttp_request_get_input_headers(r->req), name);
+}
+
+void http_take_body(struct http_request *r, struct buf *out)
+{
+    struct evbuffer *body = evhttp_request_get_input_buffer(r->req);
+    size_t size = evbuffer_get_length(body);
+
+    buf_reserve(out, size + 1);
+    (void)evbuffer_remove(body, out->data + out->size, size);
+    out->size += size;
+}
+
+void http_unescape(const char *text, struct buf *out)
+{
+    while (*text) {
+        bool is_escape = *text == '%' && isxdigit((uint8_t)text[1]) && isxdigit((uint8_t)text[2]);
+
+        buf_put_u8(out, is_escape ? (uint8_t)strtoul((const char[]){text[1], text[2], 0}, NULL, 16)
+                                  : (uint8_t)*text);
+        text += is_escape ? 3 : 1;
+    }
+}
+
+/* ---- Answers ---- */
+
+void http_put_header(struct http_request *r, const char *name, const char *value)
+{
+    if (r->req) {
+        rd_assert(evhttp_add_header(evhttp_request_get_output_headers(r->req), name, value) == 0);
+    }
+}
+
+static void put_headers(struct http_request *r, const char *type)
+{
+    http_put_header(r, "Cache-Control", "no-store");
+    if (type) {
+        http_put_header(r, "Content-Type", type);
+    }
+    if (r->conn->http->is_draining) {
+        http_put_header(r, "Connection", "close");
+    }
+}
+
+/* libevent adds Content-Length to an answer with a body, but not for HEAD. */
+static void put_body(struct http_request *r, const struct buf *body)
+{
+    char length[24];
+
+    if (http_wants_body(r) && body->size > 0) {
+        rd_assert(evbuffer_add(evhttp_request_get_output_buffer(r->req), body->data, body->size) ==
+                  0);
+    } else if (http_method(r) == HTTP_HEAD) {
+        (void)snprintf(length, sizeof length, "%zu", body->size);
+        http_put_header(r, "Content-Length", length);
+    }
+}
+
+static void taken_cb(struct evhttp_request *req, void *conn)
+{
+    (void)req;
+    conn_asks(conn);
+}
+
+/* Before the last bytes of the answer: from here on, libevent ends the request. */
+static void let_go(struct http_request *r)
+{
+    evhttp_connection_set_closecb(evhttp_request_get_connection(r->req), NULL, NULL);
+    evhttp_request_set_on_complete_cb(r->req, taken_cb, r->conn);
+}
+
+void http_reply(struct http_request *r, int status, const char *type, const struct buf *body)
+{
+    if (r->req) {
+        put_headers(r, type);
+        if (body) {
+            put_body(r, body);
+        }
+        let_go(r);
+        evhttp_send_reply(r->req, status, http_reason(status), NULL);
+        conn_takes(r->conn);
+    }
+    mem_free(r);
+}
+
+void http_watch_end(struct http_request *r)
+{
+    if (r->req) {
+        conn_watch_end(r->conn);
+    }
+}
+
+void http_cut(struct http_request *r)
+{
+    if (r->req) {
+        struct evhttp_connection *connection = evhttp_request_get_connection(r->req);
+
+        evhttp_connection_set_closecb(connection, NULL, NULL);
+        evhttp_connection_free(connection); /* with its request */
+    }
+    mem_free(r);
+}
+
+/* ---- Streams ---- */
+
+void http_stream_begin(struct http_request *r, const char *type)
+{
+    if (r->req) {
+        conn_streams(r->conn);
+        put_headers(r, type);
+        evhttp_send_reply_start(r->req, 200, "OK");
+    }
+}
+
+void http_stream_put(struct http_request *r, const struct buf *chunk)
+{
+    if (r->req) {
+        rd_assert(evbuffer_add(r->conn->http->chunk, chunk->data, chunk->size) == 0);
+        evhttp_send_reply_chunk(r->req, r->conn->http->chunk);
+    }
+}
+
+void http_stream_end(struct http_request *r)
+{
+    if (r->req) {
+        let_go(r);
+        evhttp_send_reply_end(r->req);
+        conn_takes(r->conn);
+    }
+    mem_free(r);
+}
+
+void http_buffer_little(struct http_request *r)
+{
+    const int size = LITTLE_SEND_BUFFER;
+
+    if (r->req) {
+        (void)setsockopt(bufferevent_getfd(r->conn->bev), SOL_SOCKET, SO_SNDBUF, &size,
+                         sizeof size);
+    }
+}
+
+size_t http_unsent(const struct http_request *r)
+{
+    return r->req ? evbuffer_get_length(bufferevent_get_output(r->conn->bev)) : 0;
+}

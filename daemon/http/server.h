@@ -1,0 +1,130 @@
+/* server.h - an HTTP/1.1 server: listeners, connections and their limits, HTTPS, answers and
+ * streams. Discovery (http.h) and the [api] port each have one.
+ *
+ * Threads:   loop thread only.
+ * Limits:    HTTP_HEADERS_MAX, HTTP_LINES_MAX and `body_max` for a request.
+ *            If more than `connections_max` connections are open, the server closes the one that
+ *            has been idle, sending a request or reading an answer for the longest time.
+ *            A client is also disconnected if it does not send a whole request within
+ *            HTTP_REQUEST_MS, does not take a whole answer within HTTP_STALL_MS, or reads nothing
+ *            of a stream for HTTP_STALL_MS.
+ *            While open requests have more than HTTP_MEMORY_MAX bytes, one above HTTP_SMALL_MAX is
+ *            refused. While unsent answers have more, a client that leaves HTTP_UNREAD_MAX bytes
+ *            unread for HTTP_CROWDED_MS is disconnected.
+ * Errors:    libevent itself answers bytes that are not HTTP, headers that are too large, unknown
+ *            methods, and a body if `body_max` is 0. It sends an HTML page (400, 413, 417, 501)
+ *            and disconnects. A client that has closed its sending side still gets its answer,
+ *            unless http_watch_end() was called.
+ * HTTPS:     runs through a tunnel (net/tunnel.h), with the same limits. The handshake counts as
+ *            part of the first request. Bytes that the client does not read first fill the
+ *            tunnel's buffers, and count only after that. Unix sockets have no HTTPS.
+ * Ownership: a request exists from `on_request` until http_reply(), http_stream_end() or
+ *            http_cut(), even if its client is gone. */
+#ifndef RAFTD_HTTP_SERVER_H
+#define RAFTD_HTTP_SERVER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/mono.h"
+#include "net/unix_socket.h"
+
+struct event_base;
+struct http_server;
+struct http_request;
+struct tls_context;
+
+enum {
+    HTTP_HEADERS_MAX = 8 << 10,
+    HTTP_LINES_MAX = 128, /* each line takes more memory than it has bytes */
+    HTTP_REQUEST_MS = 10000,
+    HTTP_STALL_MS = 10000,
+    HTTP_CROWDED_MS = 1000,
+    HTTP_UNREAD_MAX = 64 << 10,
+    HTTP_SMALL_MAX = 16 << 10,
+    HTTP_MEMORY_MAX = 64 << 20,
+    HTTP_LISTEN_MAX = 8,
+};
+
+#define HTTP_TYPE_JSON "application/json"
+
+struct http_listen {
+    uint32_t count;
+    const char *addresses[HTTP_LISTEN_MAX]; /* "host:port" or "unix:/path" */
+    uint32_t fds_count;                     /* sockets that are bound already. They are taken */
+    int fds[HTTP_LISTEN_MAX];
+    struct unix_socket_config file; /* without a path. Its option also names TCP addresses */
+};
+
+enum http_excess { HTTP_WITHIN_LIMITS, HTTP_TOO_LARGE, HTTP_TOO_MANY, HTTP_TOO_GREEDY };
+
+struct http_server_config {
+    struct http_listen listen;
+    uint32_t connections_max;
+    uint32_t body_max;
+    uint32_t idle_ms;        /* from an answer to the next request */
+    struct tls_context *tls; /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
+    void *user;
+    /* These two run within libevent's callbacks, so they only queue. on_request() returns the
+     * request's owner, which on_gone() gets when the connection ends. */
+    void *(*on_request)(void *user, struct http_request *r);
+    void (*on_gone)(void *owner);
+    /* With a `body_max`: appends the JSON that refuses a body, and returns the status. */
+    int (*put_refusal)(enum http_excess excess, struct buf *out);
+};
+
+/* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */
+int http_server_open(struct event_base *base, const struct http_server_config *config,
+                     struct http_server **out);
+void http_server_close(struct http_server *h); /* NULL is allowed. No request may be open */
+/* New HTTPS connections use these certificates. Does nothing without HTTPS. */
+void http_server_set_tls(struct http_server *h, struct tls_context *tls);
+bool http_server_is_local(const struct http_server *h); /* only this host can connect */
+/* Stops accepting, and closes each connection as soon as it has no request. */
+void http_server_drain(struct http_server *h);
+bool http_server_is_drained(const struct http_server *h);
+
+void http_server_turn(struct http_server *h, mono_ms now); /* once per turn, outside callbacks */
+mono_ms http_server_due(const struct http_server *h);      /* UINT64_MAX: no time is set */
+bool http_server_is_crowded(const struct http_server *h);  /* by unsent answers */
+
+struct http_stats {
+    uint64_t requests, refused; /* refused: a limit was reached */
+    uint64_t cut_off;           /* clients that read too slowly */
+    uint64_t refused_tls;       /* HTTPS connections that failed in the handshake, or later */
+    uint32_t connections;
+    uint32_t watchers; /* requests that wait or stream; the server's user counts them */
+};
+void http_server_stats(const struct http_server *h, struct http_stats *out);
+
+/* ---- Reading a request whose client is not gone. Results are borrowed ---- */
+
+enum http_method { HTTP_OTHER, HTTP_GET, HTTP_HEAD, HTTP_OPTIONS, HTTP_POST };
+
+bool http_is_gone(const struct http_request *r);
+enum http_method http_method(const struct http_request *r);
+bool http_wants_body(const struct http_request *r); /* false for HEAD and OPTIONS */
+const char *http_path(const struct http_request *r);
+const char *http_query(const struct http_request *r);                    /* after the '?', or "" */
+const char *http_header(const struct http_request *r, const char *name); /* NULL: none */
+void http_take_body(struct http_request *r, struct buf *out);            /* appends it */
+void http_unescape(const char *text, struct buf *out);                   /* appends, without %XX */
+
+/* ---- Answering. Nothing is sent to a client that is gone ---- */
+
+const char *http_reason(int status); /* "Not Found" */
+void http_put_header(struct http_request *r, const char *name, const char *value);
+/* `type` and `body` are NULL for an answer without content. */
+void http_reply(struct http_request *r, int status, const char *type, const struct buf *body);
+/* The answer may take long, so on_gone() has to report a client that leaves. */
+void http_watch_end(struct http_request *r);
+void http_stream_begin(struct http_request *r, const char *type);
+void http_stream_put(struct http_request *r, const struct buf *chunk);
+void http_stream_end(struct http_request *r);
+/* Makes the kernel's buffer small, so that a slow reader is noticed early. */
+void http_buffer_little(struct http_request *r);
+size_t http_unsent(const struct http_request *r);
+void http_cut(struct http_request *r); /* closes the connection, without the last chunk */
+
+#endif
