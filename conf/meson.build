@@ -16,6 +16,7 @@ foreach unit : ['raftd', 'raftd-follow', 'raftd-wait-online']
   configure_file(input: unit + '.service.in', output: unit + '.service',
     configuration: places, install_dir: unitdir)
 endforeach
+install_data('raftd-api.socket', install_dir: unitdir)
 install_data('raftd.sysusers', rename: 'raftd.conf', install_dir: prefix / 'lib/sysusers.d')
 
 # An existing configuration is never replaced. The sample is always installed.
@@ -29,7 +30,7 @@ endforeach
 place_words += 'SOURCEDIR=' + meson.project_source_root()
 foreach page : [['raftd', '8', raftd_lists], ['raftctl', '1', raftctl_lists],
     ['raftd.conf', '5', raftd_lists], ['raftd-http', '7', raftd_lists],
-    ['raftd-recovery', '7', raftctl_lists]]
+    ['raftd-api', '7', raftd_lists], ['raftd-recovery', '7', raftctl_lists]]
   name = page[0] + '.' + page[1]
   custom_target(name, input: 'man' / name + '.in', output: name, capture: true,
     command: [page[2], '@INPUT@', place_words], install: true, depend_files: '../docs/recovery.md',
@@ -46,5 +47,6 @@ endforeach
 install_subdir('examples', install_dir: docdir)
 install_data('prometheus/raftd.rules.yml', install_dir: docdir / 'prometheus')
 install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
-install_data('../docs/keys.md', '../docs/leader-discovery.md', '../docs/performance.md', '../docs/recovery.md', '../docs/tls.md', '../docs/upgrading.md',
+install_data('../docs/etcd.md', '../docs/keys.md', '../docs/leader-discovery.md', '../docs/performance.md',
+  '../docs/recovery.md', '../docs/tls.md', '../docs/upgrading.md',
   install_dir: docdir)

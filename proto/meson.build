@@ -1,9 +1,9 @@
-# Generated code is its own library, because it is not free of warnings. Only the wire room depends on it.
+# Generated code is its own library, because it is not free of warnings. Only wire and api depend on it.
 # protoc-c, which does the same without protoc, is deprecated.
 protoc = find_program('protoc', 'protoc-c')
 proto_sources = []
 proto_headers = []
-foreach name : ['peer', 'admin']
+foreach name : ['peer', 'admin', 'etcd']
   generated = custom_target(name + '.pb-c',
     input: name + '.proto',
     output: [name + '.pb-c.c', name + '.pb-c.h'],

@@ -73,7 +73,8 @@ struct admin_config {
  * another raftd answers there. An old socket file is replaced. */
 int admin_open(struct event_base *base, const struct admin_config *config,
                const struct admin_ops *ops, struct admin **out);
-void admin_close(struct admin *a); /* removes the socket file */
+bool admin_group(const struct admin *a, gid_t *out); /* false: there is none */
+void admin_close(struct admin *a);                   /* removes the socket file */
 
 /* The process is about to stop. Removes the socket file. Clients can send nothing more, so they
  * know which requests were taken: those that could be sent. These are answered, then the

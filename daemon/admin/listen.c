@@ -169,3 +169,9 @@ void admin_close(struct admin *a)
     mem_free(a->read_buffer);
     mem_free(a);
 }
+
+bool admin_group(const struct admin *a, gid_t *out)
+{
+    *out = a->policy.group;
+    return a->policy.group_set;
+}

@@ -93,6 +93,16 @@ void buf_printf(struct buf *b, const char *format, ...)
     va_end(args);
 }
 
+void buf_put_hex(struct buf *b, const uint8_t *data, size_t size)
+{
+    static const uint8_t digits[] = "0123456789abcdef";
+
+    for (size_t i = 0; i < size; i++) {
+        buf_put_u8(b, digits[data[i] >> 4]);
+        buf_put_u8(b, digits[data[i] & 15]);
+    }
+}
+
 void buf_drop(struct buf *b, size_t size)
 {
     rd_assert(size <= b->size);

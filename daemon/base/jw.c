@@ -4,6 +4,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/units.h"
 #include "base/utf8.h"
 
@@ -139,21 +140,6 @@ void jw_str_or_null(struct jw *j, const char *key, const char *v)
     jw_str(j, key, v && *v ? v : NULL);
 }
 
-static void put_base64(struct buf *out, const uint8_t *p, size_t size)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-    for (size_t i = 0; i < size; i += 3) {
-        size_t n = size - i < 3 ? size - i : 3;
-        uint32_t word = (uint32_t)p[i] << 16;
-        word |= n > 1 ? (uint32_t)p[i + 1] << 8 : 0;
-        word |= n > 2 ? (uint32_t)p[i + 2] : 0;
-        for (size_t d = 0; d < 4; d++) {
-            buf_put_u8(out, d <= n ? (uint8_t)digits[(word >> (18 - 6 * d)) & 63] : '=');
-        }
-    }
-}
-
 void jw_bytes(struct jw *j, const char *key, const void *v, size_t size)
 {
     if (utf8_is_valid(v, size)) {
@@ -162,6 +148,6 @@ void jw_bytes(struct jw *j, const char *key, const void *v, size_t size)
     }
     put_key(j, key, "_base64");
     buf_put_u8(j->out, '"');
-    put_base64(j->out, v, size);
+    base64_encode(v, size, j->out);
     buf_put_u8(j->out, '"');
 }

@@ -260,8 +260,26 @@ static void check_optional(struct load *l)
     }
 }
 
+static bool is_unix(const char *address)
+{
+    return strncmp(address, "unix:", strlen("unix:")) == 0;
+}
+
 /* Without this check, the error at the start would blame another process. */
-static void check_http_address(struct load *l)
+static void check_unused(struct load *l, const char *section, const struct config_addresses *list,
+                         const char *address, const char *owner)
+{
+    for (uint32_t i = 0; i < list->count && !is_refused(l, section, "listen"); i++) {
+        if (strcmp(list->items[i], address) == 0) {
+            load_error(l, place_of(l, section, "listen"),
+                       "%s.listen: %s is already used by %s; choose another %s", section, address,
+                       owner, is_unix(address) ? "path" : "port");
+        }
+    }
+}
+
+static void check_port(struct load *l, const char *section, const struct config_addresses *list,
+                       bool https)
 {
     const struct config *c = &l->config;
     char listen[UNITS_ADDRESS_SIZE];
@@ -269,26 +287,102 @@ static void check_http_address(struct load *l)
 
     address_text(&c->listen, listen);
     (void)snprintf(admin, sizeof admin, "unix:%s", c->admin_socket);
-    for (uint32_t i = 0; i < c->http_listen_count && !is_refused(l, "http", "listen"); i++) {
-        bool is_peers = strcmp(c->http_listen[i], listen) == 0;
-        if (is_peers || strcmp(c->http_listen[i], admin) == 0) {
-            load_error(l, place_of(l, "http", "listen"),
-                       "http.listen: %s is already used by %s; choose another %s",
-                       c->http_listen[i], is_peers ? "[node] listen" : "[admin] socket",
-                       is_peers ? "port" : "path");
-        }
+    check_unused(l, section, list, listen, "[node] listen");
+    check_unused(l, section, list, admin, "[admin] socket");
+    if (https && c->tls_cert[0] == 0 && !is_refused(l, "tls", "cert") &&
+        !is_refused(l, section, "https")) {
+        load_error(l, place_of(l, section, "https"),
+                   "%s.https is yes, but [tls] has no certificate; set cert, "
+                   "key and ca there, or write \"https = no\"",
+                   section);
     }
 }
 
-static void check_https(struct load *l)
-{
-    bool refused = is_refused(l, "tls", "cert") || is_refused(l, "http", "https");
+/* ---- [api] ---- */
 
-    if (l->config.http_https && l->config.tls_cert[0] == 0 && !refused) {
-        load_error(l, place_of(l, "http", "https"),
-                   "http.https is yes, but [tls] has no certificate; set cert, "
-                   "key and ca there, or write \"https = no\"");
+bool config_api_may_be_remote(const struct config *c)
+{
+    return c->api_open || c->api_users[0] || c->api_client_ca[0];
+}
+
+/* The first of the addresses that reach furthest. */
+static const char *widest(const struct config_addresses *list)
+{
+    const char *best = list->items[0];
+
+    for (uint32_t i = 1; i < list->count; i++) {
+        const char *next = list->items[i];
+
+        if (!is_unix(next) &&
+            (is_unix(best) || (units_is_loopback(best) && !units_is_loopback(next)))) {
+            best = next;
+        }
     }
+    return list->count ? best : "";
+}
+
+void config_api_url(const struct config *c, char *url, size_t size)
+{
+    const char *address = widest(&c->api_listen);
+    struct host_port port, node = {.host = "localhost"};
+    char text[UNITS_ADDRESS_SIZE];
+
+    if (c->api_advertise[0] || is_unix(address) || units_parse_host_port(address, &port)) {
+        (void)snprintf(url, size, "%s",
+                       *address && c->api_advertise[0] ? c->api_advertise : address);
+        return;
+    }
+    if (c->advertise[0]) {
+        (void)units_parse_host_port(c->advertise, &node);
+    }
+    node.port = port.port;
+    address_text(units_is_wildcard(&port) ? &node : &port, text);
+    (void)snprintf(url, size, "%s://%s", c->api_https ? "https" : "http", text);
+}
+
+static void check_api_url(struct load *l)
+{
+    const char *url = l->config.api_advertise;
+    size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
+    size_t size = strlen(url);
+    struct host_port address;
+
+    if (size > scheme && url[size - 1] == '/') {
+        l->config.api_advertise[size - 1] = 0;
+    }
+    if (size &&
+        (!scheme || units_parse_host_port(url + scheme, &address) || units_is_wildcard(&address))) {
+        load_error(l, place_of(l, "api", "advertise"),
+                   "api.advertise: \"%s\" is not a URL that clients can connect to; write "
+                   "http://HOST:PORT or https://HOST:PORT",
+                   url);
+    }
+}
+
+static void check_api(struct load *l)
+{
+    const struct config *c = &l->config;
+    const char *address = widest(&c->api_listen);
+    bool is_unclear = is_refused(l, "api", "open") || is_refused(l, "api", "users") ||
+                      is_refused(l, "api", "client_ca");
+
+    check_port(l, "api", &c->api_listen, c->api_https);
+    for (uint32_t i = 0; i < c->http_listen.count; i++) {
+        check_unused(l, "api", &c->api_listen, c->http_listen.items[i], "[http] listen");
+    }
+    if (c->api_client_ca[0] && !c->api_https && !is_refused(l, "api", "https")) {
+        load_error(l, place_of(l, "api", "client_ca"),
+                   "api.client_ca is set, but clients show certificates only over HTTPS; write "
+                   "\"https = yes\" in [api]");
+    }
+    if (*address && !is_unix(address) && !units_is_loopback(address) &&
+        !config_api_may_be_remote(c) && !is_unclear) {
+        load_error(l, place_of(l, "api", "listen"),
+                   "api.listen: through %s, other hosts could read and change all keys; listen on "
+                   "127.0.0.1, or set users, client_ca or \"open = yes\" in [api]",
+                   address);
+    }
+    check_api_url(l);
 }
 
 void load_check(struct load *l)
@@ -303,6 +397,6 @@ void load_check(struct load *l)
     check_members(l);
     check_tls(l);
     check_optional(l);
-    check_http_address(l);
-    check_https(l);
+    check_port(l, "http", &l->config.http_listen, l->config.http_https);
+    check_api(l);
 }

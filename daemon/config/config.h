@@ -14,6 +14,11 @@
 
 enum { CONFIG_FOUNDERS_MAX = 9, CONFIG_HTTP_MAX = 8 };
 
+struct config_addresses {
+    uint32_t count;
+    char items[CONFIG_HTTP_MAX][UNITS_ADDRESS_SIZE]; /* "host:port" or "unix:/path" */
+};
+
 struct config {
     /* [node] */
     uint32_t node_id;
@@ -43,10 +48,15 @@ struct config {
     uint32_t admin_mode;
     char admin_group[65];
     /* [http] */
-    uint32_t http_listen_count;
-    char http_listen[CONFIG_HTTP_MAX][UNITS_ADDRESS_SIZE]; /* "host:port" or "unix:/path" */
+    struct config_addresses http_listen;
     uint64_t http_max_watchers;
     bool http_https; /* on TCP addresses; needs [tls] */
+    /* [api] */
+    struct config_addresses api_listen;
+    char api_advertise[280];
+    bool api_https, api_open;
+    char api_client_ca[1024], api_users[1024];
+    uint64_t api_max_streams;
     /* [tls] */
     char tls_cert[1024], tls_key[1024], tls_ca[1024]; /* all set or all empty */
     bool tls_optional;                                /* members without TLS are accepted, too */
@@ -72,6 +82,11 @@ int config_load(const char *path, const char *const *overrides, uint32_t overrid
  * appended to `why`. If the data directory has a log, config_load() only warns of this, and the
  * caller has to refuse it if that log is empty. */
 bool config_member_differs(const struct config *c, struct buf *why);
+
+/* May other hosts reach the [api] port? It checks its clients, or was opened on purpose. */
+bool config_api_may_be_remote(const struct config *c);
+/* The URL of the [api] port for clients. If it has none, its first address; "": it is off. */
+void config_api_url(const struct config *c, char *url, size_t size);
 
 /* Writes the configuration in force as a raftd.conf, with every key and its description. Reading
  * it gives the same configuration. */

@@ -117,6 +117,36 @@ const struct option option_table[OPTIONS] = {
      "stay plain. Clients must trust an authority in tls.ca, and show no certificate.",
      0, 0, FIELD(http_https), OPTION_YES_NO, 0},
 
+    {"api", "listen", "",
+     "Address and port for applications that speak etcd's v3 JSON protocol, such as LavinMQ and "
+     "Patroni. They expect 127.0.0.1:2379. Or a Unix socket for the group of [admin], such as "
+     "unix:/run/raftd/api.sock. One line for each, at most 8. Without users, every local user "
+     "can write through a loopback address. The port raises the cluster to level 2 for good.",
+     0, 0, FIELD(api_listen), OPTION_HTTP, OPTION_EMPTY_OK | OPTION_REPEATABLE},
+    {"api", "advertise", "",
+     "URL of this port in the list of members, which Patroni connects to. Default: from listen; "
+     "for a wildcard, with the host of [node] advertise.",
+     0, 0, FIELD(api_advertise), OPTION_TEXT, OPTION_EMPTY_OK},
+    {"api", "https", "no",
+     "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls].",
+     0, 0, FIELD(api_https), OPTION_YES_NO, 0},
+    {"api", "client_ca", "",
+     "PEM file with authorities. With https, raftd accepts only clients with a certificate from "
+     "one of them. A reload reads the file again.",
+     0, 0, FIELD(api_client_ca), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE},
+    {"api", "users", "",
+     "File with one line from `raftctl new-user` for each user. Clients then need a name and a "
+     "secret. The file is the same on all nodes, and must not be readable by every local user. A "
+     "reload reads it again.",
+     0, 0, FIELD(api_users), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE},
+    {"api", "open", "no",
+     "yes: allow an address beyond loopback without users and client_ca. Each host that reaches "
+     "it can then read and change all keys.",
+     0, 0, FIELD(api_open), OPTION_YES_NO, 0},
+    {"api", "max_streams", "1024",
+     "Number of streams, campaigns and lock requests that may be open at the same time.",
+     0, 65536, FIELD(api_max_streams), OPTION_COUNT, 0},
+
     {"tls", "cert", "",
      "PEM file with the certificate of this node, followed by the intermediate certificates up "
      "to the authority. It must be for the URI raftd://NAME/ID, with [cluster] name and [node] "

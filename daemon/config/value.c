@@ -165,29 +165,29 @@ static int parse_http(const char *value, char text[UNITS_ADDRESS_SIZE], struct b
     return 0;
 }
 
-static int set_http(const char *value, struct config *c, struct buf *why)
+static int set_http(const char *value, struct config_addresses *list, struct buf *why)
 {
     char text[UNITS_ADDRESS_SIZE] = "";
 
     if (*value == 0) {
-        c->http_listen_count = 0;
+        list->count = 0;
         return 0;
     }
     if (parse_http(value, text, why)) {
         return -RD_EINVALID;
     }
-    for (uint32_t i = 0; i < c->http_listen_count; i++) {
-        if (strcmp(c->http_listen[i], text) == 0) {
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (strcmp(list->items[i], text) == 0) {
             buf_printf(why, "%s is listed twice; delete one", text);
             return -RD_EINVALID;
         }
     }
-    if (c->http_listen_count == CONFIG_HTTP_MAX) {
+    if (list->count == CONFIG_HTTP_MAX) {
         buf_printf(why, "more than %d addresses; delete some, or listen on 0.0.0.0 or [::]",
                    CONFIG_HTTP_MAX);
         return -RD_EINVALID;
     }
-    memcpy(c->http_listen[c->http_listen_count++], text, sizeof text);
+    memcpy(list->items[list->count++], text, sizeof text);
     return 0;
 }
 
@@ -369,7 +369,7 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_MEMBER:
         return set_member(value, c, why);
     case OPTION_HTTP:
-        return set_http(value, c, why);
+        return set_http(value, field_of(o, c), why);
     case OPTION_LEVEL:
         return set_level(value, c, why);
     case OPTION_FORMAT:
@@ -385,7 +385,7 @@ uint32_t option_lines(const struct option *o, const struct config *c)
     if (o->kind == OPTION_MEMBER) {
         return c->members_count;
     }
-    return o->kind == OPTION_HTTP ? c->http_listen_count : 1;
+    return o->kind == OPTION_HTTP ? ((const struct config_addresses *)field_in(o, c))->count : 1;
 }
 
 static void print_number(const struct option *o, const struct config *c, struct buf *out)
@@ -426,7 +426,7 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
         buf_printf(out, "%" PRIu32 "@%s", c->members[nth].id, c->members[nth].address);
         break;
     case OPTION_HTTP:
-        buf_put_str(out, c->http_listen[nth]);
+        buf_put_str(out, ((const struct config_addresses *)field_in(o, c))->items[nth]);
         break;
     case OPTION_LEVEL:
         buf_put_str(out, log_level_name(c->log_level));

@@ -1,6 +1,7 @@
 /* raftd-lists: the options of raftd.conf, the paths of HTTP and the metrics, for the manual. */
 #include <string.h>
 
+#include "api/api.h"
 #include "config/config.h"
 #include "http/http.h"
 #include "manual/roff.h"
@@ -74,10 +75,21 @@ static int put_paths(const char *word, struct buf *out)
     return *word ? -1 : 0;
 }
 
+static int put_methods(const char *word, struct buf *out)
+{
+    buf_put_str(out, ".Bl -tag -width Ds\n");
+    api_each_method(path_cb, out);
+    buf_put_str(out, ".El\n");
+    return *word ? -1 : 0;
+}
+
 int main(int argc, char **argv)
 {
-    static const struct template_list lists[] = {
-        {"options", put_options}, {"metrics", put_metrics}, {"paths", put_paths}, {0}};
+    static const struct template_list lists[] = {{"options", put_options},
+                                                 {"metrics", put_metrics},
+                                                 {"paths", put_paths},
+                                                 {"methods", put_methods},
+                                                 {0}};
 
     return template_main(argc, argv, lists);
 }

@@ -75,7 +75,7 @@ static const struct words member_words = {
 };
 
 static const struct words client_words = {
-    .plain = "speaks no TLS; write https:// there, or take [http] https away here",
+    .plain = "speaks no TLS; write https:// there, or set https = no here",
     .alpn = "speaks TLS, but not " TLS_ALPN_WEB,
     .unknown_authority = "refuses our certificate: it does not know the authority; give it tls.ca "
                          "(curl: --cacert)",
@@ -108,7 +108,8 @@ static int refuse_certificate(struct tls *t, long error)
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-        return refuse(t, "shows a certificate that is not signed by an authority in tls.ca", "");
+        return refuse(t, "shows a certificate that is not signed by an authority in ",
+                      t->end == TLS_SERVES ? "api.client_ca" : "tls.ca");
     case X509_V_ERR_INVALID_PURPOSE:
         return refuse(t, "shows a certificate that is not for this end of a connection", "");
     default:

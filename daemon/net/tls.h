@@ -5,7 +5,7 @@
  * id in a hello is compared with it. Sessions are never resumed, and there is no early data.
  *
  * HTTP clients (TLS_SERVES) get the same certificate, and check the host names in it. They need
- * no certificate of their own.
+ * a certificate of their own only with `client_ca`.
  *
  * A session works on a non-blocking descriptor, which stays the caller's. A write to a closed
  * connection raises SIGPIPE, so the process has to ignore that signal.
@@ -37,11 +37,12 @@ struct tls_context;
 
 struct tls_files {
     const char *cert, *key, *ca; /* paths of PEM files */
-    const char *cluster;         /* name of the cluster, not empty */
-    raft_id id;                  /* of this node */
+    const char *client_ca; /* HTTP clients need a certificate from it; NULL or "": they need none */
+    const char *cluster;   /* name of the cluster, not empty */
+    raft_id id;            /* of this node */
 };
 
-enum tls_file { TLS_CERT, TLS_KEY, TLS_CA };
+enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA };
 
 struct tls_times { /* seconds since 1970 */
     /* Of this node's certificate and of those between it and the authority. */
@@ -72,7 +73,7 @@ bool tls_name_is_host(const char *cluster);
 enum tls_end {
     TLS_DIALS,   /* dials a member */
     TLS_ACCEPTS, /* is dialled by a member */
-    TLS_SERVES,  /* serves HTTP/1.1 clients, which need no certificate */
+    TLS_SERVES,  /* serves HTTP/1.1 clients */
 };
 
 struct tls;

@@ -140,16 +140,21 @@ static int load_key(struct tls_context *x, const struct tls_files *files, struct
     return why->size == 0 ? 0 : -RD_ECONFIG;
 }
 
-static int load_ca(struct tls_context *x, const struct tls_files *files, struct buf *why)
+static int trust(struct tls_context *x, SSL_CTX *ctx, const char *path, struct buf *why)
 {
-    if (file_digest(files->ca, &x->digest, why)) {
+    if (file_digest(path, &x->digest, why)) {
         return -RD_ECONFIG;
     }
-    if (SSL_CTX_load_verify_file(x->ctx, files->ca) != 1) {
-        buf_printf(why, "%s holds no certificate of an authority: %s", files->ca, openssl_reason());
+    if (SSL_CTX_load_verify_file(ctx, path) != 1) {
+        buf_printf(why, "%s holds no certificate of an authority: %s", path, openssl_reason());
         return -RD_ECONFIG;
     }
     return 0;
+}
+
+static int load_ca(struct tls_context *x, const struct tls_files *files, struct buf *why)
+{
+    return trust(x, x->ctx, files->ca, why);
 }
 
 /* ---- Checks ---- */
@@ -325,6 +330,16 @@ static void open_web_context(struct tls_context *x)
     rd_assert(SSL_CTX_set1_chain_cert_store(x->web, SSL_CTX_get_cert_store(x->ctx)) == 1);
 }
 
+static int load_client_ca(struct tls_context *x, const char *path, struct buf *why)
+{
+    if (!path || !*path) {
+        return 0;
+    }
+    SSL_CTX_set_verify(x->web, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    SSL_CTX_set_verify_depth(x->web, TLS_DEPTH_MAX);
+    return trust(x, x->web, path, why);
+}
+
 static int load_all(struct tls_context *x, const struct tls_files *files, enum tls_file *which,
                     struct buf *why)
 {
@@ -339,7 +354,12 @@ static int load_all(struct tls_context *x, const struct tls_files *files, enum t
         }
     }
     *which = TLS_CERT;
-    return check_chain(x, files, why) || check_name(x, files, why) ? -RD_ECONFIG : 0;
+    if (check_chain(x, files, why) || check_name(x, files, why)) {
+        return -RD_ECONFIG;
+    }
+    open_web_context(x);
+    *which = TLS_CLIENT_CA;
+    return load_client_ca(x, files->client_ca, why);
 }
 
 int tls_context_new(const struct tls_files *files, struct tls_context **out, enum tls_file *which,
@@ -357,7 +377,6 @@ int tls_context_new(const struct tls_files *files, struct tls_context **out, enu
         tls_context_unref(x);
         return code;
     }
-    open_web_context(x);
     note_times(x);
     *out = x;
     return 0;

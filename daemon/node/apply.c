@@ -53,6 +53,7 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result, flush_rows(n),
                 own ? own->found : NULL);
     leases_applied(n);
+    keepalives_applied(n);
     proposals_applied(n, e, &command, &result);
     if (own) {
         writes_complete(n, own, &result, result.repeated ? 0 : command.quota);
@@ -104,4 +105,9 @@ void apply_turn(struct node *n)
         }
         left -= count;
     }
+}
+
+void node_compact(struct node *n, uint64_t revision)
+{
+    state_compact(n->state, revision);
 }

@@ -28,6 +28,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
     };
     memcpy(out->name, n->config.name, sizeof out->name);
     memcpy(out->uri, n->config.uri, sizeof out->uri);
+    memcpy(out->api_url, n->config.api_url, sizeof out->api_url);
     memcpy(out->address, n->config.address, sizeof out->address);
     memcpy(out->version, n->config.version, sizeof out->version);
     memcpy(out->cluster_name, n->config.cluster_name, sizeof out->cluster_name);
@@ -122,11 +123,4 @@ void node_hello(struct node *n, const struct peer_hello *hello)
         }
         known_update_lease_base(n);
     }
-}
-
-const struct peer_hello *node_peer_hello(const struct node *n, raft_id id)
-{
-    const struct node_peer *peer = known_find(n, id);
-
-    return peer ? &peer->hello : NULL;
 }

@@ -150,6 +150,42 @@ void keepalives_lost(struct node *n, raft_id peer)
     }
 }
 
+/* ---- Renewals that this node has heard of ---- */
+
+/* A reply shows that there is a leader, so times that have passed are no longer needed. */
+static void note_renewals(struct node *n, const struct peer_leases *reply)
+{
+    struct timers *renewed = &n->keepalives.renewed;
+    const struct timer *first;
+
+    while ((first = timers_first(renewed)) != NULL && first->at < n->now) {
+        timers_remove(renewed, first->id);
+    }
+    for (const struct peer_lease *item = reply->items; item < reply->items + reply->count; item++) {
+        if (n->config.api_url[0] && item->keep && item->remaining_ms &&
+            state_lease(n->state, item->id)) {
+            timers_set(renewed, item->id, n->now + item->remaining_ms);
+        }
+    }
+}
+
+/* The id may be granted again. */
+void keepalives_applied(struct node *n)
+{
+    uint64_t id;
+
+    for (uint32_t i = 0; (id = state_changed_lease(n->state, i)) != 0; i++) {
+        timers_remove(&n->keepalives.renewed, id);
+    }
+}
+
+mono_ms node_lease_lasts_until(const struct node *n, uint64_t id)
+{
+    const struct timer *timer = timers_find(&n->keepalives.renewed, id);
+
+    return timer ? timer->at : 0;
+}
+
 /* ---- Answers ---- */
 
 static void take_answer(struct node *n, struct keepalive *r, const struct peer_lease *items)
@@ -171,6 +207,7 @@ void keepalives_on_reply(struct node *n, const struct peer_leases *reply)
     struct keepalives *k = &n->keepalives;
     uint32_t at = 0;
 
+    note_renewals(n, reply);
     for (uint32_t i = 0; i < k->count && reply->process == n->config.process; i++) {
         struct keepalive *r = &k->open[i];
 
@@ -209,4 +246,5 @@ void keepalives_free(struct node *n)
         end_request(&n->keepalives.open[i]);
     }
     mem_free(n->keepalives.open);
+    timers_clear(&n->keepalives.renewed);
 }

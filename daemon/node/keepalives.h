@@ -5,6 +5,7 @@
 #ifndef RAFTD_NODE_KEEPALIVES_H
 #define RAFTD_NODE_KEEPALIVES_H
 
+#include "node/timers.h"
 #include "node/types.h"
 
 struct node;
@@ -23,10 +24,12 @@ struct keepalives {
     mono_ms alarm;  /* no request needs a turn before this time */
     raft_id leader; /* the reachable leader as of the last turn, and its term */
     raft_term term;
+    struct timers renewed; /* for node_lease_lasts_until() */
 };
 
 void keepalives_turn(struct node *n);
 void keepalives_on_reply(struct node *n, const struct peer_leases *reply);
+void keepalives_applied(struct node *n); /* after each command */
 void keepalives_lost(struct node *n, raft_id peer);
 bool keepalives_cancel(struct node *n, uint64_t token);
 mono_ms keepalives_deadline(const struct node *n);

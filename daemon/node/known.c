@@ -92,3 +92,10 @@ void known_update_lease_base(struct node *n)
     }
     raft_set_lease_base(n->raft, shortest);
 }
+
+const struct peer_hello *node_peer_hello(const struct node *n, raft_id id)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    return peer ? &peer->hello : NULL;
+}

@@ -230,6 +230,26 @@ static void answer_item(struct node *n, struct peer_lease *item)
     item->remaining_ms = at > now ? at - now - 1 : 0;
 }
 
+/* A client may send its next keepalive to another member. If that one has no leader then, it needs
+ * to know how long the client can wait. */
+static void share_reply(struct node *n, const struct lease_ask *ask)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        raft_id id = m->members[i].id;
+        const struct node_peer *peer = known_find(n, id);
+        bool has_port = id == n->config.raft.id ? n->config.api_url[0] != 0
+                                                : peer && peer->up && peer->hello.api_url[0];
+
+        if (has_port && id != ask->from) {
+            *output_send(n, id) = (struct peer_msg){
+                .type = PEER_LEASES,
+                .leases = mem_dup(ask->items, peer_leases_size(ask->items->count))};
+        }
+    }
+}
+
 void leases_serve(struct node *n)
 {
     struct leases *l = &n->leases;
@@ -247,6 +267,7 @@ void leases_serve(struct node *n)
             answer_item(n, &ask.items->items[k]);
         }
         ask.items->is_reply = true;
+        share_reply(n, &ask);
         *output_send(n, ask.from) = (struct peer_msg){.type = PEER_LEASES, .leases = ask.items};
     }
     l->asks_count = kept;

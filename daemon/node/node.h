@@ -42,6 +42,7 @@ struct node_config {
     uint32_t piece_bytes_max;  /* of a snapshot, in one message; at least one row */
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];
+    char api_url[PEER_URL_SIZE];
     char address[RAFT_ADDRESS_SIZE]; /* the advertised address */
     char version[PEER_VERSION_SIZE];
     char cluster_name[PEER_NAME_SIZE];
@@ -279,6 +280,10 @@ void node_renew_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadl
 /* Asks the leader for the remaining time of 1 to PEER_LEASES_MAX leases. */
 void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
                       mono_ms deadline);
+/* One TTL after the last renewal through any member, as far as this node has heard; 0: it knows
+ * none. Only for a node with an `api_url`. */
+mono_ms node_lease_lasts_until(const struct node *n, uint64_t id);
+void node_compact(struct node *n, uint64_t revision); /* state_compact(). Also between two turns */
 /* A client's linearizable read. Answer code 0: read the state now, in this turn. */
 void node_read(struct node *n, uint64_t token, mono_ms deadline);
 /* Ask the leader for the progress of the members. Answer code 0: node_member_progress() is up to

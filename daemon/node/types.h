@@ -10,6 +10,7 @@
 enum {
     PEER_NAME_SIZE = 65, /* with the NUL */
     PEER_URI_SIZE = 513,
+    PEER_URL_SIZE = 280,
     PEER_VERSION_SIZE = 33,
     PEER_MEMBER_LIST_SIZE = 2561, /* 9 founding voters */
     PEER_WHY_SIZE = 256,
@@ -85,6 +86,7 @@ struct peer_hello {
     enum peer_disk disk; /* only shown to users */
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];
+    char api_url[PEER_URL_SIZE];     /* of its [api] port; "": it has none */
     char address[RAFT_ADDRESS_SIZE]; /* where others connect to it */
     char version[PEER_VERSION_SIZE];
     /* cluster.name, which prevents connections between clusters; "": none */

@@ -7,6 +7,7 @@
 #include "raftctl/client/keys.h"
 #include "raftctl/client/leases.h"
 #include "raftctl/client/many_keys.h"
+#include "raftctl/client/new_user.h"
 #include "raftctl/client/settings.h"
 #include "raftctl/client/status.h"
 #include "raftctl/client/verdict.h"
@@ -614,6 +615,21 @@ const struct command command_table[] = {
      .details = "LEVEL is one of error, warning, notice, info, debug.",
      .fill = fill_log_level,
      .render = render_log_level},
+    {.name = "new-user",
+     .group = GROUP_NODE,
+     .args = "NAME [PREFIX]",
+     .args_min = 1,
+     .args_max = 2,
+     .options = OPTIONS(OPT_END),
+     .required = OPT_END,
+     .help = "make a secret and a line for the file of [api] users",
+     .details =
+         "Prints a random secret on stderr, and a line with its hash on stdout. Add the line to "
+         "the file on each node, and run `raftctl reload` there. With PREFIX, the user can use "
+         "only keys, elections and locks whose names begin with it. The command needs no raftd "
+         "and changes nothing.",
+     .examples = "  raftctl new-user patroni /service/ >> /etc/raftd/users\n",
+     .run = new_user_run},
     {.name = "reload",
      .group = GROUP_NODE,
      .args = "",

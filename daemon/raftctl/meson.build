@@ -5,7 +5,7 @@ raftctl_sources = files(
   'client/answer.c', 'client/batch.c', 'client/call.c', 'client/changes.c', 'client/client.c', 'client/command.c',
   'client/error.c', 'client/key_text.c', 'client/keys.c', 'client/many_keys.c', 'client/options.c', 'client/output.c',
   'client/pipeline.c', 'client/progress_line.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
-  'client/verdict.c', 'client/leases.c', 'client/watch.c', 'client/watch_key.c', 'client/words.c',
+  'client/new_user.c', 'client/verdict.c', 'client/leases.c', 'client/watch.c', 'client/watch_key.c', 'client/words.c',
   # programs that run beside raftd: exec, follow
   'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',
   'sidecar/hook_list.c', 'sidecar/job.c', 'sidecar/lease.c', 'sidecar/relay.c', 'sidecar/round.c', 'sidecar/spawn.c',
@@ -15,7 +15,7 @@ raftctl_sources = files(
   'data/reset.c', 'data/restore.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, health, raft, state, wire, store, jansson], c_args: warnings)
+  include_directories: inc, dependencies: [base, health, raft, state, wire, store, jansson, libmd], c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
   dependencies: [base, health, raft, state, wire, store, jansson])
 raftctl_exe = executable('raftctl', 'main.c', dependencies: raftctl, c_args: warnings, install: true)

@@ -57,10 +57,14 @@ static void answer_one(struct server *s, const struct node_answer *a)
     answer(s, slot, a);
 }
 
-void server_answer(struct server *s, const struct node_answer *answers, uint32_t answers_count)
+void server_answer(struct server *s, struct node_answer *answers, uint32_t answers_count)
 {
     for (uint32_t i = 0; i < answers_count; i++) {
-        answer_one(s, &answers[i]);
+        if (api_owns(answers[i].token)) {
+            api_answer(s->api, &answers[i]);
+        } else {
+            answer_one(s, &answers[i]);
+        }
     }
 }
 

@@ -17,19 +17,22 @@ static void put_error(const struct config *files, const char *path, enum tls_fil
     static const char *const keys[] = {[TLS_CERT] = "cert", [TLS_KEY] = "key", [TLS_CA] = "ca"};
     const char *const values[] = {files->tls_cert, files->tls_key, files->tls_ca};
 
-    if (files->tls_lines[which]) {
+    if (which == TLS_CLIENT_CA) {
+        buf_printf(errors, "%s:0: api.client_ca: %s\n", path, why);
+    } else if (files->tls_lines[which]) {
         buf_printf(errors, "%s:%d: tls.%s: %s\n", path, files->tls_lines[which], keys[which], why);
     } else {
         buf_printf(errors, "-o tls.%s=%s: %s\n", keys[which], values[which], why);
     }
 }
 
-int server_certs_load(const struct config *files, const struct config *names, const char *path,
-                      struct buf *errors, struct tls_context **out)
+int server_certs_load(const struct config *files, const struct config *names, const char *client_ca,
+                      const char *path, struct buf *errors, struct tls_context **out)
 {
     const struct tls_files these = {.cert = files->tls_cert,
                                     .key = files->tls_key,
                                     .ca = files->tls_ca,
+                                    .client_ca = client_ca,
                                     .cluster = names->cluster_name,
                                     .id = names->node_id};
     enum tls_file which = TLS_CERT;
@@ -46,20 +49,20 @@ int server_certs_load(const struct config *files, const struct config *names, co
 
 void server_certs_advise(const struct config *config, const char *path, struct buf *out)
 {
-    if (config->http_https && !tls_name_is_host(config->cluster_name)) {
+    if ((config->http_https || config->api_https) && !tls_name_is_host(config->cluster_name)) {
         buf_printf(
             out,
-            "%s: warning: cluster.name is \"%s\": with http.https, clients written in Go, such as "
+            "%s: warning: cluster.name is \"%s\": with %s.https, clients written in Go, such as "
             "Prometheus, refuse certificates of this name; they accept letters, digits, - _ ~ and "
             "single dots between them\n",
-            path, config->cluster_name);
+            path, config->cluster_name, config->http_https ? "http" : "api");
     }
 }
 
 int server_certs_open(struct server *s)
 {
     struct buf errors = BUF_INIT;
-    int code = server_certs_load(s->config, s->config, s->source->path, &errors, &s->certs);
+    int code = server_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
 
     if (code) { /* they were correct when the configuration was checked */
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
@@ -97,7 +100,7 @@ int server_certs_reload(struct server *s, const struct config *fresh, struct buf
     if (!s->certs || !fresh->tls_cert[0]) {
         return 0; /* switching TLS on or off needs a restart */
     }
-    int code = server_certs_load(fresh, s->config, s->source->path, errors, out);
+    int code = server_certs_load(fresh, s->config, NULL, s->source->path, errors, out);
     if (code == 0 && !tls_context_equals(*out, s->certs)) {
         code = check_times(s, *out, fresh, errors);
     }

@@ -9,6 +9,7 @@
 #include <event2/event.h>
 
 #include "admin/admin.h"
+#include "api/api.h"
 #include "base/prng.h"
 #include "http/http.h"
 #include "net/net.h"
@@ -156,6 +157,7 @@ struct server {
     struct net *net;
     struct admin *admin;
     struct http *http;
+    struct api *api;
     struct metrics_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
     mono_ms certs_warn_at;     /* when to check next whether they expire */
@@ -293,7 +295,7 @@ void server_reply_error(struct server *s, struct slot *slot, int code, raft_id l
                         const char *why);
 void server_text_reset(struct buf *text); /* empties it */
 /* Answers the requests that the node has finished. */
-void server_answer(struct server *s, const struct node_answer *answers, uint32_t answers_count);
+void server_answer(struct server *s, struct node_answer *answers, uint32_t answers_count);
 void server_continue(struct server *s, uint64_t token); /* calls its answer function */
 /* The request needs only the state of this node: it is answered at the end of the turn, */
 void server_query(struct server *s, uint64_t token);
@@ -349,6 +351,20 @@ enum peer_disk server_disk(const struct server *s);            /* as all members
 /* web.c: the HTTP side. 0, -RD_ENO_ADDRESS or -RD_ECONFIG. */
 int server_web_open(struct server *s);
 
+/* api.c: the [api] port, and its files */
+struct server_access {
+    struct users *users; /* each may be NULL */
+    struct tls_context *tls;
+};
+/* Takes the names of [tls] from `files`, the rest from `config`. 0, or -RD_ECONFIG with a line in
+ * `errors`. */
+int server_access_load(const struct config *files, const struct config *config, const char *path,
+                       struct buf *errors, struct server_access *out);
+/* Puts it in force, and empties it. True: the users have changed. */
+bool server_access_take(struct server *s, struct server_access *access);
+void server_access_done(struct server_access *access);
+int server_api_open(struct server *s); /* after the admin socket. Codes as server_web_open() */
+
 /* reload.c: reads the configuration again and applies what can change at run time. 0, with
  * {"changed":["node.uri"],"needs_restart":[]} appended to `said`. Or -RD_ECONFIG, with one line
  * per error; then nothing changed. Both are also logged. */
@@ -359,8 +375,8 @@ void server_config_warn(struct buf *warnings);
 /* certs.c: the certificates of [tls]. Takes the file names from one configuration, and the names
  * that the certificate must have from another. `out` is NULL without [tls]. 0, or -RD_ECONFIG
  * with one line in `errors`. */
-int server_certs_load(const struct config *files, const struct config *names, const char *path,
-                      struct buf *errors, struct tls_context **out);
+int server_certs_load(const struct config *files, const struct config *names, const char *client_ca,
+                      const char *path, struct buf *errors, struct tls_context **out);
 /* Appends a warning if the certificates are valid, but some clients will refuse them. */
 void server_certs_advise(const struct config *config, const char *path, struct buf *out);
 int server_certs_open(struct server *s); /* 0, or -RD_ECONFIG after one log line */

@@ -121,7 +121,9 @@ void server_key_watches_turn(struct server *s)
     while (budget > 0 && sent < TURN_BYTES && watch_take_ready(watches(s), &token)) {
         struct slot *slot = server_slot_find(s, token);
 
-        if (has_space(slot)) {
+        if (api_owns(token)) {
+            api_wake(s->api, token);
+        } else if (has_space(slot)) {
             sent += send_events(s, slot, &budget);
         } else if (!slot->watch.is_blocked) {
             slot->watch.is_blocked = true;
@@ -152,6 +154,9 @@ void server_key_watches_tell(struct server *s)
 
 /* ---- Opening ---- */
 
+static const char too_many[] = "10000 watches of keys are open on this node, the limit: watch a "
+                               "prefix instead of many keys, or ask another member";
+
 static void cluster_text(const struct server *s, char text[UUID_TEXT_SIZE])
 {
     struct raft_view view;
@@ -174,6 +179,10 @@ static void begin(struct server *s, struct slot *slot, const struct node_answer 
 
     (void)answer;
     slot->watch.open = watch_open(watches(s), &wish);
+    if (!slot->watch.open) { /* those of the [api] port count, too */
+        server_reply_error(s, slot, -RD_ETOO_LARGE, 0, too_many);
+        return;
+    }
     slot->watch.told = watch_revision(slot->watch.open);
     cluster_text(s, cluster);
     report_watching(&s->json, cluster, slot->watch.told);
@@ -196,10 +205,7 @@ static void run_watch(void *server, struct admin_call *call, struct admin_reques
         return;
     }
     if (s->key_watches.count == WATCHES_MAX) {
-        admin_answer(call, -RD_ETOO_LARGE, 0,
-                     "10000 watches of keys are open on this node, the limit: watch a prefix "
-                     "instead of many keys, or ask another member",
-                     NULL, 0);
+        admin_answer(call, -RD_ETOO_LARGE, 0, too_many, NULL, 0);
         return;
     }
     uint64_t token = server_slot_open(s, METRICS_OTHER, begin, call);

@@ -3,10 +3,9 @@
 #include "raftd/internal.h"
 #include "raftd/requests.h"
 
-/* Below 2^53, so that a client that reads it as a JSON number loses no digit. */
 void server_lease_draw(struct server *s, struct admin_request *r)
 {
-    r->lease = prng_range(&s->lease_ids, 1, UINT64_C(1) << 53U);
+    r->lease = prng_range(&s->lease_ids, 1, STATE_LEASE_ID_DRAWN);
     r->ttl_ms = node_lease_ttl_s(s->node, r->ttl_ms) * 1000;
 }
 

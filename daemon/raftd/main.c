@@ -138,12 +138,15 @@ static void print_errors(struct buf *errors)
 }
 
 /* An error in a file that the configuration names is an error in the configuration. */
-static int check_certs(const struct options *o, const struct config *config)
+static int check_files(const struct options *o, const struct config *config)
 {
     struct tls_context *certs = NULL;
     struct buf errors = BUF_INIT;
-    int code = server_certs_load(config, config, o->source.path, &errors, &certs);
+    struct server_access access = {0};
+    int code = server_certs_load(config, config, NULL, o->source.path, &errors, &certs);
 
+    code = code ? code : server_access_load(config, config, o->source.path, &errors, &access);
+    server_access_done(&access);
     print_errors(&errors);
     tls_context_unref(certs);
     return code;
@@ -209,7 +212,7 @@ static int run(const struct options *o)
         config_dump(&config, stdout);
         return printed();
     }
-    code = check_certs(o, &config);
+    code = check_files(o, &config);
     if (code) {
         buf_done(&warnings);
         return err_exit_daemon(code);

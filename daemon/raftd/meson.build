@@ -5,9 +5,9 @@ raftd_parts_lib = static_library('raftd_parts', 'evlog.c', 'holders.c', 'metrics
 raftd_parts = declare_dependency(link_with: raftd_parts_lib, include_directories: inc,
   dependencies: [base, health, node, wire, libevent])
 raftd_exe = executable('raftd',
-  'addresses.c', 'answers.c', 'backup.c', 'certs.c', 'claims.c', 'commands.c', 'flush.c', 'health.c', 'inbox.c', 'keys.c',
+  'addresses.c', 'answers.c', 'api.c', 'backup.c', 'certs.c', 'claims.c', 'commands.c', 'flush.c', 'health.c', 'inbox.c', 'keys.c',
   'key_watches.c', 'leases.c', 'log_disk.c', 'main.c', 'membership.c', 'notes.c', 'open.c', 'reload.c', 'slots.c',
   'start_progress.c', 'status.c', 'turn.c', 'view.c', 'web.c',
   include_directories: inc,
-  dependencies: [raftd_parts, admin, config, http, net, node, store, wire, libevent],
+  dependencies: [raftd_parts, admin, api, config, http, net, node, store, wire, libevent],
   c_args: warnings, install: true, install_dir: get_option('sbindir'))

@@ -86,6 +86,15 @@ PUT(put_http_cut_off, http.cut_off)
 PUT(put_http_refused_tls, http.refused_tls)
 PUT(put_http_connections, http.connections)
 PUT(put_http_watchers, http.watchers)
+PUT(put_api_connections, api.http.connections)
+PUT(put_api_streams, api.http.watchers)
+PUT(put_api_requests, api.http.requests)
+PUT(put_api_unavailable, api.unavailable)
+PUT(put_api_denied, api.denied)
+PUT(put_api_refused, api.http.refused)
+PUT(put_api_tls_refused, api.http.refused_tls)
+PUT(put_api_slow_readers, api.http.cut_off)
+PUT(put_api_watches_cancelled, api.watches_cancelled)
 PUT(put_rss, status->rss_bytes)
 PUT(put_fds, status->fds)
 
@@ -267,6 +276,15 @@ static const struct metric metrics[] = {
     {"raftd_http_refused_total", COUNTER, "HTTP requests and connections that were refused because of a limit of raftd; input that is not HTTP is not counted.", put_http_refused},
     {"raftd_http_tls_refused_total", COUNTER, "HTTPS connections that were refused: no TLS, no TLS 1.3, a client that refuses the certificate, or no handshake in time.", put_http_refused_tls},
     {"raftd_http_slow_readers_total", COUNTER, "HTTP clients that were disconnected because they did not read their answer or stream.", put_http_cut_off},
+    {"raftd_api_connections", GAUGE, "Open connections of the [api] port.", put_api_connections},
+    {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests; the limit is [api] max_streams.", put_api_streams},
+    {"raftd_api_requests_total", COUNTER, "Requests on the [api] port.", put_api_requests},
+    {"raftd_api_unavailable_total", COUNTER, "Calls that failed because no leader answered in time, or the cluster is at level 1.", put_api_unavailable},
+    {"raftd_api_denied_total", COUNTER, "Requests with missing or wrong credentials, for keys of another user, or from a browser.", put_api_denied},
+    {"raftd_api_refused_total", COUNTER, "Requests and connections of the [api] port that were refused because of a limit.", put_api_refused},
+    {"raftd_api_tls_refused_total", COUNTER, "HTTPS connections of the [api] port that were refused, for example without a client certificate.", put_api_tls_refused},
+    {"raftd_api_slow_readers_total", COUNTER, "Clients of the [api] port that were disconnected because they did not read.", put_api_slow_readers},
+    {"raftd_api_watches_cancelled_total", COUNTER, "Watches of the [api] port that needed a revision which the history no longer has.", put_api_watches_cancelled},
     {"process_resident_memory_bytes", GAUGE, "Resident memory, the mapped databases included.", put_rss},
     {"process_open_fds", GAUGE, "Open file descriptors.", put_fds},
     {"process_cpu_seconds_total", COUNTER, "CPU time used, user and system.", put_cpu},

@@ -5,6 +5,7 @@
 #ifndef RAFTD_RAFTD_METRICS_H
 #define RAFTD_RAFTD_METRICS_H
 
+#include "api/api.h"
 #include "http/http.h"
 #include "raftd/report.h"
 
@@ -30,6 +31,7 @@ struct metrics_view {
     const struct report_status *status;
     const struct metrics_counts *counts;
     struct http_stats http;
+    struct api_stats api;
     uint32_t watches, holders; /* of the admin socket */
     double started_s, cpu_s;   /* wall clock time of the start; CPU time used */
 };

@@ -221,6 +221,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
     (void)snprintf(out->address, sizeof out->address, "%s", c->advertise);
     (void)snprintf(out->version, sizeof out->version, "%s", RAFTD_VERSION);
     (void)snprintf(out->cluster_name, sizeof out->cluster_name, "%s", c->cluster_name_sent);
+    config_api_url(c, out->api_url, sizeof out->api_url);
     founders_from(c, out);
 }
 
@@ -389,10 +390,12 @@ static void log_started(const struct server *s)
 {
     char store[UUID_TEXT_SIZE];
     char cluster[UUID_TEXT_SIZE];
+    char api[PEER_URL_SIZE];
     const char *tls = !s->certs ? "off" : s->config->tls_optional ? "optional" : "on";
 
     uuid_text(&s->info.store, store);
     uuid_text(&s->info.cluster, cluster);
+    config_api_url(s->config, api, sizeof api);
     log_notice("raftd", "ready", LOG_STR("version", RAFTD_VERSION),
                LOG_U64("id", s->config->node_id), LOG_STR("name", s->config->node_name),
                LOG_STR("data_dir", s->config->data_dir), LOG_STR("store_id", store),
@@ -400,7 +403,20 @@ static void log_started(const struct server *s)
                LOG_STR("address", s->config->advertise), LOG_STR("listen", s->bound),
                LOG_STR("tls", tls), LOG_STR("https", s->config->http_https ? "yes" : "no"),
                LOG_STR("socket", s->config->admin_socket), LOG_U64("term", s->info.term),
-               LOG_U64("last_index", s->info.last), LOG_U64("applied_index", s->mark.at.index));
+               LOG_U64("last_index", s->info.last), LOG_U64("applied_index", s->mark.at.index),
+               LOG_STR("api", api));
+}
+
+static int open_parts(struct server *s)
+{
+    static int (*const parts[])(struct server *) = {
+        server_certs_open, open_data, open_net, open_admin, server_web_open, server_api_open};
+    int code = 0;
+
+    for (size_t i = 0; code == 0 && i < sizeof parts / sizeof *parts; i++) {
+        code = parts[i](s);
+    }
+    return code;
 }
 
 int server_open(struct config *config, const struct server_source *source, struct systemd *systemd,
@@ -417,19 +433,7 @@ int server_open(struct config *config, const struct server_source *source, struc
     (void)signal(SIGPIPE, SIG_IGN);
     check_set_context(check_cb, s);
     open_loop(s);
-    int code = server_certs_open(s);
-    if (code == 0) {
-        code = open_data(s);
-    }
-    if (code == 0) {
-        code = open_net(s);
-    }
-    if (code == 0) {
-        code = open_admin(s);
-    }
-    if (code == 0) {
-        code = server_web_open(s);
-    }
+    int code = open_parts(s);
     if (code == 0) {
         open_events(s);
         code = stop_signal() ? -ECANCELED : 0; /* from here on, the loop handles signals */
@@ -490,6 +494,7 @@ void server_close(struct server *s)
         admin_close(s->admin);
     }
     http_close(s->http);
+    api_close(s->api);
     if (s->net) {
         net_close(s->net);
     }

@@ -10,6 +10,7 @@
 struct reload {
     const struct config *old, *fresh;
     bool certs_changed; /* the content of the files in [tls] changed */
+    bool users_changed; /* the content of [api] users */
     /* TLS was switched on or off. This needs a restart, because the other members would refuse
      * this node */
     bool tls_switched;
@@ -63,6 +64,9 @@ static void tell_changes(const struct reload *r, struct buf *said)
     if (only_files_changed(r)) {
         put_key(&taken, "tls", "cert");
     }
+    if (r->users_changed) {
+        put_key(&taken, "api", "users");
+    }
     jw_array_end(&json);
     jw_array(&json, "needs_restart");
     config_each_change(r->old, r->fresh, change_cb, &left);
@@ -95,13 +99,14 @@ static void take(struct server *s, struct config *fresh, bool tls_switched)
 }
 
 static void reload(struct server *s, struct config *fresh, struct tls_context *certs,
-                   struct buf *said)
+                   struct server_access *access, struct buf *said)
 {
     struct reload r = {.old = s->config,
                        .fresh = fresh,
                        .tls_switched = (s->certs != NULL) != (fresh->tls_cert[0] != 0)};
 
     r.certs_changed = server_certs_take(s, certs);
+    r.users_changed = server_access_take(s, access);
     tell_changes(&r, said);
     take(s, fresh, r.tls_switched);
 }
@@ -122,6 +127,7 @@ int server_reload(struct server *s, struct buf *said)
 {
     struct config *fresh = mem_zalloc(sizeof *fresh);
     struct tls_context *certs = NULL;
+    struct server_access access;
     struct buf warnings = BUF_INIT;
     int code = config_load(s->source->path, s->source->overrides, s->source->overrides_count, fresh,
                            said, &warnings);
@@ -133,12 +139,14 @@ int server_reload(struct server *s, struct buf *said)
         code = -RD_ECONFIG;
     }
     code = code ? code : server_certs_reload(s, fresh, said, &certs);
+    code = code ? code : server_access_load(fresh, s->config, s->source->path, said, &access);
     if (code) {
+        tls_context_unref(certs);
         said->size -= said->size > 0 && said->data[said->size - 1] == '\n';
         log_error("raftd", "reload refused, the configuration in force stays",
                   LOG_STR("why", buf_str(said)));
     } else {
-        reload(s, fresh, certs, said);
+        reload(s, fresh, certs, &access, said);
     }
     mem_free(fresh);
     return code;

@@ -38,7 +38,7 @@ static int connect_to(const char *name)
     return fd;
 }
 
-/* At start, before there is a second thread. */
+/* raftd never changes its environment. */
 static const char *environment(const char *variable)
 {
     return getenv(variable); /* NOLINT(concurrency-mt-unsafe) */
@@ -62,6 +62,25 @@ void systemd_init(struct systemd *s)
         uint64_t half_ms = number_from("WATCHDOG_USEC", UINT64_MAX) / 2 / 1000;
         s->watchdog_ms = half_ms < UINT32_MAX ? (uint32_t)half_ms : UINT32_MAX;
     }
+}
+
+uint32_t systemd_sockets(const char *name, int *fds, uint32_t max)
+{
+    enum { FIRST_FD = 3 };
+    const char *names = environment("LISTEN_FDNAMES");
+    bool is_ours = names && number_from("LISTEN_PID", UINT32_MAX) == (uint64_t)getpid();
+    int passed = is_ours ? (int)number_from("LISTEN_FDS", UINT16_MAX) : 0;
+    uint32_t count = 0;
+
+    for (int i = 0; i < passed && count < max; i++) {
+        size_t size = strcspn(names, ":");
+
+        if (size == strlen(name) && memcmp(names, name, size) == 0) {
+            fds[count++] = FIRST_FD + i;
+        }
+        names += size + (names[size] == ':');
+    }
+    return count;
 }
 
 void systemd_done(struct systemd *s)

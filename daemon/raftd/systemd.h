@@ -20,6 +20,8 @@ struct systemd {
 /* Reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID. */
 void systemd_init(struct systemd *s);
 void systemd_done(struct systemd *s);
+/* The listening sockets that systemd passed with this FileDescriptorName. Returns how many. */
+uint32_t systemd_sockets(const char *name, int *fds, uint32_t max);
 
 enum { SYSTEMD_READY_WAIT_MS = 5000 };
 

@@ -5,7 +5,7 @@
  *   3  pass everything queued on to the node
  *   4  the node decides. The batch goes to the log thread, then messages to the members, then
  *      answers to the clients
- *   5  work that can wait: watches, flushes, backups, certificates, health
+ *   5  work that can wait: watches, calls of the [api] port, flushes, backups, certificates, health
  *   6  send the remaining output, free closed connections */
 #include <errno.h>
 
@@ -55,6 +55,7 @@ static void drain_if_wanted(struct server *s)
         s->drain_until = s->now + s->config->shutdown_transfer_timeout_ms;
         node_retire(s->node, s->drain_until);
         admin_drain(s->admin);
+        api_drain(s->api);
         s->key_watches.resumed_at = s->now;
     }
     if (s->draining && s->now >= slow_watches_end(s)) {
@@ -64,9 +65,9 @@ static void drain_if_wanted(struct server *s)
 
 static bool is_drained(struct server *s)
 {
-    return s->draining &&
-           (s->now >= s->drain_until || (node_is_retired(s->node) && admin_is_drained(s->admin) &&
-                                         !server_key_watches_have_work(s)));
+    return s->draining && (s->now >= s->drain_until ||
+                           (node_is_retired(s->node) && admin_is_drained(s->admin) &&
+                            api_is_drained(s->api) && !server_key_watches_have_work(s)));
 }
 
 static void reload_if_wanted(struct server *s)
@@ -132,6 +133,7 @@ static int turn(struct server *s)
     server_space_turn(s);
     server_inbox_feed(s);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
+    api_take(s->api, s->now);
     /* after server_commit_take(), because the commit may have ended just now */
     server_stall_turn(s);
     code = take_output(s, node_end(s->node)); /* 4 */
@@ -140,6 +142,7 @@ static int turn(struct server *s)
         return code;
     }
     server_key_watches_turn(s); /* 5 */
+    api_turn(s->api);
     if (server_flush_turn(s)) {
         server_key_watches_tell(s);
     }
@@ -175,6 +178,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, systemd_watchdog(s->systemd, s->now));
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, http_due(s->http));
+    at = mono_earlier(at, api_due(s->api));
     at = mono_earlier(at, server_flush_due(s));
     at = mono_earlier(at, server_certs_due(s));
     at = mono_earlier(at, server_backups_due(s));

@@ -312,8 +312,8 @@ void server_view_status(struct server *s, struct report_status *out)
                                   .rss_bytes = process->rss_bytes,
                                   .fds = process->fds,
                                   .uptime_ms = s->now - s->started};
-    for (uint32_t i = 0; i < s->config->http_listen_count; i++) {
-        out->http[i] = s->config->http_listen[i];
+    for (uint32_t i = 0; i < s->config->http_listen.count; i++) {
+        out->http[i] = s->config->http_listen.items[i];
     }
     node_public_get(s->node, s->now, &out->public);
     server_view_told(s, &out->public);

@@ -242,6 +242,7 @@ static void put_metrics(void *server, struct buf *out)
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };
     http_stats_get(s->http, &view.http);
+    api_stats_get(s->api, &view.api);
     metrics_put(out, &view);
 }
 
@@ -258,14 +259,14 @@ int server_web_open(struct server *s)
                                  .put_metrics = put_metrics,
                                  .status = server_web_status,
                                  .members = server_web_members};
-    struct http_config config = {.listen_count = c->http_listen_count,
+    struct http_config config = {.listen_count = c->http_listen.count,
                                  .watchers_max = (uint32_t)c->http_max_watchers,
                                  .tls = c->http_https ? s->certs : NULL,
                                  /* a third of a lease */
                                  .beat_ms = (uint32_t)(c->election_timeout_ms * 8 / 10 / 3)};
 
-    for (uint32_t i = 0; i < c->http_listen_count; i++) {
-        config.listen[i] = c->http_listen[i];
+    for (uint32_t i = 0; i < c->http_listen.count; i++) {
+        config.listen[i] = c->http_listen.items[i];
     }
     return http_open(s->base, &config, &ops, &s->http);
 }

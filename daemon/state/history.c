@@ -67,13 +67,19 @@ void history_add(struct history *h, const struct change *change)
     h->newest = change->revision;
 }
 
+void history_drop_before(struct history *h, uint64_t revision)
+{
+    rd_assert(revision <= h->newest);
+    h->oldest = revision > h->oldest ? revision : h->oldest;
+    while (h->first < h->end && history_at(h, h->first)->revision < h->oldest) {
+        drop_first(h);
+    }
+}
+
 void history_trim(struct history *h, uint64_t bytes_max)
 {
     while (h->bytes > bytes_max && history_at(h, h->first)->revision < h->newest) {
-        h->oldest = history_at(h, h->first)->revision + 1;
-        while (history_at(h, h->first)->revision < h->oldest) {
-            drop_first(h);
-        }
+        history_drop_before(h, history_at(h, h->first)->revision + 1);
     }
 }
 

@@ -29,6 +29,7 @@ struct history {
 /* Empties it and frees its memory. It then begins with this revision. */
 void history_reset(struct history *h, uint64_t revision);
 void history_add(struct history *h, const struct change *change); /* takes its references */
+void history_drop_before(struct history *h, uint64_t revision);   /* at most the newest one */
 /* Drops the oldest revisions until the rest fits, but never the newest one. */
 void history_trim(struct history *h, uint64_t bytes_max);
 const struct change *history_at(const struct history *h, uint64_t number);

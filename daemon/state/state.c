@@ -45,6 +45,11 @@ void state_set_history_bytes(struct state *s, uint64_t bytes)
     history_trim(s->history, bytes);
 }
 
+void state_compact(struct state *s, uint64_t revision)
+{
+    history_drop_before(s->history, revision);
+}
+
 void state_succeed(struct state *s, struct state *old)
 {
     struct watch_set *unused = s->watches;

@@ -27,6 +27,8 @@ enum {
 };
 #define STATE_TTL_MAX_S UINT64_C(9000000000)
 #define STATE_LEASE_ID_MAX ((uint64_t)INT64_MAX)
+/* Random ids are below it, so that a client that reads one as a JSON number loses no digit. */
+#define STATE_LEASE_ID_DRAWN (UINT64_C(1) << 53U)
 
 /* A missing key has 0 for each number, and fails every compare of its value. */
 enum state_compare_type {

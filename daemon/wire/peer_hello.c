@@ -4,8 +4,8 @@
 #include "wire/peer_internal.h"
 
 /* A frame fits the longest hello without bindings, and the longest one without the member list.
- * If both together do not fit, the encoder omits the list. Each field has 3 bytes of tag and
- * length. */
+ * If both together do not fit, the encoder omits the list, and then the URL. Each field has 3 bytes
+ * of tag and length. */
 enum {
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
@@ -15,7 +15,8 @@ enum {
     HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
     HELLO_FOUND_MAX = PEER_FOUND_MAX * (4 + 6 + 3 + RAFT_ADDRESS_SIZE - 1),
 };
-_Static_assert(HELLO_REST_MAX + HELLO_LIST_MAX <= FRAME_HELLO_MAX, "a founder's hello fits");
+_Static_assert(HELLO_REST_MAX + HELLO_LIST_MAX + PEER_URL_SIZE + 3 <= FRAME_HELLO_MAX,
+               "a founder's hello fits");
 _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HELLO_MAX,
                "a member's hello fits");
 
@@ -70,6 +71,7 @@ static bool hello_is_valid(const Raftd__Peer__Hello *m)
            m->protocol_min <= m->protocol_max && m->protocol_max <= UINT16_MAX &&
            field_text_fits(&m->name, PEER_NAME_SIZE) && field_text_fits(&m->uri, PEER_URI_SIZE) &&
            field_text_fits(&m->address, RAFT_ADDRESS_SIZE) &&
+           field_text_fits(&m->api_url, PEER_URL_SIZE) &&
            field_text_fits(&m->version, PEER_VERSION_SIZE) &&
            field_text_fits(&m->cluster_name, PEER_NAME_SIZE) &&
            field_text_fits(&m->member_list, PEER_MEMBER_LIST_SIZE) && bindings_are_valid(m) &&
@@ -139,6 +141,7 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     m.session = h->session;
     m.name = field_mended(h->name, sizeof h->name);
     m.uri = field_mended(h->uri, sizeof h->uri);
+    m.api_url = field_mended(h->api_url, sizeof h->api_url);
     m.address = field_mended(h->address, sizeof h->address);
     m.version = field_mended(h->version, sizeof h->version);
     m.cluster_name = field_mended(h->cluster_name, sizeof h->cluster_name);
@@ -156,12 +159,14 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 {
     struct peer_hello copy = *hello;
+    /* a node with bindings is in a cluster, and its list is ignored */
+    char *const optional[] = {copy.member_list, copy.api_url};
     size_t at = out->size;
 
     hello_pack(&copy, out);
-    if (out->size - at > FRAME_HELLO_MAX) {
+    for (size_t i = 0; i < 2 && out->size - at > FRAME_HELLO_MAX; i++) {
         out->size = at;
-        copy.member_list[0] = 0; /* a node with bindings is in a cluster, and its list is ignored */
+        optional[i][0] = 0;
         hello_pack(&copy, out);
     }
     rd_assert(out->size - at <= FRAME_HELLO_MAX);
@@ -187,6 +192,7 @@ int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, st
     h->session = m->session;
     field_copy_text(&m->name, h->name);
     field_copy_text(&m->uri, h->uri);
+    field_copy_text(&m->api_url, h->api_url);
     field_copy_text(&m->address, h->address);
     field_copy_text(&m->version, h->version);
     field_copy_text(&m->cluster_name, h->cluster_name);

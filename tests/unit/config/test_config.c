@@ -27,8 +27,8 @@ static void defaults(void **state)
     assert_string_equal(c.admin_socket, "/run/raftd/raftd.sock");
     assert_int_equal(c.admin_mode, 0666);
     assert_string_equal(c.admin_group, "raftd");
-    assert_int_equal(c.http_listen_count, 1);
-    assert_string_equal(c.http_listen[0], "127.0.0.1:7480");
+    assert_int_equal(c.http_listen.count, 1);
+    assert_string_equal(c.http_listen.items[0], "127.0.0.1:7480");
     assert_int_equal(c.http_max_watchers, 1024);
     assert_false(c.http_https);
     assert_string_equal(c.tls_cert, "");
@@ -78,9 +78,9 @@ static void every_key(void **state)
     assert_string_equal(c.admin_socket, "/s");
     assert_int_equal(c.admin_mode, 0600);
     assert_string_equal(c.admin_group, "");
-    assert_int_equal(c.http_listen_count, 2);
-    assert_string_equal(c.http_listen[0], "127.0.0.1:1");
-    assert_string_equal(c.http_listen[1], "unix:/h");
+    assert_int_equal(c.http_listen.count, 2);
+    assert_string_equal(c.http_listen.items[0], "127.0.0.1:1");
+    assert_string_equal(c.http_listen.items[1], "unix:/h");
     assert_int_equal(c.http_max_watchers, 0);
     assert_true(c.http_https);
     assert_string_equal(c.tls_cert, "/c");
@@ -139,7 +139,7 @@ static void assert_round_trip(const struct config *c)
 
     assert_string_equal(first, second);
     assert_int_equal(again.members_count, c->members_count);
-    assert_int_equal(again.http_listen_count, c->http_listen_count);
+    assert_int_equal(again.http_listen.count, c->http_listen.count);
     assert_string_equal(again.node_name, c->node_name);
     assert_string_equal(again.advertise, c->advertise);
     assert_string_equal(again.uri, c->uri);
@@ -155,7 +155,7 @@ static void a_dump_can_be_loaded(void **state)
     c = load_good("[node]\nid=4294967295\n", NULL);
     assert_round_trip(&c);
     c = load_good("[node]\nid=1\n[http]\nlisten=\n", NULL);
-    assert_int_equal(c.http_listen_count, 0);
+    assert_int_equal(c.http_listen.count, 0);
     assert_round_trip(&c);
 }
 
@@ -267,17 +267,17 @@ static void overrides_add_to_lists(void **state)
 
     (void)state;
     struct config c = load_good("[node]\nid=1\n[http]\nlisten=127.0.0.1:1\n", add);
-    assert_int_equal(c.http_listen_count, 3);
-    assert_string_equal(c.http_listen[0], "127.0.0.1:1");
-    assert_string_equal(c.http_listen[2], "127.0.0.1:3");
+    assert_int_equal(c.http_listen.count, 3);
+    assert_string_equal(c.http_listen.items[0], "127.0.0.1:1");
+    assert_string_equal(c.http_listen.items[2], "127.0.0.1:3");
     c = load_good("[node]\nid=1\n", add); /* the first value replaces the default */
-    assert_int_equal(c.http_listen_count, 2);
-    assert_string_equal(c.http_listen[0], "127.0.0.1:2");
+    assert_int_equal(c.http_listen.count, 2);
+    assert_string_equal(c.http_listen.items[0], "127.0.0.1:2");
     c = load_good("[node]\nid=1\n[http]\nlisten=127.0.0.1:1\n", off);
-    assert_int_equal(c.http_listen_count, 0);
+    assert_int_equal(c.http_listen.count, 0);
     c = load_good("[node]\nid=1\n[http]\nlisten=127.0.0.1:1\n", only);
-    assert_int_equal(c.http_listen_count, 1);
-    assert_string_equal(c.http_listen[0], "127.0.0.1:4");
+    assert_int_equal(c.http_listen.count, 1);
+    assert_string_equal(c.http_listen.items[0], "127.0.0.1:4");
     c = load_good("[node]\nid=1\nlisten=a:1\n", members);
     assert_int_equal(c.members_count, 2);
     assert_int_equal(c.members[0].id, 1);

@@ -72,7 +72,7 @@ static void malformed_sections(void **state)
                    "F:3: unknown section [log ;]; did you mean [log]?\n");
     assert_refused("[node]\nid = 1\n[]\nx = y\n",
                    "F:3: unknown section []; the sections are [node] [cluster] [raft] [storage] "
-                   "[admin] [http] [tls] [log]\n");
+                   "[admin] [http] [api] [tls] [log]\n");
 }
 
 static void unknown_sections_are_one_error(void **state)
@@ -86,7 +86,7 @@ static void unknown_sections_are_one_error(void **state)
     assert_refused("[node]\nid = 1\n[nodenodenodenodenodenodenodenodenodenodenodenodenodenode]\n",
                    "F:3: unknown section "
                    "[nodenodenodenodenodenodenodenodenodenodenodenodenodenode]; the sections are "
-                   "[node] [cluster] [raft] [storage] [admin] [http] [tls] [log]\n");
+                   "[node] [cluster] [raft] [storage] [admin] [http] [api] [tls] [log]\n");
 }
 
 static void unknown_keys(void **state)
@@ -157,7 +157,7 @@ static void keys_of_several_words(void **state)
     (void)state;
     assert_string_equal(c.data_dir, "/a");
     assert_int_equal(c.election_timeout_ms, 1000);
-    assert_string_equal(c.http_listen[0], "127.0.0.1:1");
+    assert_string_equal(c.http_listen.items[0], "127.0.0.1:1");
 }
 
 /* Values of earlier versions, with characters that look like a comment or a quote. */
@@ -202,7 +202,7 @@ static void ambiguous_values_are_kept_with_a_warning(void **state)
         "blank after the # if it begins a comment\n");
     assert_string_equal(l.config.node_name, "node #1");
     assert_string_equal(l.config.uri, "\"u\" v");
-    assert_string_equal(l.config.http_listen[0], "unix:/h #1");
+    assert_string_equal(l.config.http_listen.items[0], "unix:/h #1");
     loaded_done(&l);
 }
 

@@ -53,6 +53,13 @@ static void table_has_the_released_keys(void **state)
                                 "http.listen=127.0.0.1:7480 repeatable\n"
                                 "http.max_watchers=1024\n"
                                 "http.https=no\n"
+                                "api.listen= repeatable\n"
+                                "api.advertise=\n"
+                                "api.https=no\n"
+                                "api.client_ca=\n"
+                                "api.users=\n"
+                                "api.open=no\n"
+                                "api.max_streams=1024\n"
                                 "tls.cert= reloadable\n"
                                 "tls.key= reloadable\n"
                                 "tls.ca= reloadable\n"
@@ -121,11 +128,11 @@ static void sections_are_suggested(void **state)
     assert_section_hint("Raft", "; did you mean [raft]?");
     assert_section_hint("stor", "; did you mean [storage]?");
     assert_section_hint("mqtt", "; the sections are [node] [cluster] [raft] [storage] [admin] "
-                                "[http] [tls] [log]");
+                                "[http] [api] [tls] [log]");
     memset(huge, 'n', sizeof huge - 1);
     huge[sizeof huge - 1] = 0;
     assert_section_hint(huge, "; the sections are [node] [cluster] [raft] [storage] [admin] [http] "
-                              "[tls] [log]");
+                              "[api] [tls] [log]");
 }
 
 int main(void)

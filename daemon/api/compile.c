@@ -1,0 +1,318 @@
+/* The nested transactions are listed from the outside in, and encoded from the inside out. */
+#include "api/compile.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+struct branch {
+    uint32_t txn; /* its position in the list */
+    bool is_else;
+};
+
+struct nested {
+    const Etcd__TxnRequest *request;
+    struct branch in; /* where it is an operation */
+    uint32_t depth;
+    uint32_t next_child; /* position of the next one of its own nested transactions */
+    struct buf encoded;
+    enum api_failure failure;
+};
+
+struct write {
+    struct span keys;
+    struct branch in;
+    bool is_put;
+};
+
+struct compiler {
+    const struct user *user;
+    struct compiled *out;
+    bool in_parts;
+    struct branch at;
+    size_t elements, ranges, serializable;
+    struct nested *txns;
+    uint32_t txns_count, txns_capacity;
+    struct write *writes;
+    uint32_t writes_count, writes_capacity;
+};
+
+enum api_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
+                              const struct user *user, struct span *out)
+{
+    *out = (struct span){key.data, end.data, (uint16_t)key.len, (uint16_t)end.len};
+    if (key.len == 0) {
+        return API_NO_KEY;
+    }
+    if (key.len > STATE_KEY_MAX || end.len > STATE_END_MAX) {
+        return API_TOO_LARGE;
+    }
+    return user_may_use(user, out) ? API_OK : API_DENIED;
+}
+
+/* ---- Compares ---- */
+
+static bool is_contestant(const struct state_compare *c)
+{
+    char suffix[24];
+    size_t size = (size_t)snprintf(suffix, sizeof suffix, "/%" PRIx64, c->number);
+
+    return c->key_size >= size && memcmp(c->key + c->key_size - size, suffix, size) == 0;
+}
+
+/* An operand that does not belong to the target counts as 0. */
+static enum api_failure compile_compare(const struct compiler *c, const Etcd__Compare *from,
+                                        struct state_compare *to)
+{
+    static const enum state_compare_type types[] = {
+        STATE_COMPARE_VERSION, STATE_COMPARE_CREATE_REVISION, STATE_COMPARE_MOD_REVISION,
+        STATE_COMPARE_VALUE, STATE_COMPARE_LEASE};
+    struct span keys;
+    enum api_failure failure = compile_span(from->key, from->range_end, c->user, &keys);
+    bool has_operand =
+        (int)from->target_union_case == (int)from->target + ETCD__COMPARE__TARGET_UNION_VERSION;
+
+    *to = (struct state_compare){.type = types[from->target],
+                                 .relation = (enum state_relation)from->result,
+                                 .key = keys.key,
+                                 .key_size = keys.key_size,
+                                 .end = keys.end,
+                                 .end_size = keys.end_size};
+    if (has_operand && to->type == STATE_COMPARE_VALUE) {
+        to->value = from->value.data;
+        to->value_size = (uint32_t)from->value.len;
+    } else if (has_operand) {
+        to->number = (uint64_t)from->version; /* all numbers of the oneof share this place */
+    }
+    c->out->needs_contest |= !failure && to->type == STATE_COMPARE_LEASE && is_contestant(to);
+    return failure;
+}
+
+/* ---- Operations ---- */
+
+static enum api_failure set_keys(struct compiler *c, ProtobufCBinaryData key,
+                                 ProtobufCBinaryData end, struct state_op *to)
+{
+    struct span keys;
+    enum api_failure failure = compile_span(key, end, c->user, &keys);
+
+    to->key = keys.key;
+    to->key_size = keys.key_size;
+    to->end = keys.end;
+    to->end_size = keys.end_size;
+    if (to->type != STATE_OP_RANGE) {
+        c->writes = mem_grow(c->writes, c->writes_count, &c->writes_capacity, sizeof *c->writes);
+        c->writes[c->writes_count++] = (struct write){keys, c->at, to->type == STATE_OP_PUT};
+    }
+    return failure;
+}
+
+static uint64_t or_zero(int64_t number)
+{
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static enum api_failure compile_range(struct compiler *c, const Etcd__RequestOp *op,
+                                      struct state_op *to)
+{
+    const Etcd__RangeRequest *r = op->request_range;
+    bool has_no_keys = r->count_only || r->max_mod_revision < 0 || r->max_create_revision < 0;
+    bool descends = r->sort_order == ETCD__RANGE_REQUEST__SORT_ORDER__DESCEND;
+
+    *to = (struct state_op){.type = STATE_OP_RANGE,
+                            .flags = (uint8_t)((has_no_keys ? STATE_COUNT_ONLY : 0) |
+                                               (descends ? STATE_DESCENDING : 0)),
+                            .query = {.limit = or_zero(r->limit),
+                                      .revision = or_zero(r->revision),
+                                      .mod_min = or_zero(r->min_mod_revision),
+                                      .mod_max = or_zero(r->max_mod_revision),
+                                      .create_min = or_zero(r->min_create_revision),
+                                      .create_max = or_zero(r->max_create_revision),
+                                      .sort = r->sort_target}};
+    c->ranges++;
+    c->serializable += r->serializable != 0;
+    return set_keys(c, r->key, r->range_end, to);
+}
+
+static enum api_failure compile_put(struct compiler *c, const Etcd__RequestOp *op,
+                                    struct state_op *to)
+{
+    const Etcd__PutRequest *r = op->request_put;
+
+    *to = (struct state_op){.type = STATE_OP_PUT,
+                            .flags = (uint8_t)((r->prev_kv ? STATE_PREVIOUS : 0) |
+                                               (r->ignore_value ? STATE_IGNORE_VALUE : 0) |
+                                               (r->ignore_lease ? STATE_IGNORE_LEASE : 0)),
+                            .value = r->value.data,
+                            .value_size = (uint32_t)r->value.len,
+                            .lease = (uint64_t)r->lease};
+    enum api_failure failure = set_keys(c, r->key, (ProtobufCBinaryData){0}, to);
+    if (failure) {
+        return failure;
+    }
+    if (r->ignore_value && r->value.len > 0) {
+        return API_VALUE_PROVIDED;
+    }
+    if (r->ignore_lease && r->lease) {
+        return API_LEASE_PROVIDED;
+    }
+    return r->lease < 0 ? API_NO_LEASE : API_OK;
+}
+
+static enum api_failure compile_delete(struct compiler *c, const Etcd__RequestOp *op,
+                                       struct state_op *to)
+{
+    const Etcd__DeleteRangeRequest *r = op->request_delete_range;
+    bool in_parts = c->in_parts && r->range_end.len > 0;
+
+    *to = (struct state_op){
+        .type = STATE_OP_DELETE,
+        .flags = (uint8_t)((r->prev_kv ? STATE_PREVIOUS : 0) | (in_parts ? STATE_IN_PARTS : 0))};
+    return set_keys(c, r->key, r->range_end, to);
+}
+
+/* Its failure counts at its place among the operations, as in etcd. */
+static enum api_failure compile_nested(struct compiler *c, const Etcd__RequestOp *op,
+                                       struct state_op *to)
+{
+    const struct nested *child = &c->txns[c->txns[c->at.txn].next_child++];
+
+    (void)op;
+    *to = (struct state_op){.type = STATE_OP_TXN,
+                            .value = child->encoded.data,
+                            .value_size = (uint32_t)child->encoded.size};
+    return child->failure;
+}
+
+static enum api_failure compile_op(struct compiler *c, const Etcd__RequestOp *op,
+                                   struct state_op *to)
+{
+    static enum api_failure (*const compilers[])(struct compiler *, const Etcd__RequestOp *,
+                                                 struct state_op *) = {
+        [ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE] = compile_range,
+        [ETCD__REQUEST_OP__REQUEST_REQUEST_PUT] = compile_put,
+        [ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE] = compile_delete,
+        [ETCD__REQUEST_OP__REQUEST_REQUEST_TXN] = compile_nested,
+    };
+
+    return op->request_case ? compilers[op->request_case](c, op, to) : API_KEY_NOT_FOUND;
+}
+
+/* ---- Transactions ---- */
+
+static const Etcd__RequestOp *op_at(const Etcd__TxnRequest *r, size_t number)
+{
+    return number < r->n_success ? r->success[number] : r->failure[number - r->n_success];
+}
+
+static void list(struct compiler *c, const Etcd__TxnRequest *request, struct branch in,
+                 uint32_t depth)
+{
+    c->txns = mem_grow(c->txns, c->txns_count, &c->txns_capacity, sizeof *c->txns);
+    c->txns[c->txns_count++] = (struct nested){.request = request, .in = in, .depth = depth};
+}
+
+static enum api_failure list_children(struct compiler *c, uint32_t position)
+{
+    const Etcd__TxnRequest *r = c->txns[position].request;
+    uint32_t depth = c->txns[position].depth;
+
+    c->elements += r->n_compare + r->n_success + r->n_failure;
+    if (r->n_compare > STATE_OPS_MAX || r->n_success > STATE_OPS_MAX ||
+        r->n_failure > STATE_OPS_MAX || c->elements > STATE_ELEMENTS_MAX) {
+        return API_TOO_MANY_OPS;
+    }
+    c->txns[position].next_child = c->txns_count;
+    for (size_t i = 0; i < r->n_success + r->n_failure; i++) {
+        if (op_at(r, i)->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            list(c, op_at(r, i)->request_txn, (struct branch){position, i >= r->n_success},
+                 depth + 1);
+        }
+    }
+    return depth > STATE_DEPTH_MAX ? API_TOO_LARGE : API_OK;
+}
+
+static enum api_failure encode(struct compiler *c, uint32_t position)
+{
+    const Etcd__TxnRequest *r = c->txns[position].request;
+    enum api_failure failure = API_OK;
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    for (size_t i = 0; !failure && i < r->n_compare; i++) {
+        failure = compile_compare(c, r->compare[i], &txn.compares[txn.compares_count++]);
+    }
+    for (size_t i = 0; !failure && i < r->n_success + r->n_failure; i++) {
+        c->at = (struct branch){position, i >= r->n_success};
+        failure =
+            compile_op(c, op_at(r, i),
+                       c->at.is_else ? &txn.else_ops[txn.else_count++] : &txn.ops[txn.ops_count++]);
+    }
+    return failure ? failure : error_from(state_txn_encode(&txn, &c->txns[position].encoded));
+}
+
+/* ---- Keys that are written twice ---- */
+
+static bool can_both_run(const struct compiler *c, struct branch a, struct branch b)
+{
+    while (a.txn != b.txn) {
+        struct branch *later = a.txn > b.txn ? &a : &b;
+
+        *later = c->txns[later->txn].in;
+    }
+    return a.is_else == b.is_else;
+}
+
+static bool has_duplicate(const struct compiler *c)
+{
+    for (uint32_t i = 0; i < c->writes_count; i++) {
+        const struct write *put = &c->writes[i];
+
+        for (uint32_t k = 0; put->is_put && k < c->writes_count; k++) {
+            const struct write *other = &c->writes[k];
+
+            if ((k < i || !other->is_put) &&
+                span_has(&other->keys, put->keys.key, put->keys.key_size) &&
+                can_both_run(c, put->in, other->in)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static enum api_failure compile_all(struct compiler *c)
+{
+    for (uint32_t i = 0; i < c->txns_count; i++) {
+        enum api_failure failure = list_children(c, i);
+
+        if (failure) {
+            return failure;
+        }
+    }
+    for (uint32_t i = c->txns_count; i-- > 0;) {
+        c->txns[i].failure = encode(c, i);
+    }
+    return c->txns[0].failure || !has_duplicate(c) ? c->txns[0].failure : API_DUPLICATE_KEY;
+}
+
+enum api_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
+                             bool in_parts, struct compiled *out)
+{
+    struct compiler c = {.user = user, .out = out, .in_parts = in_parts};
+
+    *out = (struct compiled){0};
+    list(&c, request, (struct branch){0}, 1);
+    enum api_failure failure = compile_all(&c);
+    if (!failure) {
+        out->txn = blob_copy(c.txns[0].encoded.data, c.txns[0].encoded.size);
+        out->writes = c.writes_count > 0;
+        out->is_serializable = c.ranges > 0 && c.serializable == c.ranges;
+    }
+    for (uint32_t i = 0; i < c.txns_count; i++) {
+        buf_done(&c.txns[i].encoded);
+    }
+    mem_free(c.txns);
+    mem_free(c.writes);
+    return failure;
+}

@@ -1,0 +1,23 @@
+/* compile.h - checks a transaction of etcd, and encodes it for the state. Threads: any. */
+#ifndef RAFTD_API_COMPILE_H
+#define RAFTD_API_COMPILE_H
+
+#include "api/users.h"
+#include "etcd.pb-c.h"
+#include "state/txn.h"
+
+struct compiled {
+    struct blob *txn; /* one reference; NULL after a failure */
+    bool writes;
+    bool is_serializable; /* all of its ranges accept this node's own state */
+    bool needs_contest;   /* it compares the lease of a contestant's key */
+};
+
+/* `in_parts`: its only operation may be a delete of any number of keys. */
+enum api_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
+                             bool in_parts, struct compiled *out);
+/* The span borrows the bytes. */
+enum api_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
+                              const struct user *user, struct span *out);
+
+#endif

@@ -1,0 +1,174 @@
+#include "api/exchange.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/jw.h"
+
+static void exchange_free(struct exchange *x)
+{
+    buf_done(&x->body);
+    mem_free(x);
+}
+
+void exchange_reply(struct exchange *x)
+{
+    http_reply(x->request, x->status, HTTP_TYPE_JSON, &x->body);
+    exchange_free(x);
+}
+
+static void cut(void *client)
+{
+    struct exchange *x = client;
+
+    http_cut(x->request);
+    exchange_free(x);
+}
+
+static void hold(void *client)
+{
+    const struct exchange *x = client;
+
+    http_watch_end(x->request);
+}
+
+static bool has_room(void *client)
+{
+    const struct exchange *x = client;
+
+    return http_unsent(x->request) < HTTP_UNREAD_MAX && !http_server_is_crowded(x->server);
+}
+
+/* ---- etcd v3 ---- */
+
+int exchange_put_error(struct api_error error, struct buf *out)
+{
+    struct jw json = jw_begin(out);
+
+    jw_object(&json, NULL);
+    jw_str(&json, "error", error.text);
+    jw_str(&json, "message", error.text);
+    jw_u64(&json, "code", error.code);
+    jw_object_end(&json);
+    return error_status(error.code);
+}
+
+static int put_stream_error(struct api_error error, struct buf *out)
+{
+    struct jw json = jw_begin(out);
+    int status = error_status(error.code);
+
+    jw_object(&json, NULL);
+    jw_object(&json, "error");
+    jw_u64(&json, "grpc_code", error.code);
+    jw_i64(&json, "http_code", status);
+    jw_str(&json, "message", error.text);
+    jw_str(&json, "http_status", http_reason(status));
+    jw_object_end(&json);
+    jw_object_end(&json);
+    buf_put_u8(out, '\n');
+    return status;
+}
+
+static bool is_stream(const struct exchange *x)
+{
+    return x->method && x->method->flags & METHOD_STREAM;
+}
+
+static void v3_message(void *client, const ProtobufCMessage *message)
+{
+    struct exchange *x = client;
+
+    if (!is_stream(x)) {
+        transcode_out(message, &x->body);
+        return;
+    }
+    if (!x->is_streaming) {
+        x->is_streaming = true;
+        http_stream_begin(x->request, HTTP_TYPE_JSON);
+    }
+    buf_put_str(&x->body, "{\"result\":");
+    transcode_out(message, &x->body);
+    buf_put_str(&x->body, "}\n");
+    http_stream_put(x->request, &x->body);
+    buf_done(&x->body);
+}
+
+static void v3_end(void *client, const struct api_error *error)
+{
+    struct exchange *x = client;
+
+    if (error) {
+        x->status = (is_stream(x) ? put_stream_error : exchange_put_error)(*error, &x->body);
+    }
+    if (!x->is_streaming) {
+        exchange_reply(x);
+        return;
+    }
+    if (error) {
+        http_stream_put(x->request, &x->body);
+    }
+    http_stream_end(x->request);
+    exchange_free(x);
+}
+
+const struct sink exchange_v3 = {v3_message, v3_end, cut, hold, has_room};
+
+/* ---- etcd v2 ---- */
+
+enum { V2_NO_KEY = 100, V2_UNAUTHORIZED = 110, V2_INVALID = 209, V2_UNAVAILABLE = 300 };
+
+static void put_v2_node(struct jw *json, const Etcd__KeyValue *kv)
+{
+    jw_str(json, "action", "get");
+    jw_object(json, "node");
+    jw_strn(json, "key", kv->key.data, kv->key.len);
+    jw_strn(json, "value", kv->value.data, kv->value.len);
+    jw_i64(json, "modifiedIndex", kv->mod_revision);
+    jw_i64(json, "createdIndex", kv->create_revision);
+    jw_object_end(json);
+}
+
+static void v2_message(void *client, const ProtobufCMessage *message)
+{
+    struct exchange *x = client;
+    const Etcd__RangeRequest *request = call_request(x->call);
+    const Etcd__RangeResponse *range = (const void *)message;
+    struct jw json = jw_begin(&x->body);
+    char index[24];
+
+    (void)snprintf(index, sizeof index, "%" PRId64, range->header->revision);
+    http_put_header(x->request, "X-Etcd-Index", index);
+    jw_object(&json, NULL);
+    if (range->n_kvs > 0) {
+        put_v2_node(&json, range->kvs[0]);
+    } else {
+        x->status = 404;
+        jw_u64(&json, "errorCode", V2_NO_KEY);
+        jw_str(&json, "message", "Key not found");
+        jw_strn(&json, "cause", request->key.data, request->key.len);
+        jw_i64(&json, "index", range->header->revision);
+    }
+    jw_object_end(&json);
+}
+
+static void v2_end(void *client, const struct api_error *error)
+{
+    static const unsigned codes[] = {[CODE_DENIED] = V2_UNAUTHORIZED,
+                                     [CODE_UNAVAILABLE] = V2_UNAVAILABLE,
+                                     [CODE_UNAUTHENTICATED] = V2_UNAUTHORIZED};
+    struct exchange *x = client;
+    struct jw json = jw_begin(&x->body);
+
+    if (error) {
+        x->status = error_status(error->code);
+        jw_object(&json, NULL);
+        jw_u64(&json, "errorCode", codes[error->code] ? codes[error->code] : V2_INVALID);
+        jw_str(&json, "message", error->text);
+        jw_object_end(&json);
+    }
+    buf_put_u8(&x->body, '\n');
+    exchange_reply(x);
+}
+
+const struct sink exchange_v2 = {v2_message, v2_end, cut, hold, has_room};

@@ -1,0 +1,27 @@
+/* gateway.h - the transport for JSON: makes calls of HTTP requests. For this directory only. */
+#ifndef RAFTD_API_GATEWAY_H
+#define RAFTD_API_GATEWAY_H
+
+#include "api/exchange.h"
+
+enum {
+    GATEWAY_BODY_MAX = 2560 << 10,
+    GATEWAY_MESSAGES_MAX = 1024,      /* in the body of a stream */
+    GATEWAY_CONNECTIONS_SPARE = 1024, /* in addition to max_streams */
+};
+
+TAILQ_HEAD(exchanges, exchange);
+
+struct gateway {
+    struct calls *calls;
+    struct http_server *server;
+    struct exchanges fresh[LANES];
+};
+
+int gateway_open(struct gateway *g, struct event_base *base,
+                 struct calls *calls); /* as api_open() */
+void gateway_close(struct gateway *g); /* after calls_done() */
+void gateway_take(struct gateway *g);  /* starts a turn's share of the requests */
+mono_ms gateway_due(const struct gateway *g);
+
+#endif

@@ -1,0 +1,256 @@
+/* Calls on keys. A range, put or delete is a transaction with one operation. */
+#include "api/compile.h"
+#include "api/methods.h"
+
+/* A holder that stops may send a last write and the revocation of its lease at the same time, to
+ * different members. LavinMQ's last write would leave its cluster without a leader. So a write that
+ * depends on a contestant's lease waits this long, and the revocation comes first. */
+enum { REVOCATION_LEAD_MS = 20 };
+
+/* ---- The answer to one operation ---- */
+
+struct found { /* what it found */
+    struct call *call;
+    const Etcd__RequestOp *op;
+    struct answer_step step;
+    Etcd__ResponseHeader *header;
+};
+
+static Etcd__KeyValue **keys_of(const struct found *f, bool keys_only)
+{
+    Etcd__KeyValue **keys = pool_list(&f->call->calls->scratch, f->step.keys);
+
+    for (uint32_t i = 0; i < f->step.keys; i++) {
+        struct state_kv kv = answer_key(f->call->found, f->step.first + i);
+
+        kv.value_size = keys_only ? 0 : kv.value_size;
+        keys[i] = call_kv(f->call, kv);
+    }
+    return keys;
+}
+
+static void *answer_range(const struct found *f)
+{
+    Etcd__RangeResponse *answer = call_message(f->call, &etcd__range_response__descriptor);
+
+    answer->header = f->header;
+    answer->n_kvs = f->step.keys;
+    answer->kvs = keys_of(f, f->op->request_range->keys_only);
+    answer->more = f->step.more;
+    answer->count = (int64_t)f->step.count;
+    return answer;
+}
+
+static void *answer_put(const struct found *f)
+{
+    Etcd__PutResponse *answer = call_message(f->call, &etcd__put_response__descriptor);
+
+    answer->header = f->header;
+    answer->prev_kv = f->step.keys ? keys_of(f, false)[0] : NULL;
+    return answer;
+}
+
+static void *answer_delete(const struct found *f)
+{
+    Etcd__DeleteRangeResponse *answer =
+        call_message(f->call, &etcd__delete_range_response__descriptor);
+
+    answer->header = f->header;
+    answer->deleted = (int64_t)f->step.count;
+    answer->n_prev_kvs = f->step.keys;
+    answer->prev_kvs = keys_of(f, false);
+    return answer;
+}
+
+/* Its responses are added by the steps that follow. */
+static void *answer_txn(const struct found *f)
+{
+    const Etcd__TxnRequest *request = f->op->request_txn;
+    Etcd__TxnResponse *answer = call_message(f->call, &etcd__txn_response__descriptor);
+
+    answer->header = f->header;
+    answer->succeeded = f->step.succeeded;
+    answer->responses =
+        pool_list(&f->call->calls->scratch, request->n_success + request->n_failure);
+    return answer;
+}
+
+static void *(*const answers[])(const struct found *f) = {[STATE_OP_RANGE] = answer_range,
+                                                          [STATE_OP_PUT] = answer_put,
+                                                          [STATE_OP_DELETE] = answer_delete,
+                                                          [STATE_OP_TXN] = answer_txn};
+
+/* ---- The answer to a transaction ---- */
+
+struct level {
+    const Etcd__TxnRequest *request;
+    Etcd__TxnResponse *answer;
+};
+
+static bool changes_keys(const struct answer_step *step)
+{
+    return step->type == STATE_OP_PUT || (step->type == STATE_OP_DELETE && step->count > 0);
+}
+
+/* Adds the answer to its level. A nested transaction begins the next level. */
+static void add_step(struct call *call, struct level *in, const struct answer_step *step,
+                     uint64_t revision)
+{
+    Etcd__RequestOp **ops = in->answer->succeeded ? in->request->success : in->request->failure;
+    Etcd__ResponseOp *answer = call_message(call, &etcd__response_op__descriptor);
+    const struct found f = {call, ops[in->answer->n_responses], *step,
+                            call_message(call, &etcd__response_header__descriptor)};
+
+    answer->response_case = (Etcd__ResponseOp__ResponseCase)f.op->request_case;
+    answer->response_txn = answers[step->type](&f); /* all members of the oneof share this place */
+    in->answer->responses[in->answer->n_responses++] = answer;
+    if (step->type == STATE_OP_TXN) {
+        in[1] = (struct level){f.op->request_txn, answer->response_txn};
+    } else {
+        f.header->revision = (int64_t)revision;
+    }
+}
+
+/* Operations before the first change have the revision before that of the transaction. */
+static void add_steps(struct call *call, Etcd__TxnResponse *answer)
+{
+    const struct state_answer *found = call->found;
+    struct level levels[STATE_DEPTH_MAX + 1] = {{call->op->request_txn, answer}};
+    uint32_t unchanged = 0;
+
+    while (unchanged < found->steps_count && !changes_keys(&found->steps[unchanged])) {
+        unchanged++;
+    }
+    for (uint32_t i = 0; i < found->steps_count; i++) {
+        bool is_before = i < unchanged && unchanged < found->steps_count;
+
+        add_step(call, &levels[found->steps[i].depth - 1], &found->steps[i],
+                 call->result.revision - is_before);
+    }
+}
+
+static bool is_txn(const struct call *call)
+{
+    return call->op->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN;
+}
+
+static void reply(struct call *call)
+{
+    if (call_failed(call)) {
+        return;
+    }
+    if (call->found->keys_count > STATE_EXAMINED_MAX + STATE_ELEMENTS_MAX) { /* a delete in parts */
+        call_end(call, API_APPLIED_TOO_LARGE);
+        return;
+    }
+    struct found f = {call,
+                      call->op,
+                      {.type = STATE_OP_TXN, .succeeded = call->result.succeeded},
+                      call_header(call, call->result.revision)};
+    if (!is_txn(call)) { /* a delete has a step for each part */
+        f.step = call->found->steps[0];
+        f.step.keys = call->found->keys_count;
+        f.step.count = f.step.type == STATE_OP_DELETE ? call->result.deleted : f.step.count;
+    }
+    void *answer = answers[f.step.type](&f);
+    if (is_txn(call)) {
+        add_steps(call, answer);
+    }
+    call_reply(call, answer);
+}
+
+/* ---- Running ---- */
+
+static void read_now(struct call *call)
+{
+    if (call->code == 0) {
+        answer_free(call->found);
+        call->found = mem_zalloc(sizeof *call->found);
+        state_read(call_state(call), call->txn->data, call->txn->size, &call->result, call->found);
+        call->code = call->result.code;
+    }
+    reply(call);
+}
+
+static void write_now(struct call *call)
+{
+    call->has_written = true;
+    call_write(call, blob_take(&call->txn), reply);
+}
+
+static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
+{
+    Etcd__RequestOp *op = pool_message(&call->requests.pool, &etcd__request_op__descriptor);
+    Etcd__TxnRequest single = ETCD__TXN_REQUEST__INIT;
+    struct compiled compiled;
+
+    op->request_case = kind;
+    op->request_txn = call_request(call); /* all members of the oneof share this place */
+    call->op = op;
+    single.n_success = 1;
+    single.success = &op;
+    enum api_failure failure =
+        compile_txn(is_txn(call) ? op->request_txn : &single, call->user, !is_txn(call), &compiled);
+    call->txn = compiled.txn;
+    if (failure) {
+        call_end(call, failure);
+    } else if (compiled.writes && compiled.needs_contest) {
+        call_sleep(call, REVOCATION_LEAD_MS, write_now);
+    } else if (compiled.writes) {
+        write_now(call);
+    } else if (compiled.is_serializable) {
+        read_now(call);
+    } else {
+        call_read(call, read_now);
+    }
+}
+
+void api_range(struct call *call)
+{
+    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE);
+}
+
+void api_put(struct call *call)
+{
+    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_PUT);
+}
+
+void api_delete(struct call *call)
+{
+    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE);
+}
+
+void api_txn(struct call *call)
+{
+    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_TXN);
+}
+
+/* ---- Compaction ---- */
+
+static void compact_now(struct call *call)
+{
+    const Etcd__CompactionRequest *request = call_request(call);
+
+    if (call_failed(call)) {
+        return;
+    }
+    call->result.revision = state_revision(call_state(call));
+    if (request->revision <= call->calls->compacted) {
+        call_end(call, API_COMPACTED);
+    } else if ((uint64_t)request->revision > call->result.revision) {
+        call_end(call, API_FUTURE);
+    } else {
+        call->calls->compacted = request->revision;
+        node_compact(call->calls->node, (uint64_t)request->revision);
+        call_reply_header(call);
+    }
+}
+
+void api_compact(struct call *call)
+{
+    if (user_is_confined(call->user)) {
+        call_end(call, API_DENIED);
+    } else {
+        call_read(call, compact_now);
+    }
+}

@@ -1,0 +1,12 @@
+/* base64.h - bytes as text (RFC 4648). Output is appended. Threads: any. */
+#ifndef RAFTD_BASE_BASE64_H
+#define RAFTD_BASE_BASE64_H
+
+#include "base/buf.h"
+
+void base64_encode(const void *data, size_t size, struct buf *out);
+/* Reads the standard and the URL-safe alphabet, padded or not, and skips line ends. False: the text
+ * is not base64, and nothing was appended. */
+bool base64_decode(const char *text, size_t size, struct buf *out);
+
+#endif

@@ -1,0 +1,88 @@
+#include "base/user_line.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define HASH_TAG "sha256:"
+
+static bool begins_comment(const char *word)
+{
+    return *word == '#' || *word == ';';
+}
+
+static bool is_word(const char *text, size_t size_max)
+{
+    for (const char *p = text; *p; p++) {
+        if ((uint8_t)*p <= ' ' || *p == 0x7f) {
+            return false;
+        }
+    }
+    return strlen(text) <= size_max && !begins_comment(text) && *text != '"' && *text != '\'';
+}
+
+const char *user_line_init(struct user *out, const char *name, const char *prefix)
+{
+    if (!*name || !is_word(name, USER_NAME_MAX) || strchr(name, ':')) {
+        return "the name is not valid; write 1 to 64 bytes without blanks and colons that do not "
+               "begin with a quote, # or ;";
+    }
+    if (!is_word(prefix, USER_PREFIX_MAX)) {
+        return "the prefix is not valid; write at most 480 bytes without blanks that do not begin "
+               "with a quote, # or ;";
+    }
+    memset(out, 0, sizeof *out);
+    memcpy(out->name, name, strlen(name) + 1);
+    memcpy(out->prefix, prefix, strlen(prefix) + 1);
+    return NULL;
+}
+
+static bool read_hash(const char *word, uint8_t hash[USER_HASH_SIZE])
+{
+    if (strncasecmp(word, HASH_TAG, strlen(HASH_TAG)) != 0) {
+        return false;
+    }
+    word += strlen(HASH_TAG);
+    if (strspn(word, "0123456789abcdefABCDEF") != (size_t)2 * USER_HASH_SIZE) {
+        return false;
+    }
+    for (size_t i = 0; i < USER_HASH_SIZE; i++, word += 2) {
+        hash[i] = (uint8_t)strtoul((const char[]){word[0], word[1], 0}, NULL, 16);
+    }
+    return *word == 0;
+}
+
+const char *user_line_read(char *line, struct user *out)
+{
+    const char *words[] = {"", "", "", ""};
+    char *rest = NULL;
+
+    memset(out, 0, sizeof *out);
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        const char *word = strtok_r(i ? NULL : line, " \t\r\n", &rest);
+
+        /* To take the prefix "#a" for a comment would give the user all keys. */
+        if (!word || (begins_comment(word) && (i != 2 || !word[1]))) {
+            break;
+        }
+        words[i] = word;
+    }
+    if (!*words[0]) {
+        return NULL;
+    }
+    const char *wrong = user_line_init(out, words[0], words[2]);
+    if (!read_hash(words[1], out->hash) || *words[3]) {
+        return "the line is not NAME sha256:HEX [PREFIX]; raftctl new-user prints such a line";
+    }
+    if (strcmp(words[2], "-") == 0) {
+        return "the prefix is the \"-\" that sha256sum prints after the hash; remove it";
+    }
+    return wrong;
+}
+
+void user_line_write(const struct user *user, struct buf *out)
+{
+    buf_printf(out, "%s " HASH_TAG, user->name);
+    buf_put_hex(out, user->hash, sizeof user->hash);
+    buf_printf(out, "%s%s", *user->prefix ? " " : "", user->prefix);
+}

@@ -1,0 +1,82 @@
+/* Opens the [api] port, and reads the files that say which clients it accepts. */
+#include "base/err.h"
+#include "base/log.h"
+#include "raftd/internal.h"
+
+enum { SOCKET_MODE = 0660 };
+
+void server_access_done(struct server_access *access)
+{
+    users_free(access->users);
+    tls_context_unref(access->tls);
+    *access = (struct server_access){0};
+}
+
+int server_access_load(const struct config *files, const struct config *config, const char *path,
+                       struct buf *errors, struct server_access *out)
+{
+    *out = (struct server_access){0};
+    int code = config->api_users[0] ? users_load(config->api_users, errors, &out->users) : 0;
+
+    if (code == 0 && config->api_https) {
+        code = server_certs_load(files->tls_cert[0] ? files : config, config, config->api_client_ca,
+                                 path, errors, &out->tls);
+    }
+    if (code) {
+        server_access_done(out);
+    }
+    return code;
+}
+
+bool server_access_take(struct server *s, struct server_access *access)
+{
+    bool changed = access->users && api_set_users(s->api, access->users);
+
+    access->users = NULL;
+    api_set_tls(s->api, access->tls);
+    server_access_done(access);
+    return changed;
+}
+
+/* Sockets from systemd replace the addresses, which they occupy. */
+static int find_sockets(const struct server *s, struct http_listen *out, struct buf *errors)
+{
+    const struct config_addresses *listen = &s->config->api_listen;
+
+    *out = (struct http_listen){.file = {.option = "[api] listen", .mode = SOCKET_MODE}};
+    out->file.group_set = admin_group(s->admin, &out->file.group);
+    out->fds_count = systemd_sockets("api", out->fds, HTTP_LISTEN_MAX);
+    for (; out->fds_count == 0 && out->count < listen->count; out->count++) {
+        out->addresses[out->count] = listen->items[out->count];
+    }
+    if (out->fds_count > 0 && listen->count == 0) {
+        buf_put_str(errors, "raftd-api.socket is active, but [api] listen is not set; write its "
+                            "address there, or run: systemctl disable --now raftd-api.socket");
+        return -RD_ECONFIG;
+    }
+    return 0;
+}
+
+int server_api_open(struct server *s)
+{
+    const struct config *c = s->config;
+    struct api_config config = {.is_open = config_api_may_be_remote(c),
+                                .streams_max = (uint32_t)c->api_max_streams,
+                                .election_timeout_ms = (uint32_t)c->election_timeout_ms,
+                                .id = c->node_id,
+                                .seed = prng_next(&s->lease_ids)};
+    struct server_access access;
+    struct buf errors = BUF_INIT;
+
+    if (find_sockets(s, &config.listen, &errors) ||
+        server_access_load(c, c, s->source->path, &errors, &access)) {
+        log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
+        buf_done(&errors);
+        return -RD_ECONFIG;
+    }
+    config.users = access.users;
+    config.tls = access.tls;
+    int code = api_open(s->base, s->node, &config, &s->api);
+    tls_context_unref(access.tls);
+    return code;
+}
