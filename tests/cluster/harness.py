@@ -5,6 +5,7 @@ other. The tests use the programs that people use: raftd and raftctl. The build 
 (default: build/ of this repository). RAFTD_TEST_SLOWDOWN multiplies every deadline and the usual timing of
 Raft, because sanitizers make the programs several times slower.
 """
+import contextlib
 import ctypes
 import http.client
 import json
@@ -71,7 +72,7 @@ class Answer(NamedTuple):
 Found = TypeVar("Found")
 
 
-def wait_until(predicate: Callable[[], Found | None], seconds: float, what: str) -> Found:
+def wait_until(predicate: Callable[[], Found | None], seconds: float, what: str, poll_s: float = POLL_S) -> Found:
     """Poll until the predicate returns a true value, and return that value. After `seconds` (times
     the slowdown), raises an AssertionError with `what` and the last value."""
     end = time.monotonic() + seconds * SLOWDOWN
@@ -81,7 +82,7 @@ def wait_until(predicate: Callable[[], Found | None], seconds: float, what: str)
             return last
         if time.monotonic() > end:
             raise AssertionError(f"not within {seconds * SLOWDOWN:g} s: {what}; last: {last!r}")
-        time.sleep(POLL_S)
+        time.sleep(poll_s)
 
 
 def _is_free(address, port):
@@ -140,6 +141,18 @@ def enter_network(pid):
     code = _libc.setns(fd, 0)
     os.close(fd)
     assert code == 0, f"cannot enter the network namespace of process {pid}"
+
+
+@contextlib.contextmanager
+def new_network():
+    """This thread, and the processes that it starts, use a new network namespace that has only loopback."""
+    with open("/proc/thread-self/ns/net", "rb") as before:
+        assert _libc.unshare(0x40000000) == 0, "cannot make a network namespace"  # CLONE_NEWNET
+        try:
+            subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+            yield
+        finally:
+            assert _libc.setns(before.fileno(), 0) == 0, "cannot leave the network namespace"
 
 
 class UnixHTTPConnection(http.client.HTTPConnection):

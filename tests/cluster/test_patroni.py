@@ -1,0 +1,157 @@
+"""Debian's Patroni, PostgreSQL and vip-manager run on the [api] port, unmodified."""
+import contextlib
+import hashlib
+import json
+import signal
+import subprocess
+
+import pytest
+
+import etcd
+from databases import LEADER_KEY, Databases, eventually
+from gateway import Client, b64
+from harness import WITH_PARENT, new_network
+from shaped import can_make_namespaces
+
+USER, SECRET = "patroni", "0123456789abcdef0123456789abcdef01234567"
+VIP = "10.77.1.1"
+
+
+@pytest.fixture
+def guarded(make_cluster):
+    """Three nodes with one user, which may use only Patroni's keys."""
+    cluster = make_cluster(3, api=True)
+    users = cluster.options["api.users"] = cluster.dir / "users"
+    users.touch(0o600)
+    users.write_text(f"{USER} sha256:{hashlib.sha256(SECRET.encode()).hexdigest()} /service/\n")
+    return cluster.formed()
+
+
+@pytest.fixture
+def own_network():
+    if not can_make_namespaces():
+        pytest.skip("this user cannot make network namespaces")
+    with new_network():
+        yield
+
+
+def hosts(cluster):
+    return {"hosts": [node.api for node in cluster]}
+
+
+def login(cluster):
+    return {**hosts(cluster), "username": USER, "password": SECRET}
+
+
+def ask(cluster, call, request):
+    """Retries, because a loaded machine can cause an election at any time."""
+    with Client(cluster.running()[0].api, {"Authorization": "Basic " + b64(f"{USER}:{SECRET}")}) as client:
+        return eventually(lambda: (answer := client.call(call, request)).status == 200 and answer.obj, call)
+
+
+def leader_key(cluster):
+    return ask(cluster, "kv/range", {"key": b64(LEADER_KEY)})["kvs"][0]
+
+
+def started(database):
+    """Changes if Patroni demotes the primary, even for a moment, because that restarts PostgreSQL."""
+    return eventually(lambda: database.sql("select pg_postmaster_start_time()"), f"{database.name} answers")
+
+
+def wait_for_renewal(cluster, lease):
+    left = []
+
+    def has_grown():
+        left.append(int(ask(cluster, "lease/timetolive", {"ID": lease}).get("TTL", 0)))
+        return left[-1] > min(left)
+    eventually(has_grown, "the primary renews its lease")
+
+
+def wait_for_watches(databases, mark):
+    """Change the configuration. Each Patroni learns that from its watch, and stores it in a file."""
+    databases.all[0].patronictl("edit-config", "--set", f"mark={mark}", "--force", "--quiet")
+    eventually(lambda: all(mark in (database.data / "patroni.dynamic.json").read_text() for database in databases),
+               f"each Patroni sees a change after: {mark}")
+
+
+def faults(cluster):
+    """Causes one fault after the other, and yields their names."""
+    killed = cluster.leader()
+    killed.kill()
+    yield "leader killed"
+    killed.start()
+    eventually(lambda: cluster.leader().ctl("step-down").code == 0, "the leader hands over")
+    yield "leader handed over"
+    for node in cluster:
+        node.restart()
+        yield f"n{node.id} restarted"
+
+
+def test_the_primary_changes_only_on_request_or_when_it_dies(guarded):
+    with Databases(3, login(guarded)) as databases:
+        databases.start()
+        primary = databases.switch_over()
+        key, since = leader_key(guarded), started(primary)
+        assert key["value"] == b64(primary.name)
+        for fault in faults(guarded):
+            guarded.leader()
+            wait_for_watches(databases, fault)
+            wait_for_renewal(guarded, key["lease"])
+            assert (databases.primary(), leader_key(guarded), started(primary)) == (primary, key, since), fault
+
+        primary.kill()
+        assert b64(databases.primary().name) == leader_key(guarded)["value"]
+
+
+@contextlib.contextmanager
+def vip_manager(database, node):
+    """It manages the address on a bridge without ports, which has the name of the database."""
+    subprocess.run(["ip", "link", "add", database.name, "up", "type", "bridge"], check=True)
+    subprocess.run(["ip", "address", "add", f"10.77.0.{node.id}/32", "dev", database.name], check=True)
+    with subprocess.Popen([*WITH_PARENT, "vip-manager", f"--ip={VIP}", "--netmask=32", f"--interface={database.name}",
+                           f"--trigger-key={LEADER_KEY}", f"--trigger-value={database.name}", "--dcs-type=etcd",
+                           f"--dcs-endpoints=http://{node.api}", f"--etcd-user={USER}",
+                           f"--etcd-password={SECRET}"]) as process:
+        try:
+            yield
+        finally:
+            process.kill()
+
+
+def wait_for_address(database):
+    def holders():
+        links = json.loads(subprocess.check_output(["ip", "-json", "address"]))
+        return [link["ifname"] for link in links if any(found["local"] == VIP for found in link["addr_info"])]
+    eventually(lambda: holders() == [database.name], f"only {database.name} has the address")
+
+
+def test_vip_manager_follows_the_primary(own_network, guarded):
+    with Databases(2, login(guarded)) as databases, contextlib.ExitStack() as managers:
+        for database, node in zip(databases.all, guarded):
+            managers.enter_context(vip_manager(database, node))
+        wait_for_address(databases.start())
+        primary = databases.switch_over()
+        wait_for_address(primary)
+        primary.kill()
+        wait_for_address(databases.primary())
+
+
+def test_patroni_moves_from_etcd_while_postgresql_runs(api_trio):
+    """The procedure of docs/etcd.md."""
+    with etcd.Cluster(1) as old, Databases(2, hosts(old.formed())) as databases:
+        primary = databases.start()
+        since = [started(database) for database in databases]
+        primary.patronictl("pause", "--wait")
+        eventually(lambda: all("pause" in (database.data / "patroni.dynamic.json").read_text()
+                               for database in databases), "each Patroni has stored the pause")
+        databases.etcd3 = hosts(api_trio)
+        for database in sorted(databases, key=lambda database: database is not primary):
+            database.end_patroni(signal.SIGTERM)
+            database.start()
+            eventually(lambda: database.get("/config").get("pause") and primary.get("/leader"),
+                       f"{database.name} uses raftd")
+        old[1].kill()
+        primary.patronictl("resume", "--wait")
+        assert databases.primary() is primary
+        assert [started(database) for database in databases] == since
+        databases.switch_over()
