@@ -1,14 +1,16 @@
-"""The load of `raftctl bench` on etcd, for comparison.
+"""The load of `raftctl bench` in etcd's protocols, gRPC and JSON.
 
-The load comes from h2load, which sends etcd's own gRPC requests and needs less of the processor than etcd's
-clients. Debian has both programs: etcd-server and nghttp2-client.
+The load comes from h2load, which needs less of the processor than etcd's clients.
+Debian has both programs: etcd-server and nghttp2-client.
 """
+import json
 import pathlib
 import shutil
 import subprocess
 
-from gateway import Client
+from gateway import Client, b64
 
+KEY = b"raftd-bench/key"
 CONNECTIONS_MAX = 8  # as `raftctl bench`
 NEEDED = {"etcd": "etcd-server", "h2load": "nghttp2-client"}
 
@@ -26,7 +28,7 @@ def field(number: int, data: bytes) -> bytes:
 
 def request(op: str, size: int) -> tuple[str, bytes]:
     """Method and gRPC message of a put or a linearizable get."""
-    message = field(1, b"raftd-bench/key")
+    message = field(1, KEY)
     if op == "put":
         message += field(2, b"x" * size)
     return {"put": "Put", "get": "Range"}[op], b"\0" + len(message).to_bytes(4, "big") + message
@@ -37,21 +39,36 @@ def revision(address: str) -> int:
         return int(client.ok("maintenance/status")["header"]["revision"])
 
 
-def load(work: pathlib.Path, address: str, op: str, clients: int, size: int, seconds: float) -> dict[str, int]:
+def percentiles(times_us: list[int]) -> dict[str, int]:
+    times = sorted(times_us)
+    return {"p50_us": times[len(times) // 2], "p99_us": times[len(times) * 99 // 100], "max_us": times[-1]}
+
+
+def run(work: pathlib.Path, address: str, op: str, body: bytes, seconds: float, words: list[str]) -> dict[str, int]:
     """As `raftctl bench --json`: ops_per_s, p50_us, p99_us, max_us, errors."""
-    method, message = request(op, size)
     data, log = work / "request", work / "h2load.log"
-    data.write_bytes(message)
+    data.write_bytes(body)
     log.unlink(missing_ok=True)
-    connections = min(clients, CONNECTIONS_MAX)
     before = revision(address)
-    subprocess.run(["h2load", "-D", str(seconds), "-c", str(connections), "-m", str(clients // connections),
-                    "-H", "content-type: application/grpc", "-H", "te: trailers", "-d", str(data),
-                    f"--log-file={log}", f"http://{address}/etcdserverpb.KV/{method}"],
-                   check=True, stdout=subprocess.DEVNULL)
-    after = revision(address)
-    times = sorted(int(line.split()[2]) for line in log.read_text().splitlines())
-    # gRPC reports errors with HTTP status 200; etcd counts what it has written.
-    errors = max(0, len(times) - (after - before)) if op == "put" else 0
-    return {"ops_per_s": int(len(times) / seconds), "p50_us": times[len(times) // 2],
-            "p99_us": times[len(times) * 99 // 100], "max_us": times[-1], "errors": errors}
+    subprocess.run(["h2load", "-D", str(seconds), "-d", str(data), f"--log-file={log}", *words], check=True,
+                   stdout=subprocess.DEVNULL)
+    rows = [line.split() for line in log.read_text().splitlines()]
+    # gRPC reports errors with HTTP status 200; the revision counts what was written.
+    good = revision(address) - before if op == "put" else sum(row[1] == "200" for row in rows)
+    return {"ops_per_s": int(len(rows) / seconds), **percentiles([int(row[2]) for row in rows]),
+            "errors": max(0, len(rows) - good)}
+
+
+def load_grpc(work: pathlib.Path, address: str, op: str, clients: int, size: int, seconds: float) -> dict[str, int]:
+    method, message = request(op, size)
+    connections = min(clients, CONNECTIONS_MAX)
+    return run(work, address, op, message, seconds,
+               ["-c", str(connections), "-m", str(clients // connections), "-H", "content-type: application/grpc",
+                "-H", "te: trailers", f"http://{address}/etcdserverpb.KV/{method}"])
+
+
+def load_json(work: pathlib.Path, address: str, op: str, clients: int, size: int, seconds: float) -> dict[str, int]:
+    """Each client has one HTTP/1.1 connection."""
+    call, fields = ("put", {"value": b64(b"x" * size)}) if op == "put" else ("range", {})
+    return run(work, address, op, json.dumps({"key": b64(KEY), **fields}).encode(), seconds,
+               ["--h1", "-c", str(clients), f"http://{address}/v3/kv/{call}"])
