@@ -32,7 +32,8 @@ class Node:
     def start(self, wait: bool = True) -> "Node":
         """etcd answers only when a majority runs. Until then, start nodes with wait=False."""
         assert not self.is_running(), f"etcd n{self.id} runs already"
-        command = [*WITH_PARENT, "etcd", f"--name=n{self.id}", f"--data-dir={self.cluster.dir}/n{self.id}",
+        command = [*WITH_PARENT, *self.cluster.wrapper, "etcd", f"--name=n{self.id}",
+                   f"--data-dir={self.cluster.dir}/n{self.id}",
                    "--initial-cluster=" + ",".join(f"n{node.id}={node.peer_url}" for node in self.cluster),
                    f"--listen-peer-urls={self.peer_url}", f"--initial-advertise-peer-urls={self.peer_url}",
                    f"--listen-client-urls=http://{self.api}", f"--advertise-client-urls=http://{self.api}",
@@ -101,6 +102,7 @@ class Cluster:
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="raftd-etcd-", dir=base))
         self.address = free_address()
         self.flags = flags
+        self.wrapper: Sequence[str] = ()  # a command that becomes etcd
         ports = free_ports(self.address, 2 * count)
         self.nodes = [Node(self, i + 1, ports[i], ports[count + i]) for i in range(count)]
 
