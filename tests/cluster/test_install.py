@@ -36,6 +36,7 @@ def test_all_files_are_installed(installed):
     prefix = prefix_of(installed)
     for path in ("sbin/raftd", "bin/raftctl", "lib/systemd/system/raftd.service",
                  "lib/systemd/system/raftd-wait-online.service", "lib/systemd/system/raftd-follow.service",
+                 "lib/systemd/system/raftd-api.socket", "share/man/man7/raftd-api.7",
                  "lib/sysusers.d/raftd.conf", "share/raftd/raftd.conf", "share/man/man8/raftd.8",
                  "share/man/man1/raftctl.1", "share/man/man5/raftd.conf.5", "share/man/man7/raftd-http.7",
                  "share/man/man7/raftd-recovery.7", "share/bash-completion/completions/raftctl",

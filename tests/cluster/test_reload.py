@@ -24,6 +24,8 @@ OTHER = {
     "storage.history_bytes": "1M",
     "admin.socket": "/run/raftd/other.sock", "admin.mode": "0600", "admin.group": "daemon",
     "http.listen": "127.0.0.1:17403", "http.max_watchers": 3, "http.https": "yes",
+    "api.listen": "127.0.0.1:17404", "api.advertise": "http://other:2379", "api.https": "yes",
+    "api.client_ca": "/etc/other.ca", "api.users": "/etc/other.users", "api.open": "yes", "api.max_streams": 3,
     "tls.cert": "other.crt", "tls.key": "other.key", "tls.ca": "other.ca",
     "tls.optional": "yes", "log.level": "debug", "log.format": "json",
 }
@@ -79,12 +81,14 @@ def test_every_option(node):
         elif key == "cluster.member":
             value = value.format(address=node.address)
         options = {key: value}
+        if key == "api.client_ca":  # it is valid only with HTTPS
+            options["api.https"] = "yes"
         mark = node.log_mark()
         told = reloaded(node, options)
         head, other = ("changed", "needs_restart") if key in taken else ("needs_restart", "changed")
         assert key in told[head] and told[other] == [], (key, told)
         # If the default of a key is another key, both change.
-        assert set(told[head]) - {key} <= ({"node.advertise"} if key == "node.listen" else set()), (key, told)
+        assert set(told[head]) - set(options) <= ({"node.advertise"} if key == "node.listen" else set()), (key, told)
         if key in taken:
             assert f"reloaded changed={key} " in node.logged_since(mark)
             assert reloaded(node, {})["changed"] == [key], "the old value is reloaded"

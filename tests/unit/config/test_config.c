@@ -439,7 +439,8 @@ static void the_installed_file_shows_every_key(void **state)
             buf_put_u8(&bare, (uint8_t)*p);
         }
     }
-    struct config c = load_good(buf_str(&bare), NULL);
+    const char *const for_client_ca[] = {"api.https=yes", NULL};
+    struct config c = load_good(buf_str(&bare), for_client_ca);
     assert_int_equal(c.members_count, 3);
     assert_string_equal(c.advertise, c.members[0].address);
     buf_done(&bare);
