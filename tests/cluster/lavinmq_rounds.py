@@ -11,6 +11,7 @@ These findings fail the run on raftd, and are only counted on etcd:
   - a node hangs: in the end it does not serve or follow, or no longer renews, observes or campaigns
   - a clean stop leaves no leader, although the revocation was sent before the in-sync write.
 Reports the longest time without a confirmed message in each round. Without an interruption, that is 0.1 s.
+LavinMQ rounds this time up to whole seconds, so the mean time from the event to the next victory is shown, too.
 Exit status: 0 if all checks passed, 1 if one failed. The build under test is RAFTD_BUILD (default: build/).
 """
 import argparse
@@ -174,6 +175,7 @@ class Brokers:
 @dataclasses.dataclass
 class Outcome:
     silences: list[float] = dataclasses.field(default_factory=list)  # of each round
+    elections: list[float] = dataclasses.field(default_factory=list)  # from the event to the first victory
     remarks: list[str] = dataclasses.field(default_factory=list)
     violations: list[str] = dataclasses.field(default_factory=list)
 
@@ -274,6 +276,7 @@ class Rounds:
         began = time.monotonic()
         self.settle(since, scenario.happen(self))
         self.outcome.silences.append(self.brokers.longest_silence(began))
+        self.outcome.elections += [event.at - began for event in self.brokers.events("wins", began)[:1]]
 
     def run(self, scenario: "Scenario", rounds: int) -> None:
         try:
@@ -348,10 +351,13 @@ def plan(options: argparse.Namespace) -> Iterable[Job]:
 
 def describe(outcomes: list[Outcome]) -> str:
     silences = [seconds for outcome in outcomes for seconds in outcome.silences]
+    elections = [seconds for outcome in outcomes for seconds in outcome.elections]
     findings = collections.Counter(text for outcome in outcomes for text in outcome.remarks + outcome.violations)
     times = f"{len(silences)} rounds"
     if silences:
         times += f", {min(silences):.1f}-{max(silences):.1f} s, mean {statistics.mean(silences):.2f} s"
+    if elections:
+        times += f", elected after {statistics.mean(elections):.2f} s"
     return "; ".join([times, *(f"{count} x {text}" for text, count in sorted(findings.items()))])
 
 
