@@ -78,9 +78,20 @@ void http_server_drain(struct http_server *h)
     listen_stop(h);
 }
 
+static struct tunnels_stats tunnels_of(const struct http_server *h)
+{
+    struct tunnels_stats stats = {0};
+
+    if (h->tunnels) {
+        tunnels_stats_get(h->tunnels, &stats);
+    }
+    return stats;
+}
+
+/* A tunnel still has the end of the answer when its connection is closed. */
 bool http_server_is_drained(const struct http_server *h)
 {
-    return h->conns_count == 0;
+    return h->conns_count == 0 && tunnels_of(h).leaving == 0;
 }
 
 void http_server_turn(struct http_server *h, mono_ms now)
@@ -104,14 +115,9 @@ mono_ms http_server_due(const struct http_server *h)
 
 void http_server_stats(const struct http_server *h, struct http_stats *out)
 {
-    struct tunnels_stats tunnels = {0};
-
-    if (h->tunnels) {
-        tunnels_stats_get(h->tunnels, &tunnels);
-    }
     *out = (struct http_stats){.requests = h->requests,
                                .refused = h->refused,
                                .cut_off = h->cut_off,
-                               .refused_tls = tunnels.refused,
+                               .refused_tls = tunnels_of(h).refused,
                                .connections = h->conns_count};
 }
