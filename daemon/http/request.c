@@ -184,9 +184,20 @@ void http_cut(struct http_request *r)
 
 /* ---- Streams ---- */
 
+/* HTTP/1.0 has no chunks. To keep such a connection, libevent would announce an empty body. */
+static void ignore_keep_alive(struct http_request *r)
+{
+    const char *wish = http_header(r, "Connection");
+
+    if (wish && evutil_ascii_strcasecmp(wish, "close") != 0) {
+        (void)evhttp_remove_header(evhttp_request_get_input_headers(r->req), "Connection");
+    }
+}
+
 void http_stream_begin(struct http_request *r, const char *type)
 {
     if (r->req) {
+        ignore_keep_alive(r);
         conn_streams(r->conn);
         put_headers(r, type);
         evhttp_send_reply_start(r->req, 200, "OK");
