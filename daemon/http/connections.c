@@ -7,7 +7,10 @@
  * with a watermark calls it again at once, without end. */
 #include "http/server_internal.h"
 
+#include <string.h>
+
 #include "base/check.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "net/tunnel.h"
 
@@ -57,6 +60,20 @@ static void set_received(struct http_conn *c, size_t size)
     c->received = size;
 }
 
+/* A gRPC client shows its user only a time-out. */
+static void notice_http2(struct http_server *h, struct evbuffer *input)
+{
+    static const char preface[] = "PRI * HTTP/2.0";
+    char first[sizeof preface] = "";
+
+    (void)evbuffer_copyout(input, first, sizeof first - 1);
+    if (!h->has_seen_http2 && strcmp(first, preface) == 0) {
+        h->has_seen_http2 = true;
+        log_warning("http", "refused a client that speaks HTTP/2 or gRPC, as etcdctl does",
+                    LOG_STR("do", "use raftctl, or JSON over HTTP/1.1"));
+    }
+}
+
 static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info, void *conn)
 {
     struct http_conn *c = conn;
@@ -67,6 +84,9 @@ static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info
     if (c->http->config.body_max && c->patience_ms > HTTP_REQUEST_MS) { /* no longer idle */
         c->patience_ms = HTTP_REQUEST_MS;
         c->due = 0;
+    }
+    if (c->received == 0) {
+        notice_http2(c->http, input);
     }
     set_received(c, c->received + info->n_added);
     c->takes += info->n_deleted > 0;
@@ -289,13 +309,21 @@ static bool is_overdue(struct http_conn *c)
     return owes && c->http->now >= c->due;
 }
 
+/* With a full buffer nothing is read, so the request would stay open after its client has left. */
+static bool hides_its_end(const struct http_conn *c)
+{
+    return c->http->config.body_max && (c->phase == CONN_WAITS || c->phase == CONN_STREAMS) &&
+           bufferevent_get_enabled(c->bev) & EV_READ &&
+           evbuffer_get_length(bufferevent_get_input(c->bev)) >= READ_AHEAD_MAX;
+}
+
 static void sweep_one(struct http_conn *c)
 {
     struct http_server *h = c->http;
 
     if (is_let_go(c)) {
         conn_free(c);
-    } else if (c->excess == HTTP_TOO_GREEDY) {
+    } else if (c->excess == HTTP_TOO_GREEDY || hides_its_end(c)) {
         h->refused++;
         conn_hang_up(c);
     } else if (excess_of(c, 0) && c->excess) { /* earlier refusals may have made room */
