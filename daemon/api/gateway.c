@@ -156,7 +156,8 @@ static path_server *server_of(const struct exchange *x)
     if (strcmp(path, "/version") == 0) {
         return serve_version;
     }
-    return strcmp(path, "/health") == 0 ? serve_health : NULL;
+    bool is_haproxy = http_method(x->request) == HTTP_OPTIONS && strcmp(path, "/") == 0;
+    return is_haproxy || strcmp(path, "/health") == 0 ? serve_health : NULL;
 }
 
 static void serve(struct gateway *g, struct exchange *x)
