@@ -77,6 +77,12 @@ def api_trio(make_cluster):
     return make_cluster(3, api=True).formed()
 
 
+@pytest.fixture
+def api_node(make_cluster):
+    """The only node of a cluster, with an [api] port."""
+    return make_cluster(1, api=True, options=harness.CALM).formed()[1]
+
+
 def unmoved(cluster):
     """For a fixture: at the end, the cluster has the same leader and term as at the start, and it
     works."""

@@ -95,3 +95,22 @@ class Stream:
             self.pending += piece
         line, _, self.pending = self.pending.partition(b"\n")
         return json.loads(line) if line else None
+
+
+def named(key: str, **fields: Any) -> Json:
+    """A request for this key."""
+    return {"key": b64(key), **fields}
+
+
+def failure(answer: HTTPAnswer) -> tuple[int, str]:
+    """The status and the text of an error, without "etcdserver: "."""
+    assert answer.status != 200, answer.text[:200]
+    error = answer.obj["error"]
+    return answer.status, (error if isinstance(error, str) else error["message"]).removeprefix("etcdserver: ")
+
+
+def watching(client: Client, key: str, **fields: Any) -> Stream:
+    """A watch that the server has created."""
+    stream = client.stream("watch", {"create_request": named(key, **fields)})
+    assert stream.next()["result"]["created"]
+    return stream

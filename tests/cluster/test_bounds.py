@@ -13,7 +13,7 @@ S7 certificates                 test_tls.py: test_a_dialler_is_refused, test_an_
                                 authority, expired, another node, another cluster
 S8 absurd numbers of a member   here; the rule in tests/golden/rule-an-absurd-term.txt
 
-test_peer_port.py has unknown processes that send a hello.
+test_peer_port.py has unknown processes that send a hello. test_api_bounds.py has the [api] port.
 """
 import concurrent.futures
 import os
