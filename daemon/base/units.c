@@ -251,8 +251,11 @@ void units_size_text(uint64_t bytes, char *text, size_t text_size)
 
 bool units_is_loopback(const char *address)
 {
-    static const char *const local[] = {"127.", "localhost:", "[::1]:"};
+    static const char *const local[] = {"localhost:", "[::1]:"};
 
+    if (strncmp(address, "127.", strlen("127.")) == 0) { /* a host name can begin like that */
+        return address[strspn(address, "0123456789.")] == ':';
+    }
     for (size_t i = 0; i < sizeof local / sizeof local[0]; i++) {
         if (strncmp(address, local[i], strlen(local[i])) == 0) {
             return true;
