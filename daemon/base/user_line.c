@@ -31,6 +31,9 @@ const char *user_line_init(struct user *out, const char *name, const char *prefi
         return "the prefix is not valid; write at most 480 bytes without blanks that do not begin "
                "with a quote, # or ;";
     }
+    if (strcmp(prefix, "-") == 0) {
+        return "the prefix is the \"-\" that sha256sum prints after the hash; remove it";
+    }
     memset(out, 0, sizeof *out);
     memcpy(out->name, name, strlen(name) + 1);
     memcpy(out->prefix, prefix, strlen(prefix) + 1);
@@ -73,9 +76,6 @@ const char *user_line_read(char *line, struct user *out)
     const char *wrong = user_line_init(out, words[0], words[2]);
     if (!read_hash(words[1], out->hash) || *words[3]) {
         return "the line is not NAME sha256:HEX [PREFIX]; raftctl new-user prints such a line";
-    }
-    if (strcmp(words[2], "-") == 0) {
-        return "the prefix is the \"-\" that sha256sum prints after the hash; remove it";
     }
     return wrong;
 }

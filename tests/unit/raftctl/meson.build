@@ -8,9 +8,9 @@ endforeach
 # raftctl itself, against a process that speaks the admin protocol and fails on request.
 raftctl_fake = executable('fake_raftd', 'fake_raftd.c', dependencies: [base, wire],
   include_directories: inc, c_args: warnings)
-foreach file : ['commands', 'changes', 'client', 'batch', 'watch', 'bench', 'exec']
+foreach file : ['commands', 'changes', 'client', 'batch', 'watch', 'bench', 'exec', 'new_user']
   test('raftctl/' + file,
     executable('test_raftctl_' + file, 'test_' + file + '.c', 'harness.c',
-      dependencies: [raftctl, cmocka], include_directories: inc, c_args: warnings),
+      dependencies: [raftctl, libmd, cmocka], include_directories: inc, c_args: warnings),
     args: [raftctl_exe, raftctl_fake], timeout: 120)
 endforeach
