@@ -263,11 +263,15 @@ void leases_serve(struct node *n)
             l->asks[kept++] = ask;
             continue;
         }
+        bool renews = false;
         for (uint32_t k = 0; k < ask.items->count; k++) {
             answer_item(n, &ask.items->items[k]);
+            renews |= ask.items->items[k].keep;
         }
         ask.items->is_reply = true;
-        share_reply(n, &ask);
+        if (renews) {
+            share_reply(n, &ask);
+        }
         *output_send(n, ask.from) = (struct peer_msg){.type = PEER_LEASES, .leases = ask.items};
     }
     l->asks_count = kept;

@@ -423,6 +423,77 @@ static void a_new_leader_times_more_than_8192_leases(void **state)
     assert_non_null(state_lease(state_at(g, leader), 8199));
 }
 
+/* ---- Members with an [api] port ---- */
+
+static void open_port(raft_id id, struct node_config *c)
+{
+    c->api_url[0] = id == 4 ? 0 : 'u';
+}
+
+/* Node 4 has no port. The leases 1 and 2 exist. */
+static struct rig *cluster_with_ports(void **state)
+{
+    struct rig *g = cluster(state, 4, 1);
+
+    g->configure = open_port;
+    for (raft_id id = 1; id <= 4; id++) {
+        rig_restart(g, id);
+    }
+    for (raft_id id = 2; id <= 4; id++) {
+        assert_code(add(g, 1, id), 0);
+    }
+    grant(g, 1);
+    grant(g, 2);
+    rig_run(g, 500);
+    return g;
+}
+
+static void members_with_a_port_hear_of_each_renewal(void **state)
+{
+    struct rig *g = cluster_with_ports(state);
+
+    for (raft_id via = 1; via <= 4; via++) {
+        mono_ms asked = g->now;
+
+        succeeds(g, renew(g, via, 1));
+        rig_run(g, 10);
+        for (raft_id id = 1; id <= 3; id++) {
+            assert_in_range(node_lease_lasts_until(g->nodes[id], 1), asked + TTL_MS,
+                            g->now + TTL_MS);
+            assert_int_equal(node_lease_lasts_until(g->nodes[id], 2), 0);
+        }
+        assert_int_equal(node_lease_lasts_until(g->nodes[4], 1), 0);
+    }
+    succeeds(g, submit(g, 2, revocation_of(1)));
+    assert_int_equal(node_lease_lasts_until(g->nodes[2], 1), 0);
+}
+
+static bool drop_copies(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    return to > 2 && drop_leases(g, from, to, msg);
+}
+
+static void only_renewals_are_shared(void **state)
+{
+    struct rig *g = cluster_with_ports(state);
+
+    g->drop = drop_copies;
+    succeeds(g, ask_times(g, 2, 2));
+    assert_int_equal(g->dropped, 0);
+    succeeds(g, renew(g, 2, 1));
+    assert_int_equal(g->dropped, 1);
+}
+
+/* Both requests are the first of their node, so they have the same number. */
+static void a_shared_reply_answers_no_request(void **state)
+{
+    struct rig *g = cluster_with_ports(state);
+    uint64_t first = renew(g, 2, 1), second = renew(g, 3, 2);
+
+    assert_int_equal(item_of(g, first).id, 1);
+    assert_int_equal(item_of(g, second).id, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -449,6 +520,9 @@ int main(void)
         rig_test(a_low_disk_allows_revocations_and_refuses_grants),
         rig_test(a_refused_revocation_is_proposed_again),
         rig_test(a_new_leader_times_more_than_8192_leases),
+        rig_test(members_with_a_port_hear_of_each_renewal),
+        rig_test(only_renewals_are_shared),
+        rig_test(a_shared_reply_answers_no_request),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
