@@ -248,6 +248,33 @@ static void test_a_full_manager_does_not_block_us(void **state)
     systemd_done(&s);
 }
 
+static void pass_sockets(pid_t to, const char *count, const char *names)
+{
+    char pid[16];
+
+    (void)snprintf(pid, sizeof pid, "%d", (int)to);
+    assert_int_equal(setenv("LISTEN_PID", pid, 1), 0);
+    assert_int_equal(setenv("LISTEN_FDS", count, 1), 0);
+    assert_int_equal(names ? setenv("LISTEN_FDNAMES", names, 1) : unsetenv("LISTEN_FDNAMES"), 0);
+}
+
+static void test_sockets_are_found_by_name(void **state)
+{
+    int fds[3];
+
+    (void)state;
+    pass_sockets(getpid(), "5", "ap:api::apis:api:api");
+    assert_int_equal(systemd_sockets("api", fds, 3), 2);
+    assert_true(fds[0] == 4 && fds[1] == 7);
+    assert_int_equal(systemd_sockets("api", fds, 1), 1);
+    pass_sockets(getpid(), "3", "api");
+    assert_int_equal(systemd_sockets("api", fds, 3), 1);
+    pass_sockets(getpid() + 1, "1", "api");
+    assert_int_equal(systemd_sockets("api", fds, 3), 0);
+    pass_sockets(getpid(), "1", NULL);
+    assert_int_equal(systemd_sockets("api", fds, 3), 0);
+}
+
 #define SYSTEMD_TEST(t) cmocka_unit_test_setup_teardown(t, setup, teardown)
 
 int main(void)
@@ -262,6 +289,7 @@ int main(void)
         SYSTEMD_TEST(test_watchdog_of_another_process),
         SYSTEMD_TEST(test_no_process_listens),
         SYSTEMD_TEST(test_a_full_manager_does_not_block_us),
+        SYSTEMD_TEST(test_sockets_are_found_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

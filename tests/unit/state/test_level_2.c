@@ -504,6 +504,29 @@ static void a_state_continues_in_another_cluster(void **unused)
     assert_true(r.deleted == 1 && r.revision == 1005);
 }
 
+static void compaction_drops_only_earlier_revisions(void **unused)
+{
+    struct state_op range = op_from(STATE_OP_RANGE, "a");
+
+    (void)unused;
+    state_set_history_bytes(world.state, 1 << 20);
+    state_compact(world.state, apply(op_lease(STATE_OP_GRANT, 7, 10)).revision);
+    apply(op_put("a", "1"));
+    uint64_t kept = apply(op_put("a", "2")).revision;
+    apply(op_put("a", "3"));
+    uint64_t digest = state_digest(world.state);
+    state_compact(world.state, kept);
+    state_compact(world.state, kept - 1);
+    assert_int_equal(state_history(world.state).changes, 2);
+    range.query.revision = kept;
+    assert_int_equal(read_with(range).code, 0);
+    range.query.revision--;
+    assert_int_equal(read_with(range).code, -RD_ECOMPACTED);
+    state_compact(world.state, kept + 1);
+    assert_int_equal(state_history(world.state).changes, 1);
+    assert_int_equal(state_digest(world.state), digest);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -524,6 +547,7 @@ int main(void)
         TEST(invalid_and_repeated_rows_are_refused),
         TEST(flipped_bits_and_missing_rows_are_found),
         TEST(a_state_continues_in_another_cluster),
+        TEST(compaction_drops_only_earlier_revisions),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -105,6 +105,7 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     h->election_timeout_ms = (uint32_t)prng_range(p, 0, (uint64_t)UINT32_MAX + 1);
     sample_text(p, h->name, sizeof h->name);
     sample_text(p, h->uri, sizeof h->uri);
+    sample_text(p, h->api_url, sizeof h->api_url);
     sample_text(p, h->address, sizeof h->address);
     sample_text(p, h->version, sizeof h->version);
     sample_text(p, h->cluster_name, sizeof h->cluster_name);
@@ -203,7 +204,7 @@ static const int sample_codes[] = {0,
                                    -RD_EUNKNOWN_OUTCOME,
                                    -RD_EDAEMON};
 
-static int sample_code(struct prng *p)
+int sample_code(struct prng *p)
 {
     return sample_codes[prng_range(p, 0, sizeof sample_codes / sizeof sample_codes[0])];
 }
@@ -365,47 +366,7 @@ void sample_any(struct prng *p, int round, struct peer_msg *out)
     sample_peer(p, (enum peer_msg_type)(PEER_HELLO + round % SAMPLE_TYPES), out);
 }
 
-void sample_request(struct prng *p, struct admin_request *out)
-{
-    memset(out, 0, sizeof *out);
-    out->id = prng_next(p);
-    sample_text(p, out->command, sizeof out->command);
-    out->timeout_ms = (uint32_t)prng_next(p);
-    out->key = prng_chance(p, 700000) ? sample_blob(p, 0, STATE_KEY_MAX + 1) : NULL;
-    out->value = prng_chance(p, 700000) ? sample_blob(p, 0, 3000) : NULL;
-    out->if_revision_set = prng_chance(p, 500000);
-    out->if_revision = out->if_revision_set ? prng_next(p) >> prng_range(p, 0, 64) : 0;
-    out->fence_set = prng_chance(p, 500000);
-    out->fence = out->fence_set ? prng_next(p) >> prng_range(p, 0, 64) : 0;
-    out->stale = prng_chance(p, 500000);
-    out->limit = sample_number(p);
-    out->member_id = (uint32_t)prng_next(p);
-    sample_text(p, out->address, sizeof out->address);
-    out->learner = prng_chance(p, 500000);
-    out->no_wait = prng_chance(p, 500000);
-    out->force = prng_chance(p, 500000);
-    sample_text(p, out->text, sizeof out->text);
-    out->replaces = (uint32_t)prng_next(p);
-}
-
-void sample_reply(struct prng *p, struct admin_reply *out)
-{
-    char message[ADMIN_MESSAGE_MAX + 1];
-
-    *out = (struct admin_reply){
-        .id = prng_next(p),
-        .code = sample_code(p),
-        .more = prng_chance(p, 500000),
-        .leader = (uint32_t)prng_next(p),
-        .json = prng_chance(p, 500000) ? sample_blob(p, 1, 3000) : NULL,
-    };
-    sample_text(p, message, sizeof message);
-    if (message[0] && prng_chance(p, 500000)) {
-        out->message = blob_copy(message, strlen(message));
-    }
-}
-
-static void assert_blob_equal(const struct blob *a, const struct blob *b)
+void assert_blob_equal(const struct blob *a, const struct blob *b)
 {
     assert_int_equal(a != NULL, b != NULL);
     if (a && b) {
@@ -435,6 +396,7 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->disk, b->disk);
     assert_string_equal(a->name, b->name);
     assert_string_equal(a->uri, b->uri);
+    assert_string_equal(a->api_url, b->api_url);
     assert_string_equal(a->address, b->address);
     assert_string_equal(a->version, b->version);
     assert_string_equal(a->cluster_name, b->cluster_name);
@@ -598,38 +560,6 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         return;
     }
     fail_msg("unknown type %d", (int)a->type);
-}
-
-void assert_request_equal(const struct admin_request *a, const struct admin_request *b)
-{
-    assert_int_equal(a->id, b->id);
-    assert_string_equal(a->command, b->command);
-    assert_int_equal(a->timeout_ms, b->timeout_ms);
-    assert_blob_equal(a->key, b->key);
-    assert_blob_equal(a->value, b->value);
-    assert_int_equal(a->if_revision_set, b->if_revision_set);
-    assert_int_equal(a->if_revision, b->if_revision);
-    assert_int_equal(a->fence_set, b->fence_set);
-    assert_int_equal(a->fence, b->fence);
-    assert_int_equal(a->stale, b->stale);
-    assert_int_equal(a->limit, b->limit);
-    assert_int_equal(a->member_id, b->member_id);
-    assert_string_equal(a->address, b->address);
-    assert_int_equal(a->learner, b->learner);
-    assert_int_equal(a->no_wait, b->no_wait);
-    assert_int_equal(a->force, b->force);
-    assert_string_equal(a->text, b->text);
-    assert_int_equal(a->replaces, b->replaces);
-}
-
-void assert_reply_equal(const struct admin_reply *a, const struct admin_reply *b)
-{
-    assert_int_equal(a->id, b->id);
-    assert_int_equal(a->code, b->code);
-    assert_int_equal(a->more, b->more);
-    assert_int_equal(a->leader, b->leader);
-    assert_blob_equal(a->message, b->message);
-    assert_blob_equal(a->json, b->json);
 }
 
 struct frame sample_frame(const struct buf *b, size_t at)

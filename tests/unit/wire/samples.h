@@ -15,6 +15,7 @@ struct prng sample_prng(void);
 uint64_t sample_number(struct prng *p);                   /* of any magnitude below 2^63 */
 void sample_text(struct prng *p, char *out, size_t size); /* UTF-8, at most size - 1 bytes */
 struct blob *sample_blob(struct prng *p, size_t low, size_t high); /* low <= size < high */
+int sample_code(struct prng *p);
 struct uuid sample_uuid(struct prng *p);
 
 /* A random message of this type. Free it with peer_msg_done(). */
@@ -29,6 +30,7 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
 void sample_request(struct prng *p, struct admin_request *out);
 void sample_reply(struct prng *p, struct admin_reply *out);
 
+void assert_blob_equal(const struct blob *a, const struct blob *b);
 void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *b);
 void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b);
 void assert_request_equal(const struct admin_request *a, const struct admin_request *b);

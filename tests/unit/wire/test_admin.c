@@ -399,6 +399,29 @@ static void test_unknown_fields(void **arg)
     buf_done(&b);
 }
 
+/* `after` is sent even if it is 0. */
+static void test_golden_leases_and_watches(void **arg)
+{
+    const struct admin_request in = {.id = 1,
+                                     .command = "c",
+                                     .lease = 300,
+                                     .ttl_ms = 2000,
+                                     .prefix = true,
+                                     .after_set = true,
+                                     .progress = true};
+    struct admin_request out;
+    struct buf b = BUF_INIT;
+
+    (void)arg;
+    assert_int_equal(admin_request_encode(&in, &b), 0);
+    assert_bytes(&b, "1a000000 01 00 1600 0801 1201 63 9801ac02 a001d00f a80101 b00100 b80101");
+    struct frame f = sample_frame(&b, 0);
+    assert_int_equal(admin_request_decode(&f, &out), 0);
+    assert_request_equal(&in, &out);
+    admin_request_done(&out);
+    buf_done(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +437,7 @@ int main(void)
         cmocka_unit_test(test_reply_message_limit_at_decode),
         cmocka_unit_test(test_damage),
         cmocka_unit_test(test_unknown_fields),
+        cmocka_unit_test(test_golden_leases_and_watches),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

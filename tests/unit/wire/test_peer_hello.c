@@ -76,6 +76,18 @@ static void test_golden_hello(void **arg)
                   "8101 efcdab8967452301");
 }
 
+static void test_golden_api_url(void **arg)
+{
+    struct peer_hello h = {
+        .id = 1, .store = {{0x55}}, .protocol_min = 1, .protocol_max = 4, .api_url = "http://h:1"};
+
+    (void)arg;
+    assert_golden(&(struct peer_msg){.type = PEER_HELLO, .hello = &h},
+                  "2b000000 01 00 2700"
+                  "0a25 1001 1a10 55000000000000000000000000000000 2801 3004"
+                  "ba010a 687474703a2f2f683a31");
+}
+
 /* ---- Hello: limits ---- */
 
 static void fill_text(char *text, size_t size)
@@ -98,6 +110,7 @@ static void largest_hello(struct peer_hello *h)
     h->protocol_min = UINT16_MAX;
     fill_text(h->name, sizeof h->name);
     fill_text(h->uri, sizeof h->uri);
+    fill_text(h->api_url, sizeof h->api_url);
     fill_text(h->address, sizeof h->address);
     fill_text(h->version, sizeof h->version);
     fill_text(h->cluster_name, sizeof h->cluster_name);
@@ -141,15 +154,20 @@ static void test_largest_hellos_fit(void **arg)
     f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
     assert_string_equal(out.hello->member_list, "");
-    h.member_list[0] = 0;
+    h.member_list[0] = h.api_url[0] = 0;
     assert_peer_equal(&msg, &out);
     peer_msg_done(&out);
 
     (void)snprintf(h.member_list, sizeof h.member_list, "1@h:1 2@h:2"); /* this one fits */
-    b.size = 0;
+    assert_round_trip(&msg, &b);
+
+    fill_text(h.member_list, sizeof h.member_list); /* the list is left out before the URL */
+    fill_text(h.api_url, sizeof h.api_url);
+    b.size = h.found_count = 0;
     peer_encode(&msg, &b);
     f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
+    h.member_list[0] = 0;
     assert_peer_equal(&msg, &out);
     peer_msg_done(&out);
     buf_done(&b);
@@ -226,7 +244,7 @@ static void fill(void)
     hello.id = 1;
     hello.process = 5;
     hello.protocol_min = hello.protocol_max = 1;
-    hello.name = hello.uri = hello.address = field_view(some_bytes, 5);
+    hello.name = hello.uri = hello.api_url = hello.address = field_view(some_bytes, 5);
     hello.version = hello.cluster_name = hello.member_list = field_view(some_bytes, 5);
     hello.n_bindings = 2;
     hello.bindings = binding_pointers;
@@ -277,7 +295,7 @@ static void test_numbers_and_ids(void **arg)
 }
 
 #define LIMIT(field, size)                                                                         \
-    ACCEPTS(#field " at its limit", hello.field.len = (size) - 1);                                 \
+    ACCEPTS(#field " at its limit", hello.field.len = (size)-1);                                   \
     REFUSES(#field " above its limit", hello.field.len = (size))
 
 static void test_text(void **arg)
@@ -288,6 +306,7 @@ static void test_text(void **arg)
     REFUSES("surrogate", hello.version = field_view("\xed\xa0\x80", 3));
     LIMIT(name, PEER_NAME_SIZE);
     LIMIT(uri, PEER_URI_SIZE);
+    LIMIT(api_url, PEER_URL_SIZE);
     LIMIT(address, RAFT_ADDRESS_SIZE);
     LIMIT(version, PEER_VERSION_SIZE);
     LIMIT(cluster_name, PEER_NAME_SIZE);
@@ -337,6 +356,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_golden_hello),
         cmocka_unit_test(test_golden_memory),
+        cmocka_unit_test(test_golden_api_url),
         cmocka_unit_test(test_largest_hellos_fit),
         cmocka_unit_test(test_hello_above_its_limit),
         cmocka_unit_test(test_text_is_repaired),
