@@ -1,0 +1,199 @@
+/* A request of the [api] port. The input is the path of a method, a blank, and the body. Asserted:
+ *   - the body is read, or refused with a reason
+ *   - a message that is written as JSON and read again is the same
+ *   - a transaction that compiles is valid for the state
+ *   - a user with a prefix changes no other key, and its results do not depend on other keys. */
+#include <string.h>
+
+#include "api/compile.h"
+#include "api/gateway.h"
+#include "api/methods.h"
+#include "base/check.h"
+#include "base/err.h"
+#include "state/answer.h"
+#include "state/walk.h"
+#include "target.h"
+
+enum { LEASE = 7, OWN = 'p' };
+static const struct user confined = {.name = "user", .prefix = {OWN}};
+
+static struct buf packed(const ProtobufCMessage *message)
+{
+    struct buf b = BUF_INIT;
+
+    buf_reserve(&b, protobuf_c_message_get_packed_size(message) + 1);
+    b.size = protobuf_c_message_pack(message, b.data);
+    return b;
+}
+
+static void check_round_trip(const ProtobufCMessage *message)
+{
+    struct buf text = BUF_INIT, why = BUF_INIT;
+    struct messages again;
+
+    transcode_out(message, &text);
+    rd_assert(transcode_in(buf_str(&text), text.size, message->descriptor, 1, &again, &why) == 0);
+    struct buf before = packed(message), after = packed(again.items[0]);
+    rd_assert(span_order(before.data, before.size, after.data, after.size) == 0);
+    buf_done(&before);
+    buf_done(&after);
+    buf_done(&text);
+    pool_done(&again.pool);
+}
+
+/* ---- The state ---- */
+
+static struct state_result apply(struct state *s, const struct blob *txn,
+                                 struct state_answer *found)
+{
+    uint64_t index = state_index(s) + 1;
+    const struct state_command command = {
+        .request = {.node = 1, .incarnation = 1, .seq = index, .floor = index},
+        .quota = UINT64_MAX,
+        .txn = txn->data,
+        .txn_size = txn->size};
+    struct buf entry = BUF_INIT;
+    struct state_result result;
+
+    state_command_encode(&command, &entry);
+    state_apply(s, index, 1, entry.data, entry.size, &result, NULL, found);
+    buf_done(&entry);
+    return result;
+}
+
+static void prepare(struct state *s, struct state_op op)
+{
+    struct blob *txn = state_txn_of(NULL, &op);
+
+    rd_assert(apply(s, txn, NULL).code == 0);
+    blob_unref(txn);
+}
+
+/* `keys` ends with an empty one. */
+static struct state *state_with(const char *keys)
+{
+    struct state *s = state_new();
+
+    state_set_history_bytes(s, 1 << 20);
+    prepare(s, (struct state_op){.type = STATE_OP_GRANT, .lease = LEASE, .ttl_s = 10});
+    for (; *keys; keys += strlen(keys) + 1) {
+        prepare(s, (struct state_op){.type = STATE_OP_PUT,
+                                     .key = (const uint8_t *)keys,
+                                     .key_size = (uint16_t)strlen(keys),
+                                     .lease = LEASE});
+    }
+    return s;
+}
+
+static bool sum_others(void *arg, const struct state_kv *kv)
+{
+    *(uint64_t *)arg += kv->key[0] == OWN ? 0 : kv->mod_revision;
+    return true;
+}
+
+/* Appends what the client would learn. */
+static void run(const char *keys, const struct compiled *c, const struct user *user,
+                struct buf *seen)
+{
+    struct state *s = state_with(keys);
+    struct state_answer *found = mem_zalloc(sizeof *found);
+    struct state_result result;
+    uint64_t before = 0, after = 0;
+
+    state_each(s, NULL, 0, NULL, 0, sum_others, &before);
+    if (c->writes) {
+        result = apply(s, c->txn, found);
+    } else {
+        state_read(s, c->txn->data, c->txn->size, &result, found);
+    }
+    state_each(s, NULL, 0, NULL, 0, sum_others, &after);
+    rd_assert(result.code != -RD_EINVALID && (!user || before == after));
+    for (uint32_t i = 0; user && i < found->keys_count; i++) {
+        rd_assert(answer_key(found, i).key[0] == OWN);
+    }
+    buf_printf(seen, "%d %d", result.code, result.succeeded);
+    for (uint32_t i = 0; i < found->steps_count; i++) {
+        buf_put_u64(seen, found->steps[i].count);
+        buf_put_u8(seen, found->steps[i].succeeded);
+    }
+    answer_free(found);
+    state_free(s);
+}
+
+/* ---- Requests ---- */
+
+static void check_txn(const Etcd__TxnRequest *request, const struct user *user, bool in_parts)
+{
+    struct buf seen = BUF_INIT, twin = BUF_INIT;
+    struct state_survey survey;
+    struct compiled c;
+    enum api_failure failure = compile_txn(request, user, in_parts, &c);
+
+    if (failure) {
+        rd_assert(!c.txn && error_of(failure).text && (user || failure != API_DENIED));
+        return;
+    }
+    rd_assert(state_txn_survey(c.txn->data, c.txn->size, &survey) == 0);
+    rd_assert(survey.writes == c.writes && !survey.revokes);
+    run("p\0pa\0p\xff\0o\xff\0q\0", &c, user, &seen);
+    if (user) {
+        run("p\0pa\0p\xff\0\x01\0\xff\0", &c, user, &twin);
+        rd_assert(span_order(seen.data, seen.size, twin.data, twin.size) == 0);
+    }
+    buf_done(&seen);
+    buf_done(&twin);
+    blob_unref(c.txn);
+}
+
+/* Only for the messages that can be operations. */
+static void check_keys(void *message, const ProtobufCMessageDescriptor *type)
+{
+    Etcd__RequestOp op = ETCD__REQUEST_OP__INIT, *ops = &op;
+    Etcd__TxnRequest single = ETCD__TXN_REQUEST__INIT;
+    bool is_txn = type == single.base.descriptor;
+
+    single.n_success = 1;
+    single.success = &ops;
+    op.request_txn = message; /* all members of the oneof share this place */
+    for (unsigned i = 0; i < op.base.descriptor->n_fields; i++) {
+        if (op.base.descriptor->fields[i].descriptor == type) {
+            op.request_case = (Etcd__RequestOp__RequestCase)op.base.descriptor->fields[i].id;
+            check_txn(is_txn ? message : &single, NULL, !is_txn);
+            check_txn(is_txn ? message : &single, &confined, !is_txn);
+        }
+    }
+}
+
+static void check_body(const struct method *method, const char *body, size_t size)
+{
+    uint32_t count_max = method->flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
+    struct buf why = BUF_INIT;
+    struct messages in;
+    int code = transcode_in(body, size, method->request, count_max, &in, &why);
+
+    rd_assert(why.size ? code == -RD_EINVALID : code == 0 || code == -RD_ETOO_LARGE);
+    rd_assert(code || (in.count > 0 && in.count <= count_max));
+    for (uint32_t i = 0; code == 0 && i < in.count; i++) {
+        check_round_trip(in.items[i]);
+        check_keys(in.items[i], method->request);
+    }
+    pool_done(&in.pool);
+    buf_done(&why);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const uint8_t *blank = size ? memchr(data, ' ', size) : NULL;
+    struct buf path = BUF_INIT;
+
+    if (!blank) {
+        return 0;
+    }
+    buf_put(&path, data, (size_t)(blank - data));
+    const struct method *method = method_find(buf_str(&path));
+    if (method && method->run) {
+        check_body(method, (const char *)blank + 1, size - path.size - 1);
+    }
+    buf_done(&path);
+    return 0;
+}
