@@ -224,7 +224,8 @@ static int read_fields(struct reader *r, struct unread next)
         return -RD_ETOO_LARGE;
     }
     r->depth = next.depth;
-    for (const field *f = type->fields; f < type->fields + type->n_fields; f++) {
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const field *f = &type->fields[i];
         const json_t *value = value_of(next.object, f);
 
         if (value && !read_field(r, f, value, (char *)next.message)) {

@@ -1,6 +1,7 @@
 /* Calls on keys. A range, put or delete is a transaction with one operation. */
 #include "api/compile.h"
 #include "api/methods.h"
+#include "base/check.h"
 
 /* A holder that stops may send a last write and the revocation of its lease at the same time, to
  * different members. LavinMQ's last write would leave its cluster without a leader. So a write that
@@ -96,6 +97,7 @@ static bool changes_keys(const struct answer_step *step)
 static void add_step(struct call *call, struct level *in, const struct answer_step *step,
                      uint64_t revision)
 {
+    rd_assert(in->answer);
     Etcd__RequestOp **ops = in->answer->succeeded ? in->request->success : in->request->failure;
     Etcd__ResponseOp *answer = call_message(call, &etcd__response_op__descriptor);
     const struct found f = {call, ops[in->answer->n_responses], *step,
