@@ -68,6 +68,49 @@ static void after_a_pause_nothing_is_claimed(void **state)
     rig_done(&g);
 }
 
+static void apply_one_a_turn(raft_id id, struct node_config *c)
+{
+    (void)id;
+    c->apply_max = 1;
+}
+
+/* Each turn takes 100 ms, and commits more entries than it applies. */
+static void a_read_does_not_wait_for_later_writes(void **state)
+{
+    (void)state;
+    enum { READ = 1, ASKED_IN_TURN = 10 };
+    struct rig g;
+    uint64_t token = READ, saving = 0;
+    bool is_answered = false;
+
+    rig_init(&g, 1, 1);
+    (void)rig_leader(&g);
+    rig_kill(&g, 1);
+    g.configure = apply_one_a_turn;
+    rig_restart(&g, 1);
+    struct node *n = g.nodes[rig_leader(&g)];
+    for (int turn = 0; turn < 60; turn++, g.now += 100) {
+        node_begin(n, g.now, 0);
+        if (saving) {
+            node_persisted(n, saving);
+        }
+        for (int i = 0; i < 4; i++) {
+            node_write(n, ++token, rig_put("k", "v"), g.now + 60000);
+        }
+        if (turn == ASKED_IN_TURN) {
+            node_read(n, READ, g.now + 60000);
+        }
+        const struct node_out *out = node_end(n);
+        saving = out->batch ? out->batch->seq : 0;
+        for (uint32_t i = 0; i < out->answers_count; i++) {
+            is_answered |= out->answers[i].token == READ && out->answers[i].code == 0;
+        }
+        node_out_clear(n);
+    }
+    assert_true(is_answered);
+    rig_done(&g);
+}
+
 static void claims_do_not_overlap(void **state)
 {
     (void)state;
@@ -169,6 +212,7 @@ int main(void)
         cmocka_unit_test(every_node_serves_linearizable_reads),
         cmocka_unit_test(a_leader_without_a_majority_answers_no_read),
         cmocka_unit_test(after_a_pause_nothing_is_claimed),
+        cmocka_unit_test(a_read_does_not_wait_for_later_writes),
         cmocka_unit_test(claims_do_not_overlap),
         cmocka_unit_test(the_shortest_election_timeout_limits_the_lease),
         cmocka_unit_test(targets_are_the_other_members),
