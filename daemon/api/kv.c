@@ -5,8 +5,8 @@
 
 /* A holder that stops may send a last write and the revocation of its lease at the same time, to
  * different members. LavinMQ's last write would leave its cluster without a leader. So a write that
- * depends on a contestant's lease waits this long, and the revocation comes first. */
-enum { REVOCATION_LEAD_MS = 20 };
+ * depends on a contestant's lease waits for a read, as a revocation may have to, and then this long. */
+enum { REVOCATION_LEAD_MS = 50 };
 
 /* ---- The answer to one operation ---- */
 
@@ -180,6 +180,13 @@ static void write_now(struct call *call)
     call_write(call, blob_take(&call->txn), reply);
 }
 
+static void write_soon(struct call *call)
+{
+    if (!call_failed(call)) {
+        call_sleep(call, REVOCATION_LEAD_MS, write_now);
+    }
+}
+
 static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
 {
     Etcd__RequestOp *op = pool_message(&call->requests.pool, &etcd__request_op__descriptor);
@@ -197,7 +204,7 @@ static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
     if (failure) {
         call_end(call, failure);
     } else if (compiled.writes && compiled.needs_contest) {
-        call_sleep(call, REVOCATION_LEAD_MS, write_now);
+        call_read(call, write_soon);
     } else if (compiled.writes) {
         write_now(call);
     } else if (compiled.is_serializable) {
