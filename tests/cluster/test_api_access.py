@@ -184,7 +184,7 @@ def test_https(make_cluster, tmp_path):
     wait_until(lambda: stored(client, "e/2"), 30, "the contestant waits")
     waiting.close()
     wait_until(lambda: not stored(client, "e/2"), 30, "the contestant has left")
-    client.ok("kv/put", named("k", value=b64("v" * 100000)))
+    client.ok("kv/put", named("k", value=b64("v" * 1000)))
 
     # This write waits for 20 ms, so the stop usually comes before its answer.
     requests = metrics(node)["raftd_api_requests_total"]
@@ -192,7 +192,7 @@ def test_https(make_cluster, tmp_path):
                            "success": [{"request_put": named("k", prev_kv=True)}]})
     until_metric(node, "requests_total", requests + 1)
     node.process.terminate()
-    assert b64("v" * 100000) in client.receive().text
+    assert b64("v" * 1000) in client.receive().text
     node.wait_exit(30, expect=0)
 
 

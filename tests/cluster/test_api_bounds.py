@@ -135,6 +135,7 @@ def test_memory_for_answers(api_node):
             assert {s.recv(12)[-3:] for s in sockets} <= {b"200", b"429"}
             cost.sample()
             client.ok("kv/put", named("small"))
+    until_metric(api_node, "connections", 1)
     assert stored(client, "k")["value"] == LARGEST
 
 
