@@ -5,9 +5,14 @@
 #include "base/err.h"
 #include "base/log.h"
 
+/* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
+ * long. So while it makes progress, normal calls rest for as long as their last turn took. */
+enum { REST_MAX_MS = 100 };
+
 struct api {
     struct calls calls;
     struct gateway gateway;
+    mono_ms rest_ends;
 };
 
 /* The configuration was checked, but only the socket shows what a name or systemd has made of it. */
@@ -61,6 +66,7 @@ bool api_set_users(struct api *a, struct users *users)
 
 void api_take(struct api *a, mono_ms now)
 {
+    a->calls.is_resting = now < a->rest_ends && http_server_needs_turns(a->gateway.server);
     calls_begin(&a->calls, now);
     gateway_take(&a->gateway);
     calls_ask(&a->calls);
@@ -85,6 +91,11 @@ void api_turn(struct api *a)
 {
     calls_run(&a->calls);
     http_server_turn(a->gateway.server, a->calls.now);
+    if (!a->calls.is_resting) {
+        mono_ms end = mono_now_ms();
+
+        a->rest_ends = end + mono_earlier(end - a->calls.now, REST_MAX_MS);
+    }
 }
 
 mono_ms api_due(struct api *a)

@@ -111,6 +111,7 @@ struct calls {
     mono_ms leaderless_since; /* 0: a leader is known */
     mono_ms review_at;
     bool is_draining;
+    bool is_resting; /* in this turn, only urgent calls begin and take steps */
     struct call_slot {
         struct call *call;
     } *slots; /* by the numbers of the calls */

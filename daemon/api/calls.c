@@ -16,6 +16,11 @@ bool share_take(struct share *share)
     return share->steps++ < SHARE_STEPS && now < share->until;
 }
 
+enum lane calls_lanes(const struct calls *calls)
+{
+    return calls->is_resting ? LANE_NORMAL : LANES;
+}
+
 /* ---- Level 2: the port asks for it until the cluster has it, even without a client ---- */
 
 static bool has_level_2(const struct call *call)
@@ -295,7 +300,7 @@ void calls_run(struct calls *calls)
         review_all(calls);
     }
     resume_blocked(calls);
-    for (enum lane lane = 0; lane < LANES; lane++) {
+    for (enum lane lane = 0; lane < calls_lanes(calls); lane++) {
         struct share share = {0};
 
         while ((call = TAILQ_FIRST(&calls->ready[lane])) != NULL && share_take(&share)) {

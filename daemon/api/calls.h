@@ -12,7 +12,8 @@ struct share { /* all zeros: unused */
     uint32_t steps;
     mono_ms until;
 };
-bool share_take(struct share *share); /* false: it is used up */
+bool share_take(struct share *share);             /* false: it is used up */
+enum lane calls_lanes(const struct calls *calls); /* how many of them get a share of this turn */
 
 void calls_init(struct calls *calls, struct node *node, const struct api_config *config);
 void calls_done(struct calls *calls); /* cuts all calls */

@@ -249,7 +249,7 @@ void gateway_close(struct gateway *g)
 
 void gateway_take(struct gateway *g)
 {
-    for (enum lane lane = 0; lane < LANES; lane++) {
+    for (enum lane lane = 0; lane < calls_lanes(g->calls); lane++) {
         struct share share = {0};
 
         while (!TAILQ_EMPTY(&g->fresh[lane]) && share_take(&share)) {

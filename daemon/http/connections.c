@@ -19,6 +19,7 @@ enum {
     UNPARSED_MAX = 2 * READ_AHEAD_MAX,     /* no valid request needs that much */
     TAKES_MAX = 2 * HTTP_LINES_MAX,        /* libevent reads a line, and then its end */
     BYTES_PER_TAKE = 8,                    /* beyond TAKES_MAX, for the chunks of a body */
+    PIECE_TURNS = 4,                       /* that one piece may take through a tunnel */
 };
 
 static int conn_compare(struct http_conn *a, struct http_conn *b)
@@ -89,6 +90,9 @@ static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info
         notice_http2(c->http, input);
     }
     set_received(c, c->received + info->n_added);
+    if (info->n_added && c->received > HTTP_SMALL_MAX) {
+        c->http->turns_needed = PIECE_TURNS;
+    }
     c->takes += info->n_deleted > 0;
     c->excess = excess_of(c, evbuffer_get_length(input));
     c->http->sweep_now |= c->excess != HTTP_WITHIN_LIMITS;
@@ -111,6 +115,8 @@ static void output_cb(struct evbuffer *output, const struct evbuffer_cb_info *in
     c->http->unsent = c->http->unsent + info->n_added - info->n_deleted;
     if (evbuffer_get_length(output) < HTTP_UNREAD_MAX) {
         c->behind_since = 0;
+    } else if (info->n_deleted) {
+        c->http->turns_needed = PIECE_TURNS;
     }
     if (c->phase == CONN_STREAMS && info->n_deleted) {
         c->due = 0; /* the client is still reading */

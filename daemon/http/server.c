@@ -99,6 +99,7 @@ void http_server_turn(struct http_server *h, mono_ms now)
     bool is_first = h->conns_count && h->sweep_at == UINT64_MAX;
 
     h->now = now;
+    h->turns_needed -= h->turns_needed > 0;
     if (is_first || now >= h->sweep_at || h->sweep_now || h->is_draining) {
         conns_sweep(h);
     }
@@ -106,6 +107,11 @@ void http_server_turn(struct http_server *h, mono_ms now)
     if (h->tunnels) {
         tunnels_turn(h->tunnels);
     }
+}
+
+bool http_server_needs_turns(const struct http_server *h)
+{
+    return h->turns_needed > 0;
 }
 
 mono_ms http_server_due(const struct http_server *h)

@@ -88,6 +88,8 @@ bool http_server_is_drained(const struct http_server *h);
 void http_server_turn(struct http_server *h, mono_ms now); /* once per turn, outside callbacks */
 mono_ms http_server_due(const struct http_server *h);      /* UINT64_MAX: no time is set */
 bool http_server_is_crowded(const struct http_server *h);  /* by unsent answers */
+/* A large body or answer is making progress. libevent moves only 4 or 16 KiB of it in a turn. */
+bool http_server_needs_turns(const struct http_server *h);
 
 struct http_stats {
     uint64_t requests, refused; /* refused: a limit was reached */

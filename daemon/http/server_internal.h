@@ -74,6 +74,7 @@ struct http_server {
     bool sweep_now; /* a connection is over a limit, or there are too many */
     mono_ms sweep_at;
     size_t received, unsent; /* of all connections */
+    uint32_t turns_needed;   /* counts down after the last progress of a large transfer */
     bool is_draining, has_seen_http2;
     struct evbuffer *chunk;
     uint64_t requests, refused, cut_off;
