@@ -18,3 +18,4 @@ endforeach
 foreach seed : ['900003078', '900090239', '3396256270646']
   test('seed-' + seed, sim, args: ['--seed', seed, '--no-contests'], suite: 'seeds', timeout: 60)
 endforeach
+test('seed-1300014945', sim, args: ['--seed', '1300014945'], suite: 'seeds', timeout: 60)

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "raft/membership.h"
+
 typedef unsigned long long ull;
 
 /* ---- Copies ---- */
@@ -145,13 +147,17 @@ static struct sim_host *find_witness(struct sim *s, const struct sim_host *h)
     return NULL;
 }
 
-/* Connect both, in either direction. */
-static void meet(struct sim *s, const struct sim_host *h, const struct sim_host *by)
+/* Connect both, in either direction. `by` may not know yet that it was removed. If the copy knows
+ * it, `by` is no witness: a removed node must not be able to stop a member. */
+static void meet(struct sim *s, struct sim_host *h, const struct sim_host *by)
 {
     bool dials = sim_chance(s, 500000);
 
     network_meet(s, (dials ? by : h)->id - 1, (dials ? h : by)->id - 1);
-    if (host_is_up(h)) {
+    if (host_is_up(h) &&
+        membership_tombstone(raft_membership(node_raft(h->node)), by->id, &by->store->id)) {
+        host_crash(s, h, "the older copy is taken away");
+    } else if (host_is_up(h)) {
         sim_violation(
             s, h,
             "continues with term %llu vote %u and %llu entries; node %u was promised term "
