@@ -259,7 +259,11 @@ class Rounds:
         for node in victims:
             node.wait_ready()
         self.cluster.leader()
-        return AFTER_QUORUM_LOSS if time.monotonic() - began > SURVIVED_S else set()
+        if time.monotonic() - began <= SURVIVED_S:
+            return set()
+        if seconds < SURVIVED_S:
+            self.outcome.remarks.append(f"slow start, no leader seen within {SURVIVED_S} s")
+        return AFTER_QUORUM_LOSS
 
     def settle(self, since: float, allowed: set[str]) -> None:
         self.outcome.violations += ["node hung"] * self.brokers.recover()
