@@ -72,13 +72,13 @@ int server_commit_take(struct server *s)
         log_error("raftd", "the log could not be written", LOG_ERR(code));
         return code;
     }
+    watch_log(s); /* a trim frees space only when it has reached LMDB */
     if (seq == 0) {
         return 0;
     }
     s->batch_in_flight = false;
     server_health_commit(s, s->now - s->batch_since);
     stall_committed(&s->stall, s->now - s->batch_since);
-    watch_log(s);
     node_persisted(s->node, seq);
     if (s->stalled) {
         s->stalled = false;

@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "store/fault.h"
+#include "store/journal.h"
 #include "store/rlog.h"
 
 #define ADVICE_MIXED "put back the whole directory as it was; without it, " RD_REBUILD_NODE
@@ -137,6 +138,50 @@ static int read_bounds(const struct store_files *f, MDB_txn *txn, struct store_c
     return rc ? store_fault_report("the log cannot be read", f->log.path, rc) : 0;
 }
 
+/* ---- The journal ---- */
+
+static int read_position(const struct store_env *env, MDB_txn *txn, struct store_position *out)
+{
+    MDB_val value;
+    int rc = store_env_get(env, txn, STORE_NAME_POSITION, &value);
+
+    if (rc != 0) {
+        return rc == MDB_NOTFOUND ? 0
+                                  : store_fault_report("the position in the journal cannot be read",
+                                                       env->path, rc);
+    }
+    const char *why = store_record_get_position(value.mv_data, value.mv_size, out);
+    return why ? refuse_data(env, "the position in the journal cannot be read", why, ADVICE_AMNESIA)
+               : 0;
+}
+
+/* With LMDB's own term and vote, a node could vote twice in a term. */
+static int read_journal(struct store_files *f, MDB_txn *txn, struct store_contents *c)
+{
+    struct store_replay *r = &f->replay;
+    int code = read_position(&f->log, txn, &r->position);
+
+    r->shape = (struct store_shape){c->hard, c->base.index, c->last};
+    code = code ? code : store_journal_read(&f->dir, &c->identity, r);
+    if (code || c->identity.format != STORE_FORMAT_JOURNAL) {
+        return code;
+    }
+    c->hard = r->shape.hard;
+    c->last = r->shape.last;
+    c->first = c->first ? c->first : r->tail.first;
+    c->identity.format = STORE_FORMAT_MIN;
+    f->replayed = c->identity;
+    r->position.number += STORE_RING_GAP;
+    return 0;
+}
+
+struct store_commit store_files_replay(const struct store_files *files)
+{
+    return (struct store_commit){.tail = store_tail_batch(&files->replay.tail),
+                                 .position = files->replay.position,
+                                 .identity = files->replayed};
+}
+
 /* ---- log/ ---- */
 
 static int put_boot(const struct store_env *env, MDB_txn *txn, uint64_t incarnation)
@@ -208,7 +253,7 @@ static int read_rest(struct store_files *f, MDB_txn *txn, struct store_contents 
         code = rc ? store_fault_report("the log cannot be opened", f->log.path, rc)
                   : read_bounds(f, txn, c);
     }
-    return code;
+    return code ? code : read_journal(f, txn, c);
 }
 
 static bool has_raft_data(const struct store_contents *c)
@@ -275,6 +320,9 @@ static int open_log(struct store_files *f, const struct store_config *config,
     /* Check this first: LMDB would create an empty file in place of the lost one. */
     if (!store_dir_has_env(&f->dir, STORE_ENV_LOG) && store_dir_has_env(&f->dir, STORE_ENV_STATE)) {
         return refuse_half(f, "state/ is there but log/ is not: the log was lost");
+    }
+    if (!store_dir_has_data(&f->dir, STORE_ENV_LOG) && store_journal_exists(&f->dir)) {
+        return refuse_half(f, "log/ has a journal but no data: the log was lost");
     }
     int code = store_dir_make_env(&f->dir, STORE_ENV_LOG);
     if (code == 0) {
@@ -376,7 +424,8 @@ static int forget_state(struct store_files *f, MDB_txn *txn, const struct store_
 static int renew_log(struct store_files *f, MDB_txn *txn, const struct store_config *config,
                      struct store_contents *c)
 {
-    c->identity = new_identity(config->id);
+    f->replayed = c->identity = new_identity(config->id);
+    f->replay.is_sound = false; /* its sums include the store id */
     int rc = put_identity(&f->log, txn, &c->identity);
     return rc ? store_fault_report("the identity cannot be changed", f->log.path, rc) : 0;
 }
@@ -410,11 +459,13 @@ static int take_id(struct store_files *f, const struct store_config *config,
 static int count_start(struct store_files *f, MDB_txn *txn, const struct store_config *config,
                        struct store_contents *c)
 {
+    const struct store_commit replay = store_files_replay(f);
     struct buf used = BUF_INIT;
 
     c->incarnation++;
     store_record_put_used(config->version, &used);
-    int rc = put_boot(&f->log, txn, c->incarnation);
+    int rc = store_writer_put(&f->log, txn, f->dbi, &replay);
+    rc = rc ? rc : put_boot(&f->log, txn, c->incarnation);
     if (rc == 0) {
         rc = store_env_put(&f->log, txn, STORE_NAME_USED, used.data, used.size);
     }
@@ -448,9 +499,14 @@ int store_files_open_in(const struct store_config *config, struct store_dir *dir
         code = in_transaction(&files, &files.log, config, &c, count_start);
     }
     if (code != 0) {
+        raft_point_done(&c.base);
         store_files_close(&files);
         return code;
     }
+    if (files.replay.tail.has_changes) {
+        log_info("store", "replayed the journal", LOG_U64("entries", files.replay.tail.count));
+    }
+    store_tail_done(&files.replay.tail);
     *out = files;
     *contents = c;
     return 0;
@@ -561,6 +617,7 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
         code = in_reading(&files, &files.state, &c, read_state);
     }
     if (code != 0) {
+        raft_point_done(&c.base);
         store_files_close(&files);
         return code;
     }
@@ -604,6 +661,7 @@ int store_files_identity(const struct store_dir *dir, struct store_identity *out
 
 void store_files_close(struct store_files *files)
 {
+    store_tail_done(&files->replay.tail);
     store_env_close(&files->state);
     store_env_close(&files->log);
     store_dir_close(&files->dir);

@@ -10,8 +10,8 @@
 
 #include "store/dir.h"
 #include "store/env.h"
-#include "store/record.h"
-#include "store/store.h"
+#include "store/ring.h"
+#include "store/writer.h"
 
 #define STORE_ENV_LOG "log"
 #define STORE_ENV_STATE "state"
@@ -20,10 +20,13 @@ struct store_files {
     struct store_dir dir;
     struct store_env log;
     struct store_env state;
-    MDB_dbi dbi; /* of the entries, in log */
+    MDB_dbi dbi;                /* of the entries, in log */
+    struct store_replay replay; /* what the journal has. After a start, its tail is in LMDB */
+    /* The identity of log/ after the replay; all zeros: there is nothing to replay. */
+    struct store_identity replayed;
 };
 
-struct store_contents { /* of log/, as found or made */
+struct store_contents { /* of log/ with its journal, as found or made */
     bool fresh;         /* a new store, or one whose creation was completed now */
     struct store_identity identity;
     struct store_hard hard;
@@ -34,7 +37,7 @@ struct store_contents { /* of log/, as found or made */
     raft_index last;
 };
 
-/* Opens everything and counts this start. The count is durable when this returns. */
+/* Opens everything, replays the journal and counts this start. Both are durable when this returns. */
 int store_files_open(const struct store_config *config, struct store_files *out,
                      struct store_contents *contents);
 /* The same for a directory that is open. `out` takes it over. */
@@ -47,6 +50,8 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
 /* The identity of a directory, from the first of the two environments that has a readable one.
  * Changes nothing. */
 int store_files_identity(const struct store_dir *dir, struct store_identity *out);
+/* The commit after which the journal is not needed. It may be empty. Borrows the tail. */
+struct store_commit store_files_replay(const struct store_files *files);
 void store_files_close(struct store_files *files);
 
 #endif

@@ -74,7 +74,9 @@ static int verify_log(struct store_offline *o)
         return store_fault_report("the log cannot be read", files->log.path, rc);
     }
     begin_after(o, &o->found.base);
-    const struct store_trust trust = {.base = &o->found.base, .term_max = o->found.term};
+    const struct store_trust trust = {.base = &o->found.base,
+                                      .term_max = o->found.term,
+                                      .tail = store_tail_batch(&files->replay.tail)};
     int code = store_rlog_verify(&reader, &trust, add_entry, o);
     store_reader_close(&reader);
     return code;
@@ -148,7 +150,9 @@ static int match_mark(struct store_offline *o)
 
 static void describe(struct store_offline *o, const struct store_contents *c)
 {
-    o->found = (struct store_found){.format = c->identity.format,
+    o->found = (struct store_found){.format = o->files.replayed.format ? STORE_FORMAT_JOURNAL
+                                                                       : c->identity.format,
+                                    .journal_entries = o->files.replay.tail.count,
                                     .id = c->identity.id,
                                     .store = c->identity.store,
                                     .cluster = c->hard.cluster,
@@ -233,7 +237,9 @@ int store_offline_append(struct store_offline *o, raft_term term, struct blob *m
 
     rd_assert(term > f->term && f->id != 0);
     entry.chain = raft_chain_after(f->last_chain, &entry);
-    return store_writer_offline(&o->files.log, o->files.dbi, &batch);
+    struct store_commit commit = store_files_replay(&o->files);
+    commit.batch = batch;
+    return store_writer_offline(&o->files.log, o->files.dbi, &commit);
 }
 
 void store_offline_close(struct store_offline *o)

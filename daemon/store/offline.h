@@ -31,6 +31,7 @@ struct store_found {
     raft_term last_term;
     uint64_t last_chain;
     uint64_t entries_bytes;      /* of payload */
+    uint32_t journal_entries;    /* the last ones, which only the journal has */
     raft_index membership_index; /* the newest in the log, committed or not; 0: none */
     const struct blob *membership;
     /* 0; or -RD_ECORRUPT after one log line: the rows cannot be used, because their mark cannot be

@@ -100,7 +100,7 @@ static int write_log(const struct store_files *files, const struct store_beginni
                                       .base = base,
                                       .reset = true};
 
-    return store_writer_offline(&files->log, files->dbi, &batch);
+    return store_writer_offline(&files->log, files->dbi, &(struct store_commit){.batch = batch});
 }
 
 /* The log is last: when it is written, the store is complete. */

@@ -149,6 +149,38 @@ const char *store_record_get_hard(const void *data, size_t size, struct store_ha
     return NULL;
 }
 
+void store_record_put_position(const struct store_position *position,
+                               uint8_t out[STORE_POSITION_SIZE])
+{
+    uint8_t *p = put_u32(out + 4, position->pages);
+
+    p = put_u64(p, position->number);
+    p = put_u32(put_u32(p, position->page), 0);
+    (void)put_u64(p, position->held);
+    seal(STORE_NAME_POSITION, out, STORE_POSITION_SIZE);
+}
+
+const char *store_record_get_position(const void *data, size_t size, struct store_position *out)
+{
+    struct store_position found;
+    struct cursor c;
+    const char *why = unseal(STORE_NAME_POSITION, data, size, &c);
+
+    if (why || size != STORE_POSITION_SIZE) {
+        return why ? why : "record has the wrong size";
+    }
+    found.pages = cursor_u32(&c);
+    found.number = cursor_u64(&c);
+    found.page = cursor_u32(&c);
+    (void)cursor_u32(&c);
+    found.held = cursor_u64(&c);
+    if (found.page >= found.pages || found.held >= found.number) {
+        return "its numbers are impossible";
+    }
+    *out = found;
+    return NULL;
+}
+
 void store_record_put_boot(uint64_t incarnation, uint8_t out[STORE_BOOT_SIZE])
 {
     (void)put_u64(put_u32(out + 4, 0), incarnation);
@@ -349,4 +381,14 @@ const char *store_record_get_entry(raft_index index, const void *data, size_t si
     out->payload_size = c.left;
     out->payload = cursor_bytes(&c, c.left);
     return NULL;
+}
+
+struct raft_entry store_record_entry(raft_index index, const struct store_entry_view *view)
+{
+    return (struct raft_entry){
+        .index = index,
+        .term = view->term,
+        .chain = view->chain,
+        .type = view->type,
+        .data = view->payload_size ? blob_copy(view->payload, view->payload_size) : NULL};
 }

@@ -6,6 +6,7 @@
  *   boot  u32 crc, u32 zero, u64 incarnation
  *   used  u32 crc, u32 zero, the version of the raftd that started last
  *   base  u32 crc, u32 zero, a point: the log begins after it
+ *   jrn   u32 crc, u32 pages, u64 number, u32 page, u32 zero, u64 held: struct store_position
  *   applied (in state/)  u32 crc, u32 flags (1: came as a snapshot), u64 revision, u64 digest,
  *         a point
  * A point: u64 index, u64 term, u64 chain, u64 membership index, the membership
@@ -28,6 +29,7 @@
 #define STORE_NAME_BOOT "boot"
 #define STORE_NAME_USED "used"
 #define STORE_NAME_BASE "base"
+#define STORE_NAME_POSITION "jrn"
 #define STORE_NAME_MARK "applied"
 #define STORE_NAME_LOG "log"   /* the database of entries, in log/ */
 #define STORE_NAME_ROWS "rows" /* the database of the state's rows, in state/ */
@@ -36,7 +38,9 @@ enum {
     /* The formats that this raftd reads. A directory begins with the first. state/ gets format 2 with
      * the first rows of level 2. A new named record needs no new format. */
     STORE_FORMAT_MIN = 1,
-    STORE_FORMAT = 2,
+    STORE_FORMAT_JOURNAL = 3, /* only log/, from a start to a clean stop: the journal is needed */
+    STORE_FORMAT = 3,
+    STORE_POSITION_SIZE = 32,
     STORE_IDENTITY_SIZE = 36,
     STORE_HARD_SIZE = 36,
     STORE_BOOT_SIZE = 16,
@@ -57,6 +61,17 @@ struct store_hard {
     raft_id vote;
     uint32_t loyal_ms;
 };
+
+struct store_position { /* how much of the journal LMDB has */
+    uint32_t pages;     /* size of the journal; 0: there never was one */
+    uint32_t page;      /* where the first batch begins that LMDB does not have, */
+    uint64_t number;    /* and its number */
+    uint64_t held;      /* the highest number that LMDB has from the journal in this run; 0: none */
+};
+
+void store_record_put_position(const struct store_position *position,
+                               uint8_t out[STORE_POSITION_SIZE]);
+const char *store_record_get_position(const void *data, size_t size, struct store_position *out);
 
 void store_record_put_identity(const struct store_identity *identity,
                                uint8_t out[STORE_IDENTITY_SIZE]);
@@ -95,5 +110,7 @@ size_t store_record_entry_size(const struct raft_entry *entry);
 void store_record_put_entry(const struct raft_entry *entry, uint8_t *out);
 const char *store_record_get_entry(raft_index index, const void *data, size_t size,
                                    struct store_entry_view *out);
+/* Copies the payload. The caller gets the reference. */
+struct raft_entry store_record_entry(raft_index index, const struct store_entry_view *view);
 
 #endif

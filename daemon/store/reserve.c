@@ -67,7 +67,7 @@ uint64_t store_free_bytes(const char *path)
     return (uint64_t)fs.f_frsize * (geteuid() == 0 ? fs.f_bfree : fs.f_bavail);
 }
 
-static uint64_t file_system_bytes(const char *path)
+uint64_t store_file_system_bytes(const char *path)
 {
     struct statvfs fs;
 
@@ -168,7 +168,7 @@ static struct measures begin(struct store_reserve *r)
     struct measures m = measure(r);
 
     if (r->step == 0) {
-        r->step = store_reserve_step(file_system_bytes(r->env->path));
+        r->step = store_reserve_step(store_file_system_bytes(r->env->path));
         atomic_store(&r->wanted, r->step);
     }
     if (r->looks) {
@@ -245,6 +245,13 @@ bool store_reserve_covers(struct store_reserve *r, const struct store_need *need
     bool covered = extend(r, m.used, target);
     publish(r, m.used, !covered || atomic_load(&r->low), news);
     return covered;
+}
+
+uint64_t store_reserve_room(const struct store_reserve *r)
+{
+    const struct measures m = measure(r);
+
+    return beyond(min_of(r->end, m.limit), m.used);
 }
 
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out)

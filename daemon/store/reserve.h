@@ -47,10 +47,12 @@ struct store_need {       /* the most space that a commit takes */
 };
 /* Is there space for a commit? Tries to reserve more if there is not. */
 bool store_reserve_covers(struct store_reserve *r, const struct store_need *need, bool *news);
+uint64_t store_reserve_room(const struct store_reserve *r); /* reserved, and within the map */
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out);
 
 /* Bytes that this process could still write there. UINT64_MAX: the file system does not say. */
 uint64_t store_free_bytes(const char *path);
+uint64_t store_file_system_bytes(const char *path); /* its size */
 
 /* ---- Arithmetic. Pure. ---- */
 

@@ -236,22 +236,33 @@ static int report_bad_entry(const struct store_reader *r, raft_index index, cons
     return -RD_ECORRUPT;
 }
 
-static struct raft_entry entry_of(raft_index index, const struct store_entry_view *view)
-{
-    return (struct raft_entry){
-        .index = index,
-        .term = view->term,
-        .chain = view->chain,
-        .type = view->type,
-        .data = view->payload_size ? blob_copy(view->payload, view->payload_size) : NULL};
-}
-
 struct walk { /* state of a walk over the whole log */
     raft_index next;
     raft_term term; /* of the entry before */
     uint64_t chain; /* of the entry before */
     raft_term term_max;
 };
+
+/* NULL, or why it is not the next entry of this log. */
+static const char *walk_on(struct walk *w, const struct raft_entry *entry)
+{
+    if (entry->index != w->next) {
+        return "the entry is missing";
+    }
+    if (entry->term < w->term) {
+        return "its term is below the term of the entry before";
+    }
+    if (entry->term > w->term_max) {
+        return "its term is above the saved term";
+    }
+    if (raft_chain_after(w->chain, entry) != entry->chain) {
+        return "its chain does not continue the entry before";
+    }
+    w->next++;
+    w->term = entry->term;
+    w->chain = entry->chain;
+    return NULL;
+}
 
 /* NULL, or why the record at the cursor is not the next entry of this log. */
 static const char *walk_take(struct walk *w, const MDB_val *key, const MDB_val *value,
@@ -267,22 +278,12 @@ static const char *walk_take(struct walk *w, const MDB_val *key, const MDB_val *
     if (why) {
         return why;
     }
-    if (view.term < w->term) {
-        return "its term is below the term of the entry before";
+    *out = store_record_entry(w->next, &view);
+    why = walk_on(w, out);
+    if (why) {
+        blob_unref(out->data);
     }
-    if (view.term > w->term_max) {
-        return "its term is above the saved term";
-    }
-    struct raft_entry entry = entry_of(w->next, &view);
-    if (raft_chain_after(w->chain, &entry) != entry.chain) {
-        blob_unref(entry.data);
-        return "its chain does not continue the entry before";
-    }
-    w->next++;
-    w->term = entry.term;
-    w->chain = entry.chain;
-    *out = entry;
-    return NULL;
+    return why;
 }
 
 /* Entries that were applied and are in the state on disk are not needed any more. */
@@ -311,7 +312,8 @@ static int verify_all(struct store_reader *r, const struct store_trust *trust, s
     if (rc == 0) {
         rc = mdb_cursor_get(r->cursor, &key, &value, MDB_FIRST);
     }
-    for (; rc == 0; rc = mdb_cursor_get(r->cursor, &key, &value, MDB_NEXT)) {
+    for (; rc == 0 && w->next != trust->tail.first;
+         rc = mdb_cursor_get(r->cursor, &key, &value, MDB_NEXT)) {
         struct raft_entry entry;
         const char *why = walk_take(w, &key, &value, &entry);
         if (why) {
@@ -328,7 +330,7 @@ static int verify_all(struct store_reader *r, const struct store_trust *trust, s
             return code;
         }
     }
-    return rc == MDB_NOTFOUND
+    return rc == 0 || rc == MDB_NOTFOUND
                ? 0
                : store_fault_report_running("the log cannot be read", r->env->path, rc);
 }
@@ -347,6 +349,11 @@ int store_rlog_verify(struct store_reader *r, const struct store_trust *trust, s
     }
     int code = verify_all(r, trust, &walk, cb, arg);
     store_reader_end(r);
+    for (uint32_t i = 0; code == 0 && i < trust->tail.entries_count; i++) {
+        const char *why = walk_on(&walk, &trust->tail.entries[i]);
+
+        code = why ? bad_entry(r, trust, walk.next, why) : cb(arg, &trust->tail.entries[i]);
+    }
     return code;
 }
 
@@ -396,7 +403,7 @@ uint32_t store_rlog_load(struct store_reader *r, raft_index first, uint32_t coun
         if (count > 0 && bytes > bytes_max) {
             break;
         }
-        out[count] = entry_of(first + count, &view);
+        out[count] = store_record_entry(first + count, &view);
         if (++count == count_max) {
             break;
         }

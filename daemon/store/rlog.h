@@ -40,6 +40,7 @@ struct store_trust { /* what a log is verified against */
     raft_term term_max; /* the saved term: no entry may have a later one */
     /* Damage up to this point is harmless, because the state on disk has it. NULL: none. */
     const struct raft_point *applied;
+    struct store_batch tail; /* replaces LMDB's entries from its `first` on */
 };
 
 /* These do the work of store_verify() and store_load() in store.h. 1: an entry up to

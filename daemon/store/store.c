@@ -9,18 +9,16 @@
 #include "store/fault.h"
 #include "store/files.h"
 #include "store/rlog.h"
+#include "store/routes.h"
 #include "store/rows.h"
 #include "store/snapshot.h"
 #include "store/stats.h"
-#include "store/writer.h"
 
 struct store {
     struct store_files files;
     uint64_t stall_timeout_ms;
-    struct store_hard hard; /* as of the last batch submitted */
     struct raft_point base; /* where the log begins: as opened, or as repaired by store_verify() */
-    raft_index last;
-    struct store_writer writer;
+    struct store_routes routes;
     struct store_rows rows;
     struct store_reader reader;
     struct store_latency latency;
@@ -30,7 +28,7 @@ struct store {
 
 /* ---- Life ---- */
 
-static int open_access(struct store *s)
+static int open_access(struct store *s, const struct store_contents *c)
 {
     const struct store_env *log = &s->files.log;
     int rc = store_reader_open(log, s->files.dbi, &s->reader);
@@ -38,7 +36,7 @@ static int open_access(struct store *s)
     if (rc != 0) {
         return store_fault_report("the log cannot be read", log->path, rc);
     }
-    int code = store_writer_init(&s->writer, log, s->files.dbi);
+    int code = store_routes_init(&s->routes, &s->files, c);
     if (code != 0) {
         log_error("store", "the log thread cannot be prepared", LOG_ERR(code));
         store_reader_close(&s->reader);
@@ -46,7 +44,7 @@ static int open_access(struct store *s)
     }
     code = store_rows_init(&s->rows, &s->files.state);
     if (code != 0) {
-        store_worker_done(&s->writer.worker);
+        store_routes_done(&s->routes);
         store_reader_close(&s->reader);
     }
     return code;
@@ -76,8 +74,8 @@ static void log_opened(const struct store *s, const struct store_contents *c, co
 static void describe_log(const struct store *s, struct store_info *info)
 {
     info->base = s->base;
-    info->last = s->last > s->base.index ? s->last : s->base.index;
-    info->first = s->last > s->base.index ? s->base.index + 1 : 0;
+    info->last = s->routes.shape.last > s->base.index ? s->routes.shape.last : s->base.index;
+    info->first = s->routes.shape.last > s->base.index ? s->base.index + 1 : 0;
 }
 
 int store_open(const struct store_config *config, struct store **out, struct store_info *info)
@@ -92,14 +90,13 @@ int store_open(const struct store_config *config, struct store **out, struct sto
         mem_free(s);
         return code;
     }
-    code = open_access(s);
+    code = open_access(s, &c);
     if (code != 0) {
         store_files_close(&s->files);
         mem_free(s);
         return code;
     }
     s->stall_timeout_ms = config->stall_timeout_ms;
-    s->hard = c.hard;
     log_opened(s, &c, config->version);
     *info = (struct store_info){.store = c.identity.store,
                                 .incarnation = c.incarnation,
@@ -111,7 +108,6 @@ int store_open(const struct store_config *config, struct store **out, struct sto
                                 .format = c.identity.format};
     (void)snprintf(info->used_by, sizeof info->used_by, "%s", c.used_by);
     s->base = c.base;
-    s->last = c.last;
     describe_log(s, info);
     *out = s;
     return 0;
@@ -120,7 +116,7 @@ int store_open(const struct store_config *config, struct store **out, struct sto
 void store_close(struct store *s)
 {
     store_worker_done(&s->rows.worker);
-    store_worker_done(&s->writer.worker);
+    store_routes_done(&s->routes);
     store_reader_close(&s->reader);
     store_files_close(&s->files);
     raft_point_done(&s->base);
@@ -133,7 +129,7 @@ void store_close(struct store *s)
 static int begin_after(struct store *s, const struct raft_point *at, struct store_info *info)
 {
     const struct store_batch batch = {.seq = 1, .base = at};
-    int code = store_writer_now(&s->writer, &batch);
+    int code = store_routes_write_now(&s->routes, &batch);
 
     if (code != 0) {
         return code;
@@ -148,9 +144,10 @@ static int begin_after(struct store *s, const struct raft_point *at, struct stor
 int store_verify(struct store *s, const struct raft_point *applied, store_entry_cb *cb, void *arg,
                  struct store_info *info)
 {
-    bool needless = applied->index > s->base.index && applied->term <= s->hard.term;
-    const struct store_trust trust = {
-        .base = &s->base, .term_max = s->hard.term, .applied = needless ? applied : NULL};
+    bool needless = applied->index > s->base.index && applied->term <= s->routes.shape.hard.term;
+    const struct store_trust trust = {.base = &s->base,
+                                      .term_max = s->routes.shape.hard.term,
+                                      .applied = needless ? applied : NULL};
     int code = store_rlog_verify(&s->reader, &trust, cb, arg);
 
     return code == 1 ? begin_after(s, applied, info) : code;
@@ -158,8 +155,12 @@ int store_verify(struct store *s, const struct raft_point *applied, store_entry_
 
 int store_start(struct store *s)
 {
-    int code = store_worker_start(&s->writer.worker);
+    int code = store_routes_open_journal(&s->routes, &s->files.dir);
 
+    if (code != 0) {
+        return code;
+    }
+    code = store_routes_start(&s->routes);
     if (code == 0) {
         code = store_worker_start(&s->rows.worker);
     }
@@ -171,49 +172,27 @@ int store_start(struct store *s)
 
 int store_event_fd(const struct store *s)
 {
-    return s->writer.worker.event_fd;
-}
-
-/* A batch that breaks a promise of this node must never reach the disk. */
-static void check_batch(const struct store_hard *saved, const struct store_batch *batch)
-{
-    rd_assert(batch->seq != 0);
-    if (batch->hard_set) {
-        rd_assert(batch->term >= saved->term);
-        rd_assert(batch->term > saved->term || saved->vote == 0 || batch->vote == saved->vote);
-    }
-    if (batch->first == 0) {
-        rd_assert(batch->entries_count == 0);
-    } else {
-        rd_assert(batch->entries_count > 0);
-        rd_assert(batch->entries[batch->entries_count - 1].term <=
-                  (batch->hard_set ? batch->term : saved->term));
-    }
+    return s->routes.event_fd;
 }
 
 void store_submit(struct store *s, const struct store_batch *batch)
 {
-    check_batch(&s->hard, batch);
-    if (batch->hard_set) {
-        s->hard = (struct store_hard){batch->cluster, batch->term, batch->vote, batch->loyal_ms};
-    }
-    store_writer_submit(&s->writer, batch);
+    store_routes_submit(&s->routes, batch);
 }
 
 int store_completed(struct store *s, uint64_t *seq)
 {
     struct store_result result;
+    int code = store_routes_take(&s->routes, &result);
 
-    if (!store_writer_take(&s->writer, &result)) {
-        *seq = 0;
-        return 0;
+    if (code != 0) {
+        return code;
     }
-    if (result.code != 0) {
-        return result.code;
+    if (result.seq != 0) {
+        store_latency_add(&s->latency, result.commit_us);
+        s->commits++;
+        s->entries += result.entries_count;
     }
-    store_latency_add(&s->latency, result.commit_us);
-    s->commits++;
-    s->entries += result.entries_count;
     *seq = result.seq;
     return 0;
 }
@@ -253,9 +232,30 @@ uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t by
                     struct raft_entry *out)
 {
     struct store *s = arg;
+    raft_index end = store_routes_first(&s->routes);
+    const struct raft_entry *entry;
+    uint32_t count = 0;
+    uint64_t bytes = 0;
 
     rd_assert(first != 0 && count_max != 0);
-    return store_rlog_load(&s->reader, first, count_max, bytes_max, out);
+    if (first < end) {
+        count = store_rlog_load(&s->reader, first,
+                                end - first < count_max ? (uint32_t)(end - first) : count_max,
+                                bytes_max, out);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += out[i].data ? out[i].data->size : 0;
+    }
+    while (count < count_max && (entry = store_routes_entry(&s->routes, first + count)) != NULL) {
+        bytes += entry->data ? entry->data->size : 0;
+        if (count > 0 && bytes > bytes_max) {
+            break;
+        }
+        out[count] = *entry;
+        (void)blob_ref(out[count++].data);
+    }
+    rd_assert(count > 0);
+    return count;
 }
 
 uint64_t store_log_bytes(struct store *s)
@@ -267,7 +267,7 @@ uint64_t store_log_bytes(struct store *s)
                 store_env_bytes(s->reader.txn, s->files.dbi);
         store_reader_end(&s->reader);
     }
-    return bytes;
+    return bytes + store_routes_bytes(&s->routes);
 }
 
 void store_space_get(const struct store *s, struct store_space *out)
@@ -275,7 +275,7 @@ void store_space_get(const struct store *s, struct store_space *out)
     struct store_reserve_state log;
     struct store_reserve_state state;
 
-    store_reserve_get(&s->writer.reserve, &log);
+    store_reserve_get(&s->routes.writer.reserve, &log);
     store_reserve_get(&s->rows.reserve, &state);
     bool by_state = state.low && !log.low;
     *out = (struct store_space){.low = log.low || state.low,
@@ -293,7 +293,7 @@ void store_set_stall_timeout(struct store *s, uint64_t ms)
 
 void store_stats_get(struct store *s, struct store_stats *out)
 {
-    uint64_t outstanding_ms = store_worker_outstanding_ms(&s->writer.worker);
+    uint64_t outstanding_ms = store_routes_outstanding_ms(&s->routes);
 
     *out = (struct store_stats){
         .outstanding_ms = outstanding_ms,

@@ -2,10 +2,11 @@
  * state.
  *
  * The data directory has LOCK (for flock()), log/ and state/ (one LMDB environment each).
+ * A batch usually becomes durable in log/journal, and reaches LMDB later (routes.h).
  *
- * Threads:   all functions on the loop thread. The store has two threads of its own, which only
- *            run write transactions: one for log/, one for state/. Each meets the loop thread in
- *            a queue with an eventfd.
+ * Threads:   all functions on the loop thread. The store has three threads of its own, which only
+ *            write: one for the journal, one for log/, one for state/. Each meets the loop thread
+ *            in a queue with an eventfd.
  * Ownership: a batch, its entries and their bytes stay the caller's, and unchanged until the
  *            batch completes.
  * Errors:    0 or a negative code of base/err.h, never a code of LMDB. A failed commit ends the
@@ -76,10 +77,11 @@ typedef int store_entry_cb(void *arg, const struct raft_entry *entry);
 int store_verify(struct store *s, const struct raft_point *applied, store_entry_cb *cb, void *arg,
                  struct store_info *info);
 
-/* Starts the two threads. When a batch completes, store_event_fd() becomes readable. */
+/* Opens the journal and starts the threads. Whenever store_event_fd() is readable, call
+ * store_completed(), even if no batch is in flight. */
 int store_start(struct store *s);
-/* Finishes the batch in flight and joins the threads. If the disk does not answer for 5 s, the
- * process ends with one log line and status 81. */
+/* Finishes the batch in flight, writes everything to LMDB and joins the threads. If the disk does
+ * not answer for 5 s, the process ends with one log line and status 81. */
 void store_close(struct store *s);
 int store_event_fd(const struct store *s);
 

@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "store/stats.h"
 
 enum { CLOSE_WAIT_MS = 5000 }; /* for a disk that may never answer */
 
@@ -35,6 +34,9 @@ static void run_chore(struct store_worker *w)
 {
     bool news = false;
 
+    if (!w->chore) {
+        return;
+    }
     (void)pthread_mutex_unlock(&w->mutex);
     uint32_t chore_in_ms = w->chore(w->arg, &news);
     (void)pthread_mutex_lock(&w->mutex);
@@ -55,6 +57,7 @@ static void run_job(struct store_worker *w)
     w->code = code;
     w->took_us = took_us;
     w->phase = STORE_DONE;
+    (void)pthread_cond_signal(&w->wake);
     signal_loop(w);
 }
 
@@ -99,12 +102,12 @@ bool store_worker_pause(struct store_worker *w, uint32_t ms, bool news)
 {
     (void)pthread_mutex_lock(&w->mutex);
     poke(w, news);
-    if (!w->stopping) {
+    if (!w->finishing) {
         (void)wait_for_wake(w, ms);
     }
-    bool stopping = w->stopping;
+    bool finishing = w->finishing;
     (void)pthread_mutex_unlock(&w->mutex);
-    return !stopping;
+    return !finishing;
 }
 
 /* ---- Loop thread ---- */
@@ -159,39 +162,45 @@ int store_worker_start(struct store_worker *w)
 
 /* false: the thread still works after CLOSE_WAIT_MS. pthread_timedjoin_np() was not used because
  * it takes the time of day: if the clock is set forward, the wait ends at once. */
-static bool wait_for_end(struct store_worker *w)
+static bool wait_for_end(struct store_worker *w, bool of_thread)
 {
     const struct timespec until = mono_wait_until(CLOSE_WAIT_MS);
+    bool ended;
     int error = 0;
 
     (void)pthread_mutex_lock(&w->mutex);
-    w->stopping = true;
+    w->finishing = true;
+    w->stopping = of_thread;
     (void)pthread_cond_signal(&w->wake);
-    while (!w->ended && error == 0) {
+    while (!(ended = of_thread ? w->ended : w->phase != STORE_BUSY) && error == 0) {
         error = pthread_cond_timedwait(&w->wake, &w->mutex, &until);
     }
-    bool ended = w->ended;
     (void)pthread_mutex_unlock(&w->mutex);
     return ended;
 }
 
 /* The file is valid without the running job, so a disk that does not answer must not keep the
  * process from ending. */
-static void join_or_end(struct store_worker *w)
+static void wait_or_exit(struct store_worker *w, bool of_thread)
 {
-    if (!wait_for_end(w)) {
+    if (!wait_for_end(w, of_thread)) {
         log_error("store", "the disk hangs: a commit is outstanding, raftd ends without it",
                   LOG_STR("path", w->path), LOG_U64("waited_ms", CLOSE_WAIT_MS),
                   LOG_STR("do", "check the disk and the kernel log"));
         _exit(RD_EXIT_IO);
     }
-    rd_assert(pthread_join(w->thread, NULL) == 0);
+}
+
+void store_worker_finish(struct store_worker *w)
+{
+    wait_or_exit(w, false);
 }
 
 void store_worker_done(struct store_worker *w)
 {
     if (w->started) {
-        join_or_end(w);
+        wait_or_exit(w, true);
+        rd_assert(pthread_join(w->thread, NULL) == 0);
     }
     (void)pthread_cond_destroy(&w->wake);
     (void)pthread_mutex_destroy(&w->mutex);
@@ -207,12 +216,9 @@ void store_worker_check_free(struct store_worker *w)
 
 void store_worker_submit(struct store_worker *w, const void *job)
 {
-    mono_ms now = mono_now_ms();
-
     store_worker_check_free(w); /* it stays free, because only this thread submits jobs */
     (void)pthread_mutex_lock(&w->mutex);
     w->job = job;
-    w->submitted = now;
     w->phase = STORE_BUSY;
     (void)pthread_mutex_unlock(&w->mutex);
     (void)pthread_cond_signal(&w->wake);
@@ -238,20 +244,20 @@ bool store_worker_take(struct store_worker *w, int *code, uint64_t *took_us)
     return taken;
 }
 
-bool store_worker_is_idle(struct store_worker *w)
+static enum store_phase phase_of(struct store_worker *w)
 {
     (void)pthread_mutex_lock(&w->mutex);
-    bool idle = w->phase == STORE_IDLE;
+    enum store_phase phase = w->phase;
     (void)pthread_mutex_unlock(&w->mutex);
-    return idle;
+    return phase;
 }
 
-uint64_t store_worker_outstanding_ms(struct store_worker *w)
+bool store_worker_is_idle(struct store_worker *w)
 {
-    mono_ms now = mono_now_ms();
+    return phase_of(w) == STORE_IDLE;
+}
 
-    (void)pthread_mutex_lock(&w->mutex);
-    uint64_t outstanding_ms = store_outstanding_ms(w->phase == STORE_BUSY, w->submitted, now);
-    (void)pthread_mutex_unlock(&w->mutex);
-    return outstanding_ms;
+bool store_worker_is_busy(struct store_worker *w)
+{
+    return phase_of(w) == STORE_BUSY;
 }

@@ -35,7 +35,7 @@ struct store_worker {
     const char *name; /* of the thread */
     const char *path; /* the environment it writes to, for messages */
     store_job *run;
-    store_chore *chore;
+    store_chore *chore; /* NULL: none */
     void *arg;
     int event_fd;
     bool started;
@@ -43,12 +43,12 @@ struct store_worker {
     pthread_mutex_t mutex; /* guards everything below */
     pthread_cond_t wake;   /* for the thread; at the end for the loop thread, see `ended` */
     bool stopping;
+    bool finishing; /* the loop thread waits for the job, which must not pause any more */
     bool ended;
     bool poked; /* the eventfd is readable because of news, not of a result */
     uint32_t chore_in_ms;
     enum store_phase phase;
     const void *job;
-    mono_ms submitted;
     uint64_t took_us;
     int code;
 };
@@ -58,6 +58,8 @@ int store_worker_init(struct store_worker *w, const char *name, const char *path
 /* Finishes the running job. If the disk does not answer for 5 s, the process ends with one log
  * line and status 81. */
 void store_worker_done(struct store_worker *w);
+/* The same, but the result can be taken, and further jobs submitted. None of them pauses. */
+void store_worker_finish(struct store_worker *w);
 int store_worker_start(struct store_worker *w); /* 0, -errno */
 
 /* Asserts that the slot is free: then no thread reads the last job any more. */
@@ -69,6 +71,6 @@ bool store_worker_pause(struct store_worker *w, uint32_t ms, bool news);
 /* false: there is no result yet. Clears the eventfd and frees the slot. */
 bool store_worker_take(struct store_worker *w, int *code, uint64_t *took_us);
 bool store_worker_is_idle(struct store_worker *w);
-uint64_t store_worker_outstanding_ms(struct store_worker *w);
+bool store_worker_is_busy(struct store_worker *w);
 
 #endif

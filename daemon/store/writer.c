@@ -4,22 +4,43 @@
 
 #include "base/err.h"
 #include "store/fault.h"
-#include "store/record.h"
 #include "store/rlog.h"
+#include "store/shape.h"
 
 /* ---- Log thread ---- */
 
-static int put_hard(const struct store_env *env, MDB_txn *txn, const struct store_batch *batch)
+static int put_batch(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
+                     const struct store_batch *batch)
 {
-    struct store_hard hard = {batch->cluster, batch->term, batch->vote, batch->loyal_ms};
+    const struct store_hard hard = store_batch_hard(batch);
     uint8_t record[STORE_HARD_SIZE];
+    int rc = batch->first != 0 || batch->base ? store_rlog_write(env, txn, dbi, batch) : 0;
 
     store_record_put_hard(&hard, record);
-    return store_env_put(env, txn, STORE_NAME_HARD, record, sizeof record);
+    return rc || !batch->hard_set ? rc
+                                  : store_env_put(env, txn, STORE_NAME_HARD, record, sizeof record);
 }
 
-/* rc. Either all of the batch becomes durable, or nothing. */
-static int write_batch(const struct store_env *env, MDB_dbi dbi, const struct store_batch *batch)
+int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
+                     const struct store_commit *commit)
+{
+    uint8_t position[STORE_POSITION_SIZE], identity[STORE_IDENTITY_SIZE];
+    int rc = put_batch(env, txn, dbi, &commit->tail);
+
+    rc = rc ? rc : put_batch(env, txn, dbi, &commit->batch);
+    if (rc == 0 && commit->position.pages) {
+        store_record_put_position(&commit->position, position);
+        rc = store_env_put(env, txn, STORE_NAME_POSITION, position, sizeof position);
+    }
+    if (rc == 0 && commit->identity.format) {
+        store_record_put_identity(&commit->identity, identity);
+        rc = store_env_put(env, txn, STORE_NAME_FMT, identity, sizeof identity);
+    }
+    return rc;
+}
+
+/* rc. Either all of it becomes durable, or nothing. */
+static int write_commit(const struct store_env *env, MDB_dbi dbi, const struct store_commit *commit)
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(env->mdb, NULL, 0, &txn);
@@ -27,12 +48,7 @@ static int write_batch(const struct store_env *env, MDB_dbi dbi, const struct st
     if (rc != 0) {
         return rc;
     }
-    if (batch->first != 0 || batch->base) {
-        rc = store_rlog_write(env, txn, dbi, batch);
-    }
-    if (rc == 0 && batch->hard_set) {
-        rc = put_hard(env, txn, batch);
-    }
+    rc = store_writer_put(env, txn, dbi, commit);
     if (rc != 0) {
         mdb_txn_abort(txn);
         return rc;
@@ -55,26 +71,25 @@ static int code_of_write(const struct store_env *env, int rc)
     return code;
 }
 
-static struct store_need need_of_batch(const struct store_batch *batch)
+void store_writer_need(const struct store_batch *batch, struct store_need *need)
 {
-    struct store_need need = {.bytes = STORE_RESERVE_COMMIT};
-
     for (uint32_t i = 0; i < batch->entries_count; i++) {
-        const struct raft_entry *e = &batch->entries[i];
-        store_reserve_record(STORE_ENTRY_HEADER_SIZE + (e->data ? e->data->size : 0), &need);
+        store_reserve_record(store_record_entry_size(&batch->entries[i]), need);
     }
-    return need;
 }
 
 /* Entries wait until there is space for them, however long it takes. For the loop thread the
  * commit is in flight meanwhile, as with a disk that hangs. A term and a vote need no new space,
  * because they replace earlier ones. false: the thread was told to stop. */
-static bool wait_for_space(struct store_writer *w, const struct store_batch *batch)
+static bool wait_for_space(struct store_writer *w, const struct store_commit *commit)
 {
-    const struct store_need need = need_of_batch(batch);
+    struct store_need need = {.bytes = STORE_RESERVE_COMMIT};
     bool news = false;
 
-    while (batch->entries_count && !store_reserve_covers(&w->reserve, &need, &news)) {
+    store_writer_need(&commit->tail, &need);
+    store_writer_need(&commit->batch, &need);
+    while ((commit->tail.entries_count || commit->batch.entries_count) &&
+           !store_reserve_covers(&w->reserve, &need, &news)) {
         if (!store_worker_pause(&w->worker, STORE_RESERVE_AGAIN_MS, news)) {
             return false;
         }
@@ -90,14 +105,18 @@ static int run(void *arg, const void *job)
     if (!wait_for_space(w, job)) {
         return -RD_EDISK_FULL;
     }
-    return code_of_write(w->env, write_batch(w->env, w->dbi, job));
+    int code = code_of_write(w->env, write_commit(w->env, w->dbi, job));
+    atomic_store(&w->room, store_reserve_room(&w->reserve));
+    return code;
 }
 
 static uint32_t keep_space(void *arg, bool *news)
 {
     struct store_writer *w = arg;
+    uint32_t again_ms = store_reserve_keep(&w->reserve, news);
 
-    return store_reserve_keep(&w->reserve, news);
+    atomic_store(&w->room, store_reserve_room(&w->reserve));
+    return again_ms;
 }
 
 /* ---- Loop thread ---- */
@@ -109,33 +128,34 @@ int store_writer_init(struct store_writer *w, const struct store_env *env, MDB_d
     return store_worker_init(&w->worker, "raftd-log", env->path, run, keep_space, w);
 }
 
-int store_writer_now(struct store_writer *w, const struct store_batch *batch)
+int store_writer_now(struct store_writer *w, const struct store_commit *commit)
 {
-    return run(w, batch);
+    return run(w, commit);
 }
 
-int store_writer_offline(const struct store_env *env, MDB_dbi dbi, const struct store_batch *batch)
+void store_writer_reserve_now(struct store_writer *w)
 {
-    int rc = write_batch(env, dbi, batch);
+    bool news = false;
+
+    (void)keep_space(w, &news);
+}
+
+int store_writer_offline(const struct store_env *env, MDB_dbi dbi,
+                         const struct store_commit *commit)
+{
+    int rc = write_commit(env, dbi, commit);
 
     return rc ? store_fault_report("the log cannot be written", env->path, rc) : 0;
 }
 
-void store_writer_submit(struct store_writer *w, const struct store_batch *batch)
+void store_writer_submit(struct store_writer *w, const struct store_commit *commit)
 {
     store_worker_check_free(&w->worker);
-    w->batch = *batch;
-    store_worker_submit(&w->worker, &w->batch);
+    w->commit = *commit;
+    store_worker_submit(&w->worker, &w->commit);
 }
 
-bool store_writer_take(struct store_writer *w, struct store_result *out)
+uint64_t store_writer_room(const struct store_writer *w)
 {
-    int code;
-    uint64_t commit_us;
-
-    if (!store_worker_take(&w->worker, &code, &commit_us)) {
-        return false;
-    }
-    *out = (struct store_result){w->batch.seq, w->batch.entries_count, commit_us, code};
-    return true;
+    return atomic_load(&w->room);
 }

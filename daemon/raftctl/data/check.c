@@ -77,10 +77,11 @@ static void put_json(const struct look *l, struct buf *out)
                             number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
                             uuid_json(&f->cluster), "incarnation", number(f->incarnation), "term",
                             number(f->term), "vote", number(f->vote));
-    json_t *log = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", number(f->base.index),
-                            "first_index", number(f->first), "last_index", number(f->last),
-                            "last_term", number(f->last_term), "last_chain", hex(f->last_chain),
-                            "entries_bytes", number(f->entries_bytes));
+    json_t *log =
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", number(f->base.index),
+                  "first_index", number(f->first), "last_index", number(f->last), "last_term",
+                  number(f->last_term), "last_chain", hex(f->last_chain), "entries_bytes",
+                  number(f->entries_bytes), "journal_entries", number(f->journal_entries));
     json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", number(f->mark.at.index),
                               "revision", number(f->mark.revision), "digest", hex(f->mark.digest));
     json_t *members = json_pack(
@@ -153,6 +154,12 @@ static void put_text(const struct look *l, struct buf *out)
         buf_put_str(out, "no vote in it\n");
     }
     put_log(f, out);
+    if (f->journal_entries) {
+        buf_printf(out,
+                   "journal   has the last %" PRIu32
+                   " of the entries, which the next start replays\n",
+                   f->journal_entries);
+    }
     if (f->mark.at.index) {
         buf_printf(
             out, "state     as of entry %" PRIu64 ", revision %" PRIu64 ", digest %016" PRIx64 "\n",

@@ -1,0 +1,229 @@
+#include "store/journal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "store/fault.h"
+#include "store/long_work.h"
+#include "store/reserve.h"
+
+enum { PIECE = 1 << 20, BUFFER_KEPT = 256 << 10 };
+static const size_t FILE_MAX = (size_t)STORE_RING_PAGES_MAX * STORE_RING_PAGE;
+
+static size_t bytes_of(uint32_t pages)
+{
+    return (size_t)pages * STORE_RING_PAGE;
+}
+
+static const char *path_of(const struct store_journal *j)
+{
+    return (const char *)j->path.data;
+}
+
+/* Zeroed memory for a file, or NULL. Not from the heap, which might keep it for good. */
+static uint8_t *map_memory(void)
+{
+    void *memory =
+        mmap(NULL, FILE_MAX + PIECE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+    return memory == MAP_FAILED ? NULL : memory;
+}
+
+static void unmap_memory(uint8_t *memory)
+{
+    if (memory) {
+        (void)munmap(memory, FILE_MAX + PIECE);
+    }
+}
+
+bool store_journal_exists(const struct store_dir *dir)
+{
+    struct stat st;
+
+    return fstatat(dir->fd, STORE_JOURNAL_NAME, &st, 0) == 0;
+}
+
+void store_journal_init(struct store_journal *j, const struct store_dir *dir,
+                        const struct uuid *store)
+{
+    *j = (struct store_journal){.fd = -1, .store = *store};
+    buf_printf(&j->path, "%s/" STORE_JOURNAL_NAME, dir->path);
+    (void)buf_str(&j->path);
+}
+
+static void close_file(struct store_journal *j)
+{
+    if (j->fd >= 0) {
+        (void)close(j->fd);
+        j->fd = -1;
+    }
+}
+
+void store_journal_done(struct store_journal *j)
+{
+    close_file(j);
+    buf_done(&j->path);
+    buf_done(&j->pages);
+}
+
+/* ---- Reading. Here and below, `rc` is 0, an errno, or the negative code of a stop ---- */
+
+/* rc. A missing file is empty. */
+static int read_file(struct store_journal *j, const struct store_dir *dir, uint8_t *to,
+                     size_t *size)
+{
+    struct stat st;
+    int rc = 0;
+
+    j->fd = openat(dir->fd, STORE_JOURNAL_NAME, O_RDONLY | O_CLOEXEC);
+    if (j->fd < 0 || fstat(j->fd, &st) != 0) {
+        return errno == ENOENT ? 0 : errno;
+    }
+    (void)posix_fadvise(j->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
+    while (rc == 0 && *size < (size_t)st.st_size && *size <= FILE_MAX) {
+        ssize_t got = pread(j->fd, to + *size, PIECE, (off_t)*size);
+
+        if (got <= 0) {
+            return got ? errno : EIO;
+        }
+        *size += (size_t)got;
+        rc = store_long_work_report("reading the journal", "bytes", *size, (uint64_t)st.st_size);
+    }
+    return rc;
+}
+
+static int judge(const struct store_journal *j, const uint8_t *bytes, size_t size, bool is_needed,
+                 struct store_replay *r)
+{
+    bool has_size = size == bytes_of(r->position.pages);
+    const struct store_ring ring = {
+        j->store, bytes, is_needed && !has_size ? 0 : (uint32_t)(size / STORE_RING_PAGE)};
+    const char *why = (is_needed ? store_ring_replay : store_ring_check_unneeded)(&ring, r);
+
+    r->is_sound = r->is_sound && has_size;
+    if (why) {
+        log_error("store", "the journal is damaged, or does not match the log",
+                  LOG_STR("path", path_of(j)), LOG_U64("offset", r->offset), LOG_STR("reason", why),
+                  LOG_STR("do", "if single files were replaced, put back the whole directory as it "
+                                "was; otherwise " STORE_FAULT_DAMAGED));
+    }
+    return why ? -RD_ECORRUPT : 0;
+}
+
+int store_journal_read(const struct store_dir *dir, const struct store_identity *identity,
+                       struct store_replay *r)
+{
+    struct store_journal j;
+    uint8_t *bytes = map_memory();
+    size_t size = 0;
+
+    store_journal_init(&j, dir, &identity->store);
+    int rc = bytes ? read_file(&j, dir, bytes, &size) : ENOMEM;
+    int code = rc > 0 ? store_fault_report("the journal cannot be read", path_of(&j), rc) : rc;
+    if (code == 0) {
+        code = judge(&j, bytes, size, identity->format == STORE_FORMAT_JOURNAL, r);
+    }
+    unmap_memory(bytes);
+    store_journal_done(&j);
+    return code;
+}
+
+/* ---- Writing ---- */
+
+/* rc */
+static int write_at(int fd, const uint8_t *bytes, size_t size, size_t offset)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t written = pwrite(fd, bytes + done, size - done, (off_t)(offset + done));
+
+        if (written <= 0) {
+            return written ? errno : EIO;
+        }
+        done += (size_t)written;
+    }
+    return 0;
+}
+
+/* rc. A flush takes longer on blocks that are only allocated, or in a file that grows. */
+static int fill(int fd, size_t size)
+{
+    uint8_t *zeros = map_memory();
+    int rc = zeros && ftruncate(fd, (off_t)size) == 0 ? 0 : errno;
+
+    for (size_t at = 0; rc == 0 && at < size; at += PIECE) {
+        rc = write_at(fd, zeros, size - at < PIECE ? size - at : PIECE, at);
+        rc = rc ? rc : store_long_work_report("making the journal", "bytes", at, size);
+    }
+    unmap_memory(zeros);
+    return rc;
+}
+
+/* A crash while the file was made may have left holes, in which a write could find no space. */
+static bool has_holes(int fd)
+{
+    struct stat st;
+
+    return fstat(fd, &st) != 0 || st.st_blocks * 512 < st.st_size;
+}
+
+/* rc */
+static int prepare(struct store_journal *j, const struct store_dir *dir, bool is_sound,
+                   struct store_position *at)
+{
+    uint32_t pages = store_ring_size(store_file_system_bytes(dir->path));
+    int rc = 0;
+
+    j->fd = openat(dir->fd, STORE_JOURNAL_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (j->fd < 0) {
+        return errno;
+    }
+    if (!is_sound || pages != at->pages || has_holes(j->fd)) {
+        at->pages = pages;
+        at->page = 0;
+        rc = fill(j->fd, bytes_of(pages));
+    }
+    return rc || fsync(j->fd) == 0 ? rc : errno;
+}
+
+int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_sound,
+                       struct store_position *at)
+{
+    int rc = prepare(j, dir, is_sound, at);
+
+    if (rc == 0) {
+        /* Otherwise a write of one page into a large folio counts as 1 MiB of dirty memory. */
+        (void)posix_fadvise(j->fd, 0, 0, POSIX_FADV_DONTNEED);
+        return store_dir_sync_env(dir, "log");
+    }
+    close_file(j);
+    if (rc != ENOSPC && rc != EDQUOT) {
+        return rc < 0 ? rc : store_fault_report("the journal cannot be made", path_of(j), rc);
+    }
+    (void)unlinkat(dir->fd, STORE_JOURNAL_NAME, 0);
+    log_warning("store", "there is no space for the journal: writes are slower without it",
+                LOG_STR("path", path_of(j)), LOG_ERR(-rc),
+                LOG_STR("do", "free space on this file system, then restart raftd"));
+    return 0;
+}
+
+/* After a failure nothing is tried again: the next sync would report success for lost pages. */
+void store_journal_write(struct store_journal *j, const struct store_position *at,
+                         const struct store_batch *batch)
+{
+    store_ring_encode(&j->store, at->number, batch, &j->pages);
+    size_t to_end = bytes_of(at->pages - at->page);
+    size_t first = j->pages.size < to_end ? j->pages.size : to_end;
+    int rc = write_at(j->fd, j->pages.data, first, bytes_of(at->page));
+
+    rc = rc ? rc : write_at(j->fd, j->pages.data + first, j->pages.size - first, 0);
+    if (rc || fdatasync(j->fd) != 0) {
+        store_fault_die("the log cannot be written, raftd ends", path_of(j), rc ? rc : errno);
+    }
+    if (j->pages.capacity > BUFFER_KEPT) {
+        buf_done(&j->pages);
+    }
+}

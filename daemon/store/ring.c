@@ -1,0 +1,250 @@
+#include "store/ring.h"
+
+#include <string.h>
+
+#include "base/crc.h"
+
+enum {
+    BLOCK = STORE_RING_BLOCK,
+    HEAD = 16,
+    CONTENT = BLOCK - HEAD,
+    PAGE_BLOCKS = STORE_RING_PAGE / BLOCK,
+    PAGE_CONTENT = PAGE_BLOCKS * CONTENT,
+    BATCH_HEAD = 16,
+    HAS_HARD = 1,
+    FILE_SYSTEM_PART = 32,
+};
+
+static const char later_batch[] =
+    "it has a later batch than expected: a write was lost, or data.mdb is an older copy";
+
+static uint32_t sum_of(const struct uuid *store, const uint8_t *block)
+{
+    return crc32c(crc32c(0, store->bytes, sizeof store->bytes), block + 4, BLOCK - 4);
+}
+
+uint32_t store_ring_size(uint64_t file_system_bytes)
+{
+    uint64_t pages = file_system_bytes / FILE_SYSTEM_PART / STORE_RING_PAGE;
+
+    pages = pages < STORE_RING_PAGES_MIN ? STORE_RING_PAGES_MIN : pages;
+    return pages > STORE_RING_PAGES_MAX ? STORE_RING_PAGES_MAX : (uint32_t)pages;
+}
+
+/* ---- Writing ---- */
+
+uint64_t store_ring_pages(const struct store_batch *batch)
+{
+    uint64_t size = BATCH_HEAD + (batch->hard_set ? STORE_HARD_SIZE : 0);
+
+    for (uint32_t i = 0; i < batch->entries_count; i++) {
+        size += sizeof(uint32_t) + store_record_entry_size(&batch->entries[i]);
+    }
+    return (size + PAGE_CONTENT - 1) / PAGE_CONTENT;
+}
+
+/* `out` has space for it. */
+static void put_content(const struct store_batch *batch, struct buf *out)
+{
+    const struct store_hard hard = store_batch_hard(batch);
+
+    buf_put_u32(out, batch->hard_set ? HAS_HARD : 0);
+    if (batch->hard_set) {
+        store_record_put_hard(&hard, out->data + out->size);
+        out->size += STORE_HARD_SIZE;
+    }
+    buf_put_u64(out, batch->first);
+    buf_put_u32(out, batch->entries_count);
+    for (uint32_t i = 0; i < batch->entries_count; i++) {
+        size_t size = store_record_entry_size(&batch->entries[i]);
+
+        buf_put_u32(out, (uint32_t)size);
+        store_record_put_entry(&batch->entries[i], out->data + out->size);
+        out->size += size;
+    }
+}
+
+/* The content is spread over the blocks in place, from the last one to the first. */
+void store_ring_encode(const struct uuid *store, uint64_t number, const struct store_batch *batch,
+                       struct buf *out)
+{
+    size_t blocks = store_ring_pages(batch) * PAGE_BLOCKS;
+
+    out->size = 0;
+    buf_reserve(out, blocks * BLOCK);
+    put_content(batch, out);
+    memset(out->data + out->size, 0, blocks * CONTENT - out->size);
+    for (size_t i = blocks; i-- > 0;) {
+        memmove(out->data + i * BLOCK + HEAD, out->data + i * CONTENT, CONTENT);
+        out->size = i * BLOCK + 4;
+        buf_put_u16(out, (uint16_t)i);
+        buf_put_u16(out, (uint16_t)blocks);
+        buf_put_u64(out, number);
+        out->size = i * BLOCK;
+        buf_put_u32(out, sum_of(store, out->data + i * BLOCK));
+    }
+    out->size = blocks * BLOCK;
+}
+
+/* ---- Blocks ---- */
+
+struct block {
+    uint64_t offset;
+    bool is_damaged;
+    uint16_t position, count;
+    uint64_t number; /* 0: it was never written */
+};
+
+static struct block block_at(const struct store_ring *ring, uint64_t at)
+{
+    static const uint8_t zeros[BLOCK];
+    struct block b = {.offset = at % ((uint64_t)ring->pages * PAGE_BLOCKS) * BLOCK};
+    const uint8_t *bytes = ring->bytes + b.offset;
+    struct cursor c = cursor_over(bytes, HEAD);
+
+    if (memcmp(bytes, zeros, BLOCK) != 0) {
+        b.is_damaged = cursor_u32(&c) != sum_of(&ring->store, bytes);
+        b.position = cursor_u16(&c);
+        b.count = cursor_u16(&c);
+        b.number = cursor_u64(&c);
+    }
+    return b;
+}
+
+/* The highest number in the file. Damage matters only where a batch is expected. */
+static uint64_t survey(const struct store_ring *ring, struct store_replay *r)
+{
+    uint64_t highest = 0;
+
+    r->is_sound = true;
+    for (uint64_t at = 0; at < (uint64_t)ring->pages * PAGE_BLOCKS; at++) {
+        const struct block b = block_at(ring, at);
+
+        r->is_sound = r->is_sound && !b.is_damaged;
+        if (!b.is_damaged && b.number > highest) {
+            highest = b.number;
+            r->offset = b.offset;
+        }
+    }
+    return highest;
+}
+
+/* `content` gets that of the expected batch. It stays empty if a block is older: then the batch
+ * was never acknowledged. */
+static const char *gather(const struct store_ring *ring, struct store_replay *r,
+                          struct buf *content)
+{
+    uint64_t start = (uint64_t)r->position.page * PAGE_BLOCKS;
+    const struct block first = block_at(ring, start);
+    uint32_t count = first.number == r->position.number && first.count ? first.count : 1;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct block b = block_at(ring, start + i);
+
+        r->offset = b.offset;
+        if (b.is_damaged || b.number > r->position.number) {
+            return b.is_damaged ? "the checksum of a block differs" : later_batch;
+        }
+        if (b.number < r->position.number) {
+            continue;
+        }
+        if (b.position != i || b.count != count || count % PAGE_BLOCKS) {
+            return "a block is in the wrong place";
+        }
+        buf_put(content, ring->bytes + b.offset + HEAD, CONTENT);
+    }
+    r->offset = first.offset;
+    content->size = content->size == (size_t)count * CONTENT ? content->size : 0;
+    return NULL;
+}
+
+/* ---- Batches ---- */
+
+static const char *merge(struct store_replay *r, const struct store_batch *part)
+{
+    const char *why = store_shape_advance(&r->shape, part);
+
+    if (!why) {
+        store_tail_add(&r->tail, part);
+    }
+    return why;
+}
+
+static const char *take_hard(struct store_replay *r, struct cursor *c)
+{
+    struct store_batch part = {0};
+    struct store_hard hard = {0};
+    const char *why =
+        store_record_get_hard(cursor_bytes(c, STORE_HARD_SIZE), STORE_HARD_SIZE, &hard);
+
+    store_batch_set_hard(&part, hard);
+    return why ? why : merge(r, &part);
+}
+
+static const char *take_entry(struct store_replay *r, struct cursor *c, raft_index index)
+{
+    struct store_entry_view view;
+    uint32_t size = cursor_u32(c);
+    const uint8_t *record = cursor_bytes(c, size);
+    const char *why = c->bad ? "an entry is longer than its batch"
+                             : store_record_get_entry(index, record, size, &view);
+
+    if (why) {
+        return why;
+    }
+    const struct raft_entry entry = store_record_entry(index, &view);
+    why = merge(r, &(struct store_batch){.first = index, .entries = &entry, .entries_count = 1});
+    blob_unref(entry.data);
+    return why;
+}
+
+static const char *take_batch(struct store_replay *r, const struct buf *content)
+{
+    struct cursor c = cursor_over(content->data, content->size);
+    uint32_t flags = cursor_u32(&c);
+    const char *why = flags == HAS_HARD ? take_hard(r, &c) : NULL;
+    raft_index first = cursor_u64(&c);
+    uint32_t count = cursor_u32(&c);
+
+    if (flags > HAS_HARD || (first && !count)) {
+        return "the head of a batch is not valid";
+    }
+    for (uint32_t i = 0; !why && i < count; i++) {
+        why = take_entry(r, &c, first + i);
+    }
+    r->position.number++;
+    r->position.page =
+        (r->position.page + (uint32_t)(content->size / PAGE_CONTENT)) % r->position.pages;
+    return why;
+}
+
+const char *store_ring_replay(const struct store_ring *ring, struct store_replay *r)
+{
+    struct buf content = BUF_INIT;
+    const char *why = NULL;
+
+    if (ring->pages == 0 || ring->pages != r->position.pages) {
+        return "it is missing, or does not have the size that data.mdb has recorded";
+    }
+    do {
+        content.size = 0;
+        why = gather(ring, r, &content);
+        why = why || content.size == 0 ? why : take_batch(r, &content);
+    } while (!why && content.size > 0);
+    buf_done(&content);
+    if (why) {
+        return why;
+    }
+    uint64_t highest = survey(ring, r);
+    if (highest > r->position.number) {
+        return later_batch;
+    }
+    return highest < r->position.held ? "it is an older copy than data.mdb" : NULL;
+}
+
+const char *store_ring_check_unneeded(const struct store_ring *ring, struct store_replay *r)
+{
+    uint64_t highest = survey(ring, r);
+
+    return highest > 0 && highest >= r->position.number ? later_batch : NULL;
+}

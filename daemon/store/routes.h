@@ -1,0 +1,72 @@
+/* routes.h - takes each batch to the disk, by the journal or directly to LMDB.
+ *
+ *   submit ──▶ journal thread: one flush ──▶ completed; the batch joins the gathering tail
+ *                                            about once a second ──▶ log thread: one LMDB commit
+ *
+ * A batch that cannot take this route is direct: it goes to LMDB after the tail, and completes then.
+ *
+ * Threads, ownership and errors: as store.h says for batches. */
+#ifndef RAFTD_STORE_ROUTES_H
+#define RAFTD_STORE_ROUTES_H
+
+#include "store/files.h"
+#include "store/journal.h"
+#include "store/writer.h"
+
+enum { STORE_TAIL_BYTES = 1 << 20, STORE_TAIL_MS = 1000 }; /* a tail is due at each of them */
+
+struct store_backlog { /* a tail, and what it occupies until its commit has completed */
+    struct store_tail tail;
+    uint32_t pages; /* of the journal */
+    uint64_t need;  /* bytes in LMDB. Trims do not lower it, because a replay has none */
+};
+
+enum store_route { STORE_NO_BATCH, STORE_BY_JOURNAL, STORE_DIRECT_WAITS, STORE_DIRECT };
+
+struct store_routes {
+    struct store_writer writer;
+    struct store_worker flusher; /* the journal thread */
+    struct store_journal journal;
+    int event_fd, timer_fd; /* the first is readable while a thread has news, or the timer is */
+    struct store_identity identity; /* of log/ */
+    bool is_sound;                  /* the file of the journal, as it was found */
+    struct store_shape shape;       /* with the batch in flight */
+    struct store_position next;     /* after the gathering tail */
+    struct store_backlog gathering, writing;
+    bool is_committing;
+    mono_ms due; /* of the gathering tail; UINT64_MAX: it is empty. 0: the timer has fired */
+    int failure; /* of a commit */
+
+    enum store_route route;
+    struct store_batch batch;
+    uint64_t pages, need; /* of the batch */
+    mono_ms submitted;
+};
+
+struct store_result {
+    uint64_t seq; /* 0: no batch has completed */
+    uint32_t entries_count;
+    uint64_t commit_us;
+};
+
+/* 0, -errno. It must not move afterwards. */
+int store_routes_init(struct store_routes *r, const struct store_files *files,
+                      const struct store_contents *c);
+int store_routes_write_now(struct store_routes *r,
+                           const struct store_batch *batch); /* before the next */
+/* Makes the journal ready, and records that it is needed. 0, or a code after one log line. */
+int store_routes_open_journal(struct store_routes *r, const struct store_dir *dir);
+int store_routes_start(struct store_routes *r); /* the threads. 0, -errno */
+void store_routes_done(struct store_routes *r); /* LMDB gets everything, if it can take it */
+
+void store_routes_submit(struct store_routes *r, const struct store_batch *batch);
+int store_routes_take(struct store_routes *r, struct store_result *out); /* as store_completed() */
+uint64_t store_routes_outstanding_ms(struct store_routes *r);
+
+/* LMDB's entries are outdated from this index on; UINT64_MAX: none is. */
+raft_index store_routes_first(const struct store_routes *r);
+const struct raft_entry *store_routes_entry(const struct store_routes *r,
+                                            raft_index index); /* or NULL */
+uint64_t store_routes_bytes(const struct store_routes *r);     /* of the tails */
+
+#endif

@@ -1,0 +1,21 @@
+/* shape.h - what the next batch has to fit: the saved term and vote, and both ends of the log.
+ * Pure. Threads: any. */
+#ifndef RAFTD_STORE_SHAPE_H
+#define RAFTD_STORE_SHAPE_H
+
+#include "store/record.h"
+
+struct store_shape {
+    struct store_hard hard;
+    raft_index base;
+    raft_index last; /* `base` if the log is empty */
+};
+
+/* Makes it the shape after the batch. Returns NULL, or which promise of this node the batch would
+ * break; then nothing has changed. */
+const char *store_shape_advance(struct store_shape *shape, const struct store_batch *batch);
+
+struct store_hard store_batch_hard(const struct store_batch *batch);
+void store_batch_set_hard(struct store_batch *batch, struct store_hard hard);
+
+#endif

@@ -1,0 +1,33 @@
+/* tail.h - durable batches that LMDB does not have yet, merged into one. Pure.
+ *
+ * Threads:   the loop thread, because reference counts are not atomic. Another thread may read a
+ *            tail that does not change.
+ * Ownership: a tail has references to its entries and its base. It may be moved. */
+#ifndef RAFTD_STORE_TAIL_H
+#define RAFTD_STORE_TAIL_H
+
+#include "store/shape.h"
+
+struct store_tail { /* all zeros: empty */
+    bool has_changes;
+    bool hard_set;
+    struct store_hard hard;
+    struct raft_point base; /* index 0: no trim */
+    raft_index first; /* entries that are stored elsewhere are outdated from here on; 0: none */
+    struct raft_entry *entries;
+    uint32_t count, capacity;
+    uint64_t bytes; /* of the entries' records */
+};
+
+/* The batch fits the log (store_shape_advance()), and is no reset. */
+void store_tail_add(struct store_tail *t, const struct store_batch *batch);
+void store_tail_done(struct store_tail *t); /* it is empty afterwards */
+/* Borrows the tail. It may have a `first` and no entries, and then only cuts. */
+struct store_batch store_tail_batch(const struct store_tail *t);
+
+bool store_tail_decides(const struct store_tail *t,
+                        raft_index index); /* it is at or after `first` */
+const struct raft_entry *store_tail_entry(const struct store_tail *t,
+                                          raft_index index); /* or NULL */
+
+#endif
