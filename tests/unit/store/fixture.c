@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
 #include <sched.h>
@@ -68,7 +69,7 @@ int fixture_teardown(void **state)
     return 0;
 }
 
-static void copy_file(const char *from, const char *to)
+void fixture_copy_file(const char *from, const char *to)
 {
     char bytes[65536];
     int in = open(from, O_RDONLY | O_CLOEXEC);
@@ -94,7 +95,7 @@ void fixture_copy(const char *from, const char *to)
         char target[PATH_MAX];
         fixture_path(source, sizeof source, from, files[i]);
         fixture_path(target, sizeof target, to, files[i]);
-        copy_file(source, target);
+        fixture_copy_file(source, target);
     }
 }
 
@@ -169,6 +170,32 @@ struct store_batch fixture_batch(const struct fixture_log *log, uint64_t seq, ra
                                 .first = first,
                                 .entries = &log->entries[first - 1],
                                 .entries_count = log->count - (uint32_t)first + 1};
+}
+
+void fixture_assert_entry(const struct fixture_log *log, raft_index index,
+                          const struct raft_entry *entry)
+{
+    assert_in_range(index, 1, log->count);
+    const struct raft_entry *want = &log->entries[index - 1];
+    assert_int_equal(entry->index, want->index);
+    assert_int_equal(entry->term, want->term);
+    assert_int_equal(entry->chain, want->chain);
+    assert_int_equal(entry->type, want->type);
+    assert_int_equal(entry->data != NULL, want->data != NULL);
+    if (want->data) {
+        assert_int_equal(entry->data->size, want->data->size);
+        assert_memory_equal(entry->data->data, want->data->data, want->data->size);
+    }
+}
+
+uint64_t fixture_seed(void)
+{
+    const char *given = getenv("RAFTD_TEST_SEED");
+    uint64_t seed = given ? strtoull(given, NULL, 0) : mono_wall_ms();
+
+    (void)printf("repeat with RAFTD_TEST_SEED=%" PRIu64 "\n", seed);
+    (void)fflush(stdout); /* or a child would print it again */
+    return seed;
 }
 
 /* ---- Stores ---- */
@@ -249,17 +276,7 @@ static int compare_entry(void *arg, const struct raft_entry *entry)
 {
     struct compare *c = arg;
 
-    assert_true(c->seen < c->log->count);
-    const struct raft_entry *want = &c->log->entries[c->seen++];
-    assert_int_equal(entry->index, want->index);
-    assert_int_equal(entry->term, want->term);
-    assert_int_equal(entry->chain, want->chain);
-    assert_int_equal(entry->type, want->type);
-    assert_int_equal(entry->data != NULL, want->data != NULL);
-    if (want->data) {
-        assert_int_equal(entry->data->size, want->data->size);
-        assert_memory_equal(entry->data->data, want->data->data, want->data->size);
-    }
+    fixture_assert_entry(c->log, ++c->seen, entry);
     return 0;
 }
 
@@ -274,6 +291,23 @@ int fixture_verify(struct store *s, const struct fixture_log *log)
         assert_int_equal(c.seen, log->count);
     }
     return code;
+}
+
+void fixture_assert_loads(struct store *s, const struct fixture_log *log, raft_index base)
+{
+    enum { AT_ONCE = 7 };
+    struct raft_entry out[AT_ONCE];
+
+    for (raft_index first = base + 1; first <= log->count; first++) {
+        uint64_t left = log->count - first + 1;
+        uint32_t count = store_load(s, first, AT_ONCE, UINT64_MAX, out);
+
+        assert_int_equal(count, left < AT_ONCE ? left : AT_ONCE);
+        for (uint32_t i = 0; i < count; i++) {
+            fixture_assert_entry(log, first + i, &out[i]);
+            blob_unref(out[i].data);
+        }
+    }
 }
 
 void fixture_edit(const char *dir, const char *name, fixture_edit_cb *edit, void *arg)

@@ -18,7 +18,8 @@ int fixture_setup(void **state);
 int fixture_teardown(void **state);
 void fixture_path(char *out, size_t out_size, const char *dir, const char *name);
 void fixture_remove(const char *dir);                /* with everything in it */
-void fixture_copy(const char *from, const char *to); /* a directory, recursively */
+void fixture_copy(const char *from, const char *to); /* the files of an environment */
+void fixture_copy_file(const char *from, const char *to);
 
 /* Captures stderr between the two calls. The text is valid until the next begin. */
 void fixture_capture_begin(void);
@@ -34,6 +35,10 @@ void fixture_log_add(struct fixture_log *log, raft_term term, size_t payload_siz
 void fixture_log_cut(struct fixture_log *log, raft_index first);
 void fixture_log_done(struct fixture_log *log);
 struct store_batch fixture_batch(const struct fixture_log *log, uint64_t seq, raft_index first);
+void fixture_assert_entry(const struct fixture_log *log, raft_index index,
+                          const struct raft_entry *entry);
+
+uint64_t fixture_seed(void); /* RAFTD_TEST_SEED, or a new one. Prints it */
 
 struct store_config fixture_config(const char *dir);
 struct store *fixture_open(const char *dir, struct store_info *info); /* asserts success */
@@ -47,6 +52,8 @@ void fixture_fill(const char *dir); /* a store with one entry of term 1, closed 
 
 /* Verifies the log and compares it with `log`. Returns the code of store_verify(). */
 int fixture_verify(struct store *s, const struct fixture_log *log);
+/* The same for a running store: store_load() has exactly the entries of `log` after `base`. */
+void fixture_assert_loads(struct store *s, const struct fixture_log *log, raft_index base);
 
 /* Changes the environment dir/name in one committed transaction. No store may be open. */
 typedef void fixture_edit_cb(MDB_txn *txn, MDB_dbi named, void *arg);

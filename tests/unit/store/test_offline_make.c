@@ -241,8 +241,14 @@ static void a_reset_keeps_the_node_only(void **state)
 /* It may be interrupted at each step. */
 static void an_interrupted_reset_is_completed(void **state)
 {
-    static const char *const gone[] = {
-        "", "state/data.mdb", "state/lock.mdb", "state", "log/data.mdb", "log/lock.mdb", "log"};
+    static const char *const gone[] = {"",
+                                       "state/data.mdb",
+                                       "state/lock.mdb",
+                                       "state",
+                                       "log/data.mdb",
+                                       "log/lock.mdb",
+                                       "log/journal",
+                                       "log"};
     const char *dir = *state;
     char path[PATH_MAX];
 

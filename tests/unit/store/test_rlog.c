@@ -21,6 +21,16 @@ static void reopen(struct store **s, const char *dir, struct store_info *info)
     *s = fixture_open(dir, info);
 }
 
+/* LMDB has all of `log` afterwards. */
+static void restart(struct store **s, const char *dir, const struct fixture_log *log)
+{
+    struct store_info info;
+
+    reopen(s, dir, &info);
+    assert_int_equal(fixture_verify(*s, log), 0);
+    assert_int_equal(store_start(*s), 0);
+}
+
 /* A store with `count` entries of a few bytes, closed. */
 static void fill(const char *dir, struct fixture_log *log, uint32_t count)
 {
@@ -68,12 +78,14 @@ static void a_suffix_is_replaced(void **state)
         fixture_log_add(&log, 100 + i, 50, i);
         struct store_batch batch = fixture_batch(&log, seq++, cuts[i]);
         fixture_write(s, &batch);
-        assert_int_equal(fixture_verify(s, &log), 0); /* it sees the commit at once */
+        fixture_assert_loads(s, &log, 0); /* it sees the batch at once */
+        restart(&s, *state, &log);
         while (log.count < 300) {
             fixture_log_add(&log, 100 + i, log.count % 40, log.count);
         }
         batch = fixture_batch(&log, seq++, cuts[i] + 1 > 300 ? 300 : cuts[i] + 1);
         fixture_write(s, &batch);
+        restart(&s, *state, &log);
     }
     reopen(&s, *state, &info);
     assert_int_equal(info.last, log.count);
@@ -95,10 +107,12 @@ static void a_long_suffix_is_cut(void **state)
     assert_int_equal(store_start(s), 0);
     struct store_batch batch = fixture_batch(&log, 1, 1);
     fixture_write(s, &batch);
+    restart(&s, *state, &log);
     fixture_log_cut(&log, 17);
     fixture_log_add(&log, 2, 40, 1);
     batch = fixture_batch(&log, 2, 17);
     fixture_write(s, &batch);
+    reopen(&s, *state, &info);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
@@ -194,6 +208,7 @@ static void loads_keep_their_limits(void **state)
     assert_int_equal(store_start(s), 0);
     struct store_batch batch = fixture_batch(&log, 1, 1);
     fixture_write(s, &batch);
+    reopen(&s, *state, &info);
     static const struct {
         raft_index first;
         uint32_t count_max;

@@ -194,11 +194,8 @@ static void kill_once(const char *dir, uint64_t seed)
 
 static void nothing_completed_is_lost_by_a_kill(void **state)
 {
-    const char *given = getenv("RAFTD_TEST_SEED");
-    uint64_t seed = given ? strtoull(given, NULL, 0) : mono_now_us();
+    uint64_t seed = fixture_seed();
 
-    (void)printf("repeat with RAFTD_TEST_SEED=%" PRIu64 "\n", seed);
-    (void)fflush(stdout); /* or the child would print it again */
     for (uint64_t round = 0; round < KILL_ROUNDS; round++) {
         char dir[PATH_MAX];
         char name[32];

@@ -29,6 +29,17 @@ static bool is_readable(int fd)
     return poll(&wait, 1, 0) == 1;
 }
 
+enum { DIRECT_ENTRIES = 5 };
+
+/* It is too large for the journal, so the log thread writes it. */
+static struct store_batch direct_batch(struct fixture_log *log, uint64_t seq)
+{
+    for (uint32_t i = 0; i < DIRECT_ENTRIES; i++) {
+        fixture_log_add(log, 1, 900000, i);
+    }
+    return fixture_batch(log, seq, log->count - DIRECT_ENTRIES + 1);
+}
+
 /* ---- Exchange between the threads ---- */
 
 static void a_batch_completes_once(void **state)
@@ -43,9 +54,7 @@ static void a_batch_completes_once(void **state)
     assert_false(is_readable(store_event_fd(s)));
     assert_int_equal(store_completed(s, &seq), 0);
     assert_int_equal(seq, 0);
-    fixture_log_add(&log, 1, 10, 1);
-    fixture_log_add(&log, 1, 10, 2);
-    struct store_batch batch = fixture_batch(&log, 41, 1);
+    struct store_batch batch = direct_batch(&log, 41);
     store_submit(s, &batch);
     assert_int_equal(fixture_wait(s, &seq), 0);
     assert_int_equal(seq, 41);
@@ -54,7 +63,7 @@ static void a_batch_completes_once(void **state)
     assert_int_equal(seq, 0);
     store_stats_get(s, &stats);
     assert_int_equal(stats.commits, 1);
-    assert_int_equal(stats.entries, 2);
+    assert_int_equal(stats.entries, DIRECT_ENTRIES);
     assert_int_equal(stats.outstanding_ms, 0);
     assert_false(stats.stalled);
     assert_true(stats.commit_p50_us > 0 && stats.commit_p50_us == stats.commit_p99_us);
@@ -65,8 +74,8 @@ static void a_batch_completes_once(void **state)
     fixture_log_done(&log);
 }
 
-/* For ThreadSanitizer: the loop thread reads the log and the statistics while the log thread
- * writes. */
+/* For ThreadSanitizer: the loop thread reads the log and the statistics while the other threads
+ * write. Several tails become due. */
 static void both_threads_work_at_once(void **state)
 {
     struct fixture_log log = {0};
@@ -79,7 +88,7 @@ static void both_threads_work_at_once(void **state)
     for (uint64_t round = 1; round <= 200; round++) {
         raft_index first = log.count + 1;
         for (uint32_t i = 0; i < 1 + round % 7; i++) {
-            fixture_log_add(&log, round / 50 + 1, round % 64, round * 100 + i);
+            fixture_log_add(&log, round / 50 + 1, round % 64 * 150, round * 100 + i);
         }
         struct store_batch batch = fixture_batch(&log, round, first);
         store_submit(s, &batch);
@@ -96,6 +105,8 @@ static void both_threads_work_at_once(void **state)
         assert_int_equal(seq, round);
     }
     assert_int_equal(stats.commits, 199);
+    store_close(s);
+    s = fixture_open(*state, &info);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
@@ -148,11 +159,12 @@ static void submit_without_start(void *arg)
 static void a_second_batch_in_flight_is_a_bug(void **state)
 {
     fixture_child_cb *bodies[] = {submit_twice, submit_without_start};
+    const char *assertions[] = {"STORE_NO_BATCH", "w->started"};
 
     for (size_t i = 0; i < 2; i++) {
         fixture_capture_begin();
         int status = fixture_child(bodies[i], *state);
-        assert_non_null(strstr(fixture_capture_end(), "STORE_IDLE"));
+        assert_non_null(strstr(fixture_capture_end(), assertions[i]));
         assert_int_equal(status, RD_EXIT_BUG);
     }
 }
@@ -165,7 +177,8 @@ static void the_log_thread_takes_no_signals(void **state)
     char line[256];
     unsigned long long blocked = 0;
     bool found = false;
-    struct store_batch batch = {.seq = 1};
+    struct fixture_log log = {0};
+    struct store_batch batch = direct_batch(&log, 1);
     struct store *s = fixture_open(*state, &info);
 
     assert_int_equal(store_start(s), 0);
@@ -182,6 +195,7 @@ static void the_log_thread_takes_no_signals(void **state)
         }
     }
     store_close(s);
+    fixture_log_done(&log);
     if (!found) {
         skip(); /* thread ids are not consecutive here */
     }
@@ -245,8 +259,7 @@ static void a_hanging_commit_is_a_stall(void **state)
     assert_int_equal(write(go[1], &byte, 1), 1);
     assert_int_equal(read(ready[0], &byte, 1), 1);
 
-    fixture_log_add(&log, 1, 10, 1);
-    struct store_batch batch = fixture_batch(&log, 1, 1);
+    struct store_batch batch = direct_batch(&log, 1);
     store_submit(s, &batch);
     store_stats_get(s, &stats);
     assert_true(stats.stalled == (stats.outstanding_ms > 30));
@@ -373,69 +386,58 @@ static void a_full_map_is_reported_and_damages_nothing(void **state)
     fixture_log_done(&log);
 }
 
-/* Writes until the process ends. Reports each completed batch through the pipe first. */
-static void write_until_the_end(const char *dir, int report)
-{
-    struct fixture_log log = {0};
-    struct store_info info;
-    uint64_t seq = 0;
-    struct store *s = fixture_open(dir, &info);
-
-    assert_int_equal(store_start(s), 0);
-    for (uint64_t round = 1; round < 1000; round++) {
-        fixture_log_add(&log, 1, 20000, round);
-        struct store_batch batch = fixture_batch(&log, round, round);
-        store_submit(s, &batch);
-        assert_int_equal(fixture_wait(s, &seq), 0);
-        if (report >= 0) {
-            assert_int_equal(write(report, &seq, sizeof seq), sizeof seq);
-        }
-    }
-}
-
 struct failing {
     const char *dir;
-    int report;
+    struct store_batch good, bad;
 };
 
+/* The limit lets a part of the second batch into the journal. */
 static void write_against_a_file_limit(void *arg)
 {
     const struct failing *f = arg;
-    struct rlimit limit = {512 * 1024, 512 * 1024};
+    const struct rlimit limit = {32 * 1024, 32 * 1024};
+    struct store_info info;
+    struct store *s = fixture_open(f->dir, &info);
 
+    assert_int_equal(store_start(s), 0);
+    fixture_write(s, &f->good);
     (void)signal(SIGXFSZ, SIG_IGN);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
-    write_until_the_end(f->dir, f->report);
+    fixture_write(s, &f->bad);
 }
 
-static void a_failed_write_ends_the_process(void **state)
+static void fail_a_write(const char *dir, uint32_t entries_count)
 {
     struct fixture_log log = {0};
     struct store_info info;
-    uint64_t seq = 0;
-    uint64_t last = 0;
-    int report[2];
 
-    assert_int_equal(pipe(report), 0);
-    struct failing f = {*state, report[1]};
+    fixture_log_add(&log, 1, 20000, 1);
+    struct failing f = {.dir = dir, .bad = direct_batch(&log, 2)};
+    f.bad.entries_count = entries_count;
+    f.good = fixture_batch(&log, 1, 1);
+    f.good.entries_count = 1;
     fixture_capture_begin();
     int status = fixture_child(write_against_a_file_limit, &f);
     const char *text = fixture_capture_end();
     assert_int_equal(status, RD_EXIT_IO);
     assert_non_null(strstr(text, "the log cannot be written, raftd ends"));
-    (void)close(report[1]);
-    while (read(report[0], &seq, sizeof seq) == sizeof seq) {
-        last = seq;
-        fixture_log_add(&log, 1, 20000, seq);
-    }
-    (void)close(report[0]);
-    assert_true(last > 0);
-    struct store *s = fixture_open(*state, &info);
     /* Everything that was reported, and nothing of the failed batch. */
-    assert_int_equal(info.last, last);
+    fixture_log_cut(&log, 2);
+    struct store *s = fixture_open(dir, &info);
+    assert_int_equal(info.last, 1);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
+}
+
+static void a_failed_write_to_the_journal_ends_the_process(void **state)
+{
+    fail_a_write(*state, 1);
+}
+
+static void a_failed_commit_ends_the_process(void **state)
+{
+    fail_a_write(*state, DIRECT_ENTRIES);
 }
 
 /* Does a batch complete within this time? */
@@ -589,7 +591,8 @@ int main(void)
         WITH_DIR(a_hanging_commit_is_a_stall),
         WITH_DIR(closing_gives_up_on_a_hanging_disk),
         WITH_DIR(a_full_map_is_reported_and_damages_nothing),
-        WITH_DIR(a_failed_write_ends_the_process),
+        WITH_DIR(a_failed_write_to_the_journal_ends_the_process),
+        WITH_DIR(a_failed_commit_ends_the_process),
         WITH_DIR(a_batch_waits_for_space),
         WITH_DIR(closing_does_not_wait_for_space),
     };
