@@ -172,7 +172,7 @@ static bool has_holes(int fd)
 
 /* rc */
 static int prepare(struct store_journal *j, const struct store_dir *dir, bool is_sound,
-                   struct store_position *at)
+                   bool has_space, struct store_position *at)
 {
     uint32_t pages = store_ring_size(store_file_system_bytes(dir->path));
     int rc = 0;
@@ -184,15 +184,15 @@ static int prepare(struct store_journal *j, const struct store_dir *dir, bool is
     if (!is_sound || pages != at->pages || has_holes(j->fd)) {
         at->pages = pages;
         at->page = 0;
-        rc = fill(j->fd, bytes_of(pages));
+        rc = has_space ? fill(j->fd, bytes_of(pages)) : ENOSPC;
     }
     return rc || fsync(j->fd) == 0 ? rc : errno;
 }
 
 int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_sound,
-                       struct store_position *at)
+                       bool has_space, struct store_position *at)
 {
-    int rc = prepare(j, dir, is_sound, at);
+    int rc = prepare(j, dir, is_sound, has_space, at);
 
     if (rc == 0) {
         /* Otherwise a write of one page into a large folio counts as 1 MiB of dirty memory. */

@@ -26,9 +26,9 @@ int store_journal_read(const struct store_dir *dir, const struct store_identity 
 void store_journal_init(struct store_journal *j, const struct store_dir *dir,
                         const struct uuid *store);
 /* LMDB must have all of the old file. Opens it, or writes a new one and sets `at` to its first page.
- * If there is no space for it, there is no journal, and that is no error. */
+ * If a new one does not fit, or `has_space` is false, it is not made, and that is no error. */
 int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_sound,
-                       struct store_position *at);
+                       bool has_space, struct store_position *at);
 /* The batch is durable when this returns. A failure ends the process. */
 void store_journal_write(struct store_journal *j, const struct store_position *at,
                          const struct store_batch *batch);

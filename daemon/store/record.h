@@ -36,7 +36,8 @@
 
 enum {
     /* The formats that this raftd reads. A directory begins with the first. state/ gets format 2 with
-     * the first rows of level 2. A new named record needs no new format. */
+     * the first rows of level 2. A new named record needs no new format. A further level needs
+     * format 4, because this raftd would accept format 3 in state/. */
     STORE_FORMAT_MIN = 1,
     STORE_FORMAT_JOURNAL = 3, /* only log/, from a start to a clean stop: the journal is needed */
     STORE_FORMAT = 3,

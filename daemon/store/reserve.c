@@ -247,11 +247,12 @@ bool store_reserve_covers(struct store_reserve *r, const struct store_need *need
     return covered;
 }
 
+/* Only a commit finds out that the disk is low. A quarter of the step has to be left then. */
 uint64_t store_reserve_room(const struct store_reserve *r)
 {
     const struct measures m = measure(r);
 
-    return beyond(min_of(r->end, m.limit), m.used);
+    return beyond(r->end >= m.limit ? m.limit : beyond(r->end, r->step / 4), m.used);
 }
 
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out)

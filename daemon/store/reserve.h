@@ -2,10 +2,12 @@
  *
  * Blocks are allocated beyond what LMDB uses (with fallocate(), the file's size stays), so
  * LMDB's writes there cannot meet a full file system. If no more blocks can be allocated, the
- * reservation is `low`: about half of it is left for writes that must go on. The allocation is
- * repeated until it succeeds. On a file system that cannot allocate ahead, its free space is
- * checked instead. (A file system that copies on write, like btrfs, may still run full. Then the
- * commit fails and ends the process, as any failed write does.)
+ * reservation is `low`: a quarter to a half of it is left for writes that must go on. The
+ * allocation is repeated until it succeeds.
+ *
+ * On a file system that cannot allocate ahead, its free space is checked instead. (A file system
+ * that copies on write, like btrfs, may still run full. Then the commit fails and ends the
+ * process, as any failed write does.)
  *
  * Threads:   the environment's worker, or the thread that opens the environment before there is
  *            a worker; store_reserve_get() any. */
@@ -47,7 +49,8 @@ struct store_need {       /* the most space that a commit takes */
 };
 /* Is there space for a commit? Tries to reserve more if there is not. */
 bool store_reserve_covers(struct store_reserve *r, const struct store_need *need, bool *news);
-uint64_t store_reserve_room(const struct store_reserve *r); /* reserved, and within the map */
+/* Bytes for entries that are acknowledged before their commit: reserved, and within the map. */
+uint64_t store_reserve_room(const struct store_reserve *r);
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out);
 
 /* Bytes that this process could still write there. UINT64_MAX: the file system does not say. */

@@ -12,7 +12,7 @@
 /* rc. First and last index, 0 and 0 when the log is empty. */
 int store_rlog_bounds(MDB_txn *txn, MDB_dbi dbi, raft_index *first, raft_index *last);
 
-/* rc. Deletes what batch->base makes needless, cuts the tail that is replaced, appends the
+/* rc. Deletes what batch->base makes needless, cuts the log at batch->first, appends the
  * entries. Log thread. */
 int store_rlog_write(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
                      const struct store_batch *batch);

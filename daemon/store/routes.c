@@ -272,8 +272,8 @@ int store_routes_open_journal(struct store_routes *r, const struct store_dir *di
 {
     struct store_commit commit = {.identity = r->identity, .position = r->next};
 
-    store_writer_reserve_now(&r->writer); /* the log cannot do without its space */
-    int code = store_journal_open(&r->journal, dir, r->is_sound, &commit.position);
+    bool has_space = store_writer_reserve_now(&r->writer); /* LMDB gets its space first */
+    int code = store_journal_open(&r->journal, dir, r->is_sound, has_space, &commit.position);
     if (code || r->journal.fd < 0) {
         return code;
     }

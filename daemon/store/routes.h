@@ -53,7 +53,7 @@ struct store_result {
 int store_routes_init(struct store_routes *r, const struct store_files *files,
                       const struct store_contents *c);
 int store_routes_write_now(struct store_routes *r,
-                           const struct store_batch *batch); /* before the next */
+                           const struct store_batch *batch); /* before the start */
 /* Makes the journal ready, and records that it is needed. 0, or a code after one log line. */
 int store_routes_open_journal(struct store_routes *r, const struct store_dir *dir);
 int store_routes_start(struct store_routes *r); /* the threads. 0, -errno */

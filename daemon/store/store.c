@@ -277,11 +277,12 @@ void store_space_get(const struct store *s, struct store_space *out)
 
     store_reserve_get(&s->routes.writer.reserve, &log);
     store_reserve_get(&s->rows.reserve, &state);
+    uint64_t tails = store_routes_bytes(&s->routes);
     bool by_state = state.low && !log.low;
     *out = (struct store_space){.low = log.low || state.low,
                                 .path = by_state ? s->files.state.path : s->files.log.path,
                                 .free_bytes = by_state ? state.free_bytes : log.free_bytes,
-                                .log_bytes = log.ahead_bytes,
+                                .log_bytes = log.ahead_bytes > tails ? log.ahead_bytes - tails : 0,
                                 .state_bytes = state.ahead_bytes,
                                 .wanted_bytes = log.wanted_bytes};
 }

@@ -62,7 +62,8 @@ void store_set_progress(store_progress_cb *cb, void *arg);
  * do:
  *   -RD_ECONFIG   another raftd uses the directory; it belongs to another node id; a network file
  *                 system; not a directory; no permission (exit status 78)
- *   -RD_ECORRUPT  an identity, or the term and vote, cannot be read; log/ and state/ differ (79)
+ *   -RD_ECORRUPT  an identity, or the term and vote, cannot be read; log/ and state/ differ;
+ *                 the journal is damaged or does not match (79)
  *   -RD_EFORMAT   the format is for another version (79)
  *   -RD_EDISK, -RD_EDISK_FULL */
 int store_open(const struct store_config *config, struct store **out, struct store_info *info);
@@ -85,9 +86,10 @@ int store_start(struct store *s);
 void store_close(struct store *s);
 int store_event_fd(const struct store *s);
 
-struct store_batch { /* one group commit */
-    uint64_t seq;    /* counts up from 1; returned when the batch completes */
-    bool hard_set;   /* save cluster, term and vote */
+/* One group commit. A crash may undo a `base` without `reset`: then the log begins earlier. */
+struct store_batch {
+    uint64_t seq;  /* counts up from 1; returned when the batch completes */
+    bool hard_set; /* save cluster, term and vote */
     struct uuid cluster;
     raft_term term;                /* never below the saved term */
     raft_id vote;                  /* 0: no vote in this term */
@@ -104,9 +106,9 @@ struct store_batch { /* one group commit */
  * the saved term, change the vote within a term, leave a gap in the log, or have an entry with a
  * term above the saved one. */
 void store_submit(struct store *s, const struct store_batch *batch);
-/* The seq of the batch that completed since the last call, 0: none. Clears the eventfd.
- * -RD_EMAP_FULL: the map is full and nothing of the batch was written (one line was logged).
- * Then nothing that depended on the batch may leave, and the process must end with that code.
+/* The seq of the batch that completed since the last call, 0: none. Clears store_event_fd().
+ * -RD_EMAP_FULL: the map is full (one line was logged). Completed batches stay durable.
+ * Nothing that depends on the batch in flight may leave, and the process must end with that code.
  * Any other failure has ended the process already. A batch without enough space on the file
  * system stays in flight until there is space. */
 int store_completed(struct store *s, uint64_t *seq);
@@ -166,7 +168,7 @@ struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *m
 int store_snapshot_next(struct store_snapshot *snapshot, struct store_row *out);
 void store_snapshot_close(struct store_snapshot *snapshot);
 
-/* Reads entries from the log on disk in a short read transaction, on the loop thread. It can be
+/* Reads entries of completed batches, from LMDB and the tails, on the loop thread. It can be
  * used as raft_load_cb; `arg` is the store. If an entry is damaged, the process ends with status
  * 81, and the next start decides what to do. */
 uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
@@ -190,7 +192,7 @@ struct store_stats {
     uint64_t outstanding_ms; /* since the batch in flight was submitted; 0: there is none */
     bool stalled;            /* longer than stall_timeout */
     uint32_t commit_p50_us, commit_p99_us; /* of the last 1,000 commits */
-    uint64_t log_bytes, state_bytes;       /* of pages in use */
+    uint64_t log_bytes, state_bytes;       /* of pages in use, and of the tails */
     uint64_t free_bytes;                   /* of the file system; UINT64_MAX: unknown */
     uint64_t commits, entries;
 };

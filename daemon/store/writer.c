@@ -133,11 +133,11 @@ int store_writer_now(struct store_writer *w, const struct store_commit *commit)
     return run(w, commit);
 }
 
-void store_writer_reserve_now(struct store_writer *w)
+bool store_writer_reserve_now(struct store_writer *w)
 {
     bool news = false;
 
-    (void)keep_space(w, &news);
+    return keep_space(w, &news) == 0;
 }
 
 int store_writer_offline(const struct store_env *env, MDB_dbi dbi,

@@ -31,7 +31,7 @@ int store_writer_init(struct store_writer *w, const struct store_env *env,
 /* These two work in this thread, before the log thread runs. */
 int store_writer_now(struct store_writer *w,
                      const struct store_commit *commit); /* 0, or the code */
-void store_writer_reserve_now(struct store_writer *w);
+bool store_writer_reserve_now(struct store_writer *w);   /* false: the reserve is low */
 
 /* rc. Within a transaction of the caller. */
 int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
@@ -47,7 +47,7 @@ void store_writer_submit(struct store_writer *w, const struct store_commit *comm
 
 void store_writer_need(const struct store_batch *batch,
                        struct store_need *need); /* adds its entries */
-/* Bytes that both the reserve and the map have left, as of the last result or later. */
+/* store_reserve_room(), as of the last result or later. */
 uint64_t store_writer_room(const struct store_writer *w);
 
 #endif

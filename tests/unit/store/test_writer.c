@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
@@ -173,7 +174,7 @@ static void a_second_batch_in_flight_is_a_bug(void **state)
 static void the_log_thread_takes_no_signals(void **state)
 {
     struct store_info info;
-    char path[64];
+    glob_t threads;
     char line[256];
     unsigned long long blocked = 0;
     bool found = false;
@@ -183,9 +184,9 @@ static void the_log_thread_takes_no_signals(void **state)
 
     assert_int_equal(store_start(s), 0);
     fixture_write(s, &batch); /* a new thread blocks all signals until it runs */
-    for (int tid = (int)getpid(); tid < (int)getpid() + 64 && !found; tid++) {
-        (void)snprintf(path, sizeof path, "/proc/self/task/%d/status", tid);
-        FILE *file = fopen(path, "re");
+    assert_int_equal(glob("/proc/self/task/*/status", 0, NULL, &threads), 0);
+    for (size_t i = 0; i < threads.gl_pathc && !found; i++) {
+        FILE *file = fopen(threads.gl_pathv[i], "re");
         while (file && fgets(line, sizeof line, file)) {
             found = found || strcmp(line, "Name:\traftd-log\n") == 0;
             (void)sscanf(line, "SigBlk: %llx", &blocked);
@@ -196,9 +197,8 @@ static void the_log_thread_takes_no_signals(void **state)
     }
     store_close(s);
     fixture_log_done(&log);
-    if (!found) {
-        skip(); /* thread ids are not consecutive here */
-    }
+    globfree(&threads);
+    assert_true(found);
     static const int loop_signals[] = {SIGTERM, SIGINT, SIGHUP, SIGCHLD, SIGUSR1, SIGPIPE};
     for (size_t i = 0; i < sizeof loop_signals / sizeof loop_signals[0]; i++) {
         assert_true(blocked & (1ULL << (loop_signals[i] - 1)));
@@ -518,11 +518,10 @@ static void run_into_the_end_of_the_disk(void *arg)
     fixture_log_done(&log);
 }
 
-/* The batch is not reported as durable, and does not fail. It is written when there is space. */
-static void a_batch_waits_for_space(void **state)
+static void run_on_a_small_disk(fixture_child_cb *body, void *dir)
 {
     fixture_capture_begin();
-    int status = fixture_child(run_into_the_end_of_the_disk, *state);
+    int status = fixture_child(body, dir);
     const char *text = fixture_capture_end();
 
     if (status == FIXTURE_NO_NAMESPACE) {
@@ -532,6 +531,12 @@ static void a_batch_waits_for_space(void **state)
         print_error("%s", text);
     }
     assert_int_equal(status, 0);
+}
+
+/* The batch is not reported as durable, and does not fail. It is written when there is space. */
+static void a_batch_waits_for_space(void **state)
+{
+    run_on_a_small_disk(run_into_the_end_of_the_disk, *state);
 }
 
 static void stop_without_room(void *arg)
@@ -565,17 +570,33 @@ static void stop_without_room(void *arg)
 
 static void closing_does_not_wait_for_space(void **state)
 {
-    fixture_capture_begin();
-    int status = fixture_child(stop_without_room, *state);
-    const char *text = fixture_capture_end();
+    run_on_a_small_disk(stop_without_room, *state);
+}
 
-    if (status == FIXTURE_NO_NAMESPACE) {
-        skip(); /* no user namespaces on this machine */
-    }
-    if (status) {
-        print_error("%s", text);
-    }
-    assert_int_equal(status, 0);
+/* The free space is exactly that of a journal, and less than the reserve. */
+static void start_with_1_mib(void *dir)
+{
+    struct fixture_log log = {0};
+    struct store_info info;
+    struct store_stats stats;
+    char filler[PATH_MAX];
+
+    fixture_small_disk(dir, "size=32m");
+    struct store *s = fixture_open(dir, &info);
+    store_stats_get(s, &stats);
+    fixture_path(filler, sizeof filler, dir, "filler");
+    fixture_put_filler(filler, stats.free_bytes - (1U << 20));
+    assert_int_equal(store_start(s), 0);
+    fixture_log_add(&log, 1, 20000, 1);
+    const struct store_batch batch = fixture_batch(&log, 1, 1);
+    fixture_write(s, &batch);
+    store_close(s);
+    fixture_log_done(&log);
+}
+
+static void a_new_journal_does_not_take_the_last_space(void **state)
+{
+    run_on_a_small_disk(start_with_1_mib, *state);
 }
 
 #define WITH_DIR(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
@@ -595,6 +616,7 @@ int main(void)
         WITH_DIR(a_failed_commit_ends_the_process),
         WITH_DIR(a_batch_waits_for_space),
         WITH_DIR(closing_does_not_wait_for_space),
+        WITH_DIR(a_new_journal_does_not_take_the_last_space),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
