@@ -515,13 +515,30 @@ struct held { /* this process holds the log's writer lock, as a disk that never 
     MDB_txn *txn;
 };
 
+/* Writes succeed until the journal is full. */
+static void write_until_the_disk_hangs(struct process *p)
+{
+    static char value[512 << 10];
+    struct admin_request r = {
+        .command = "put", .key = blob_of("k"), .value = blob_copy(value, sizeof value)};
+
+    process_send(p, &r);
+    for (mono_ms end = mono_now_ms() + 60000; !strstr(process_log(p), "the log disk hangs");) {
+        assert_true(mono_now_ms() < end);
+        if (poll(&(struct pollfd){p->fd, POLLIN, 0}, 1, 20) == 1) {
+            (void)process_reply(p);
+            process_send(p, &r);
+        }
+    }
+    admin_request_done(&r);
+}
+
 /* A leader with a write that cannot be made durable, and that knows. */
 static void start_with_hanging_disk(struct process *p, struct held *held)
 {
-    struct admin_request r = {.command = "put", .key = blob_of("k"), .value = blob_of("v")};
     char path[96];
 
-    process_configure(p, "[storage]\nmap_size = 16M\nstall_timeout = 200ms\n");
+    process_configure(p, "[storage]\nmap_size = 64M\nstall_timeout = 200ms\n");
     start_leader(p);
     expect_has(put(p, "before", "v"), "{\"revision\":1,");
     (void)snprintf(path, sizeof path, "%s/data/log", p->directory);
@@ -529,9 +546,7 @@ static void start_with_hanging_disk(struct process *p, struct held *held)
     assert_int_equal(mdb_env_set_maxdbs(held->env, 4), 0);
     assert_int_equal(mdb_env_open(held->env, path, MDB_NOTLS, 0600), 0);
     assert_int_equal(mdb_txn_begin(held->env, NULL, 0, &held->txn), 0);
-    process_send(p, &r);
-    admin_request_done(&r);
-    process_wait_log(p, "the log disk hangs");
+    write_until_the_disk_hangs(p);
 }
 
 static void release(struct held *held)
