@@ -20,6 +20,7 @@ fuzz_targets = {
   'state': [state],
   'store_pages': [store],
   'store_record': [store, raft, state],
+  'store_ring': [store],
   'wire_admin': [wire],
   'wire_peer': [wire, raft],
 }

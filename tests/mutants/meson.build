@@ -1,12 +1,12 @@
 # The simulator, the golden program and some unit tests with all mutants. Only run.py needs them.
 weave = find_program('weave.py')
 woven = {}
-foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources}
+foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
-      depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml'), build_by_default: false)
+      depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'journal.toml'), build_by_default: false)
   endforeach
   woven += {room: made}
 endforeach
@@ -22,5 +22,12 @@ foreach name : ['node/contest', 'node/leases', 'node/repeats', 'node/transaction
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
     dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc, build_by_default: false)
+endforeach
+mutated_store = static_library('mutated_store', woven['store'], 'switch.c',
+  dependencies: store_deps, include_directories: inc, build_by_default: false)
+foreach name : ['journal', 'ring', 'routes']
+  unit_mutants += executable('store-' + name + '-mutants', '../unit/store/test_' + name + '.c',
+    store_test_sources.get(name, []), objects: store_fixture.extract_all_objects(recursive: false),
+    link_with: mutated_store, dependencies: [store_deps, cmocka], include_directories: inc, build_by_default: false)
 endforeach
 alias_target('unit-mutants', unit_mutants)

@@ -23,6 +23,7 @@
 
 #include "base/log.h"
 #include "raft/raft.h"
+#include "store/shape.h"
 
 #define WAIT_MS 20000
 
@@ -186,6 +187,64 @@ void fixture_assert_entry(const struct fixture_log *log, raft_index index,
         assert_int_equal(entry->data->size, want->data->size);
         assert_memory_equal(entry->data->data, want->data->data, want->data->size);
     }
+}
+
+struct raft_point fixture_point(const struct fixture_log *log, raft_index index)
+{
+    const struct raft_entry *e = &log->entries[index - 1];
+
+    return (struct raft_point){.index = index,
+                               .term = e->term,
+                               .chain = e->chain,
+                               .membership_index = 1,
+                               .membership = blob_copy("members", 7)};
+}
+
+/* ---- Stories ---- */
+
+void fixture_story_vote(struct fixture_story *s, struct store_batch *batch)
+{
+    store_batch_set_hard(batch, (struct store_hard){{.bytes = {0xc1}}, ++s->term, FIXTURE_NODE, 0});
+}
+
+void fixture_story_append(struct fixture_story *s, size_t payload_size, struct store_batch *batch)
+{
+    fixture_log_add(&s->log, s->term, payload_size, prng_next(&s->prng));
+    batch->first = s->log.count - batch->entries_count++;
+    batch->entries = &s->log.entries[batch->first - 1];
+}
+
+void fixture_story_trim(struct fixture_story *s, raft_index base, struct store_batch *batch)
+{
+    raft_point_done(&s->base);
+    s->base = fixture_point(&s->log, base);
+    batch->base = &s->base;
+}
+
+struct store_batch fixture_story_next(struct fixture_story *s, size_t payload_max)
+{
+    struct store_batch batch = {.seq = 1};
+    uint64_t count = prng_range(&s->prng, 0, FIXTURE_STORY_ENTRIES + 1);
+
+    if (s->term == 0 || prng_chance(&s->prng, 300000)) {
+        fixture_story_vote(s, &batch);
+    }
+    if (s->log.count > s->base.index && prng_chance(&s->prng, 200000)) {
+        fixture_story_trim(s, prng_range(&s->prng, s->base.index, s->log.count) + 1, &batch);
+    }
+    if (count > 0 && prng_chance(&s->prng, 300000)) {
+        fixture_log_cut(&s->log, prng_range(&s->prng, s->base.index, s->log.count + 1) + 1);
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        fixture_story_append(s, prng_range(&s->prng, 0, payload_max + 1), &batch);
+    }
+    return batch;
+}
+
+void fixture_story_done(struct fixture_story *s)
+{
+    raft_point_done(&s->base);
+    fixture_log_done(&s->log);
 }
 
 uint64_t fixture_seed(void)

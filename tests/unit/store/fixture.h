@@ -37,6 +37,22 @@ void fixture_log_done(struct fixture_log *log);
 struct store_batch fixture_batch(const struct fixture_log *log, uint64_t seq, raft_index first);
 void fixture_assert_entry(const struct fixture_log *log, raft_index index,
                           const struct raft_entry *entry);
+struct raft_point fixture_point(const struct fixture_log *log, raft_index index); /* the caller's */
+
+/* The effect of a series of batches. A batch borrows from it until the next one is made. */
+struct fixture_story {
+    struct fixture_log log;
+    struct raft_point base;
+    raft_term term;
+    struct prng prng;
+};
+enum { FIXTURE_STORY_ENTRIES = 4 }; /* at most, in a random batch */
+/* These three change the story, and add the change to `batch`. */
+void fixture_story_vote(struct fixture_story *s, struct store_batch *batch); /* in a new term */
+void fixture_story_append(struct fixture_story *s, size_t payload_size, struct store_batch *batch);
+void fixture_story_trim(struct fixture_story *s, raft_index base, struct store_batch *batch);
+struct store_batch fixture_story_next(struct fixture_story *s, size_t payload_max); /* random */
+void fixture_story_done(struct fixture_story *s);
 
 uint64_t fixture_seed(void); /* RAFTD_TEST_SEED, or a new one. Prints it */
 

@@ -1,12 +1,16 @@
 # unit tests of store: one binary per source file, a shared fixture
-store_test_sources = ['fixture.c']
-foreach file : ['base', 'dir', 'env', 'fault', 'files', 'offline', 'offline_make', 'pages', 'preload', 'record', 'reserve', 'rlog', 'rows', 'snapshot', 'stats', 'store', 'unfinished', 'worker', 'writer']
+store_fixture = static_library('store_fixture', 'fixture.c',
+  dependencies: [store, cmocka], include_directories: inc, c_args: warnings)
+store_test_sources = {'journal': files('rig.c'), 'routes': files('rig.c')}
+foreach file : ['base', 'dir', 'env', 'fault', 'files', 'journal', 'offline', 'offline_make', 'pages', 'preload',
+  'record', 'reserve', 'ring', 'rlog', 'routes', 'rows', 'snapshot', 'stats', 'store', 'tail', 'unfinished', 'worker',
+  'writer']
   test('store/' + file,
-    executable('test_store_' + file, 'test_' + file + '.c', store_test_sources,
+    executable('test_store_' + file, 'test_' + file + '.c', store_test_sources.get(file, []), link_with: store_fixture,
       dependencies: [store, cmocka], include_directories: inc, c_args: warnings),
     timeout: 120)
 endforeach
 benchmark('store/commit',
-  executable('bench_store_commit', 'bench_commit.c', store_test_sources,
+  executable('bench_store_commit', 'bench_commit.c', link_with: store_fixture,
     dependencies: [store, cmocka], include_directories: inc, c_args: warnings),
   timeout: 300)

@@ -19,22 +19,11 @@
 #include "fixture.h"
 #include "store/record.h"
 
-static struct raft_point point_at(const struct fixture_log *log, raft_index index)
-{
-    const struct raft_entry *e = &log->entries[index - 1];
-
-    return (struct raft_point){.index = index,
-                               .term = e->term,
-                               .chain = e->chain,
-                               .membership_index = 1,
-                               .membership = blob_copy("members", 7)};
-}
-
 /* Deletes the entries up to `base`, and appends entries from `first` on. */
 static void write_with_base(struct store *s, const struct fixture_log *log, uint64_t seq,
                             raft_index base, raft_index first, bool reset)
 {
-    struct raft_point p = point_at(log, base);
+    struct raft_point p = fixture_point(log, base);
     struct store_batch batch = {.seq = seq};
 
     if (first) {
@@ -212,7 +201,7 @@ static void a_beginning_without_its_entries_is_refused(void **state)
     struct fixture_log log = {0};
     struct store_info info;
     struct store *s = begin(*state, &log, 30);
-    struct raft_point p = point_at(&log, 10);
+    struct raft_point p = fixture_point(&log, 10);
     struct store_batch batch = {.seq = 2, .base = &p};
 
     p.chain++; /* the entries do not continue this */
@@ -273,7 +262,7 @@ static void a_damaged_entry_that_the_state_has_is_dropped(void **state)
         fixture_path(dir, sizeof dir, *state, name);
         store_close(begin(dir, &log, 30));
         fixture_edit(dir, "log", damages[i % 2], &at);
-        struct raft_point applied = point_at(&log, 20);
+        struct raft_point applied = fixture_point(&log, 20);
         struct store *s = fixture_open(dir, &info);
         fixture_capture_begin();
         assert_int_equal(verify(s, &log, &info, &applied), 1);
@@ -306,7 +295,7 @@ static void a_damaged_entry_that_only_the_log_has_is_refused(void **state)
         fixture_path(dir, sizeof dir, *state, name);
         store_close(begin(dir, &log, 30));
         fixture_edit(dir, "log", flip_entry, &at);
-        struct raft_point applied = point_at(&log, 20);
+        struct raft_point applied = fixture_point(&log, 20);
         for (int tries = 0; tries < 2; tries++) { /* the damage is reported each time */
             struct store *s = fixture_open(dir, &info);
             fixture_capture_begin();
@@ -332,7 +321,7 @@ static void a_second_damaged_entry_is_still_refused(void **state)
     store_close(begin(*state, &log, 30));
     fixture_edit(*state, "log", flip_entry, &below);
     fixture_edit(*state, "log", flip_entry, &above);
-    struct raft_point applied = point_at(&log, 20);
+    struct raft_point applied = fixture_point(&log, 20);
     struct store *s = fixture_open(*state, &info);
     fixture_capture_begin();
     assert_int_equal(verify(s, &log, &info, &applied), 1);
@@ -352,7 +341,7 @@ static void a_state_of_a_later_term_repairs_nothing(void **state)
 
     store_close(begin(*state, &log, 30));
     fixture_edit(*state, "log", flip_entry, &at);
-    struct raft_point applied = point_at(&log, 20);
+    struct raft_point applied = fixture_point(&log, 20);
     applied.term = 99;
     struct store *s = fixture_open(*state, &info);
     fixture_capture_begin();

@@ -42,6 +42,32 @@ static void bytes_of_named_records_are_fixed(void **state)
     assert_int_equal(sum, crc32c(crc32c(0, "hs", 2), hard + 4, sizeof hard - 4));
 }
 
+static void a_position_has_fixed_bytes_and_is_verified(void **state)
+{
+    static const uint8_t fixed[] = {113, 223, 200, 37, 0, 1, 0, 0, 8, 7, 6, 5, 4, 3, 2, 1,
+                                    255, 0,   0,   0,  0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0};
+    static const struct store_position position = {256, 255, 0x0102030405060708, 9};
+    static const struct store_position impossible[] = {{0, 0, 2, 1}, {4, 4, 2, 1}, {4, 0, 2, 2}};
+    uint8_t record[STORE_POSITION_SIZE];
+    struct store_position out;
+
+    (void)state;
+    store_record_put_position(&position, record);
+    assert_memory_equal(record, fixed, sizeof record);
+    assert_null(store_record_get_position(record, sizeof record, &out));
+    for (size_t bit = 0; bit < sizeof record * 8; bit++) {
+        memcpy(record, fixed, sizeof record);
+        record[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        assert_non_null(store_record_get_position(record, sizeof record, &out));
+        assert_non_null(store_record_get_position(fixed, bit / 8, &out));
+    }
+    for (size_t i = 0; i < sizeof impossible / sizeof impossible[0]; i++) {
+        store_record_put_position(&impossible[i], record);
+        assert_non_null(store_record_get_position(record, sizeof record, &out));
+    }
+    assert_memory_equal(&out, &position, sizeof out);
+}
+
 static void named_records_come_back(void **state)
 {
     uint8_t bytes[STORE_IDENTITY_SIZE];
@@ -366,6 +392,7 @@ int main(void)
         cmocka_unit_test(damaged_points_are_refused),
         cmocka_unit_test(impossible_points_are_refused),
         cmocka_unit_test(bytes_of_named_records_are_fixed),
+        cmocka_unit_test(a_position_has_fixed_bytes_and_is_verified),
         cmocka_unit_test(named_records_come_back),
         cmocka_unit_test(identities_differ_in_each_part),
         cmocka_unit_test(every_flipped_bit_is_found),

@@ -11,6 +11,8 @@
 
 #include "base/err.h"
 #include "fixture.h"
+#include "store/files.h"
+#include "store/rows.h"
 
 struct seen { /* "key=value " for each row */
     char text[4096];
@@ -168,14 +170,12 @@ static void a_flush_that_does_not_fit_changes_nothing(void **state)
 
 /* ---- Damage ---- */
 
-static void flip_mark(MDB_txn *txn, MDB_dbi named, void *arg)
+static void flip_record(MDB_txn *txn, MDB_dbi named, void *name)
 {
-    char name[] = "applied";
     MDB_val key = {strlen(name), name};
     MDB_val value;
     uint8_t copy[256];
 
-    (void)arg;
     assert_int_equal(mdb_get(txn, named, &key, &value), 0);
     assert_true(value.mv_size < sizeof copy);
     memcpy(copy, value.mv_data, value.mv_size);
@@ -184,12 +184,10 @@ static void flip_mark(MDB_txn *txn, MDB_dbi named, void *arg)
     assert_int_equal(mdb_put(txn, named, &key, &value, 0), 0);
 }
 
-static void drop_mark(MDB_txn *txn, MDB_dbi named, void *arg)
+static void drop_record(MDB_txn *txn, MDB_dbi named, void *name)
 {
-    char name[] = "applied";
     MDB_val key = {strlen(name), name};
 
-    (void)arg;
     assert_int_equal(mdb_del(txn, named, &key, NULL), 0);
 }
 
@@ -204,7 +202,7 @@ static void damage_is_found_out(const char *dir, fixture_edit_cb *damage)
     assert_int_equal(store_start(s), 0);
     flush(s, true, rows, 1, 7);
     store_close(s);
-    fixture_edit(dir, "state", damage, NULL);
+    fixture_edit(dir, "state", damage, (char[]){STORE_NAME_MARK});
     s = fixture_open(dir, &info);
     fixture_capture_begin();
     assert_int_equal(store_state_load(s, see, &seen, &mark), -RD_ECORRUPT);
@@ -214,12 +212,46 @@ static void damage_is_found_out(const char *dir, fixture_edit_cb *damage)
 
 static void a_damaged_mark_is_found(void **state)
 {
-    damage_is_found_out(*state, flip_mark);
+    damage_is_found_out(*state, flip_record);
 }
 
 static void a_lost_mark_is_found(void **state)
 {
-    damage_is_found_out(*state, drop_mark);
+    damage_is_found_out(*state, drop_record);
+}
+
+/* It opens state/ alone, because a store would refuse the directory. */
+static void flush_in_format_2(void *dir)
+{
+    const struct store_row one = row("a", "1");
+    const struct store_flush f = {.format = 2, .rows = &one, .rows_count = 1, .mark.at.index = 7};
+    struct store_env env;
+    struct store_rows rows;
+
+    assert_int_equal(store_env_open(dir, STORE_ENV_STATE, FIXTURE_MAP_SIZE, &env), 0);
+    assert_int_equal(store_rows_init(&rows, &env), 0);
+    _exit(err_exit_daemon(store_rows_now(&rows, &f)));
+}
+
+static void assert_format_is_not_raised(char *dir, fixture_edit_cb *damage)
+{
+    fixture_edit(dir, STORE_ENV_STATE, damage, (char[]){STORE_NAME_FMT});
+    fixture_capture_begin();
+    int status = fixture_child(flush_in_format_2, dir);
+    assert_non_null(strstr(fixture_capture_end(), "the state cannot be written"));
+    assert_int_equal(status, err_exit_daemon(-RD_ECORRUPT));
+}
+
+static void no_row_is_written_if_the_format_cannot_be_raised(void **state)
+{
+    struct seen seen;
+
+    assert_int_equal(load(*state, &seen), 0);
+    assert_format_is_not_raised(*state, flip_record);
+    fixture_edit(*state, STORE_ENV_STATE, flip_record, (char[]){STORE_NAME_FMT}); /* repairs it */
+    assert_int_equal(load(*state, &seen), 0);
+    assert_string_equal(seen.text, "");
+    assert_format_is_not_raised(*state, drop_record);
 }
 
 /* ---- A kill at any moment ---- */
@@ -269,6 +301,8 @@ int main(void)
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_is_found, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(a_damaged_mark_is_found, fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(no_row_is_written_if_the_format_cannot_be_raised,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(rows_and_mark_survive_a_kill_together, fixture_setup,
                                         fixture_teardown),
     };
