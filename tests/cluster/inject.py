@@ -11,7 +11,7 @@ import signal
 import subprocess
 import time
 
-from harness import SLOWDOWN, wait_until
+from harness import SLOWDOWN, Node, wait_until
 
 
 def strace_works():
@@ -40,9 +40,10 @@ def kill_traced(node):
     wait_until(lambda: has_ended(pid), 10, f"n{node.id} has ended")
 
 
-def strace_words(inject, output, kinds=None, paths=()):
+def strace_words(inject, output, kinds=None, paths=(), all_threads=True):
     """The options of strace for `inject`; None: only record the calls."""
-    words = ["strace", "-f", "-y", "-qq", "-o", output]
+    words = ["strace", "-y", "-qq", "-o", output]
+    words += ["-f"] if all_threads else []
     words += [f"--trace={kinds}"] if kinds else []
     words += [f"--inject={inject}"] if inject else []
     return words + [f"--trace-path={path}" for path in paths]
@@ -52,11 +53,11 @@ class Injected:
     """Runs raftd under strace from its first call on. strace ends when raftd does. Leaks cannot be
     detected then, because the sanitizer needs ptrace itself."""
 
-    def __init__(self, node, inject, output="/dev/null", kinds=None, paths=()):
+    def __init__(self, node, inject, output="/dev/null", kinds=None, paths=(), all_threads=True):
         self.node = node
         self.env = node.env
         node.env = {**node.env, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"}
-        self.node.wrapper = strace_words(inject, output, kinds, paths)
+        self.node.wrapper = strace_words(inject, output, kinds, paths, all_threads)
 
     def __enter__(self):
         return self.node
@@ -82,28 +83,34 @@ def start_held(node, call, act):
         seconds *= 2
 
 
-class Attached:
-    """Attaches strace to a raftd that runs or is stopped by SIGSTOP."""
+def thread_id(node: Node, name: str) -> int:
+    names = pathlib.Path(f"/proc/{node.pid}/task").glob("*/comm")
+    return next(int(comm.parent.name) for comm in names if comm.read_text().strip() == name)
 
-    def __init__(self, node, inject, output="/dev/null", kinds=None, paths=()):
+
+class Attached:
+    """Attaches strace to a raftd that runs or is stopped by SIGSTOP: to the thread of that name, or to all."""
+
+    def __init__(self, node, inject, output="/dev/null", kinds=None, paths=(), thread=None):
         self.node = node
-        self.words = strace_words(inject, output, kinds, paths)
+        self.words = strace_words(inject, output, kinds, paths, all_threads=not thread)
+        self.tid = thread and thread_id(node, thread)
         self.strace = None
 
     def is_on(self):
-        """True if strace has all threads, or if the fault has already happened."""
+        """True if strace has its threads, or if the fault has already happened."""
         if self.strace.poll() is not None or not self.node.is_running():
             return not self.node.is_running()
         mine = f"TracerPid:\t{self.strace.pid}\n"
         try:
             return all(mine in status.read_text()
-                       for status in pathlib.Path(f"/proc/{self.node.pid}/task").glob("*/status"))
+                       for status in pathlib.Path(f"/proc/{self.node.pid}/task").glob(f"{self.tid or '*'}/status"))
         except FileNotFoundError:  # a thread has ended
             return False
 
     def __enter__(self):
         self.strace = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *self.words, "-p",
-                                        str(self.node.pid)], stdin=subprocess.DEVNULL)
+                                        str(self.tid or self.node.pid)], stdin=subprocess.DEVNULL)
         wait_until(self.is_on, 10, f"strace is attached to n{self.node.id}")
         return self.node
 
@@ -117,7 +124,7 @@ class Attached:
             self.strace.wait()
 
 
-CALL = re.compile(r"^(\d+) +(\w+)\((.*)")
+CALL = re.compile(r"^(\d*) *(\w+)\((.*)")
 
 
 def calls_on(output, directory):

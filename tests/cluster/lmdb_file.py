@@ -27,11 +27,32 @@ class Root(NamedTuple):
         return cls(page, depth)
 
 
-class DataFile:
+class Regions:
+    """The bytes of a file, and what they belong to."""
+
     def __init__(self, data):
         self.data = data
-        self.size = struct.unpack_from("<I", data, 40)[0]  # of a page: md_pad of the first database
         self.spans = []
+
+    def add(self, region, start, end, what):
+        end = min(end, len(self.data))
+        if end > start:
+            self.spans.append(Span(region, start, end, what))
+
+    def regions(self):
+        return sorted({span.region for span in self.spans})
+
+    def pick(self, region, random):
+        """A random byte of a region, and what it belongs to."""
+        spans = [span for span in self.spans if span.region == region]
+        span = random.choices(spans, [s.end - s.start for s in spans])[0]
+        return random.randrange(span.start, span.end), span.what
+
+
+class DataFile(Regions):
+    def __init__(self, data):
+        super().__init__(data)
+        self.size = struct.unpack_from("<I", data, 40)[0]  # of a page: md_pad of the first database
         metas = [struct.unpack_from("<Q", data, page * self.size + 144)[0] for page in (0, 1)]
         newest = 1 if metas[1] > metas[0] else 0
         for page in (0, 1):
@@ -43,11 +64,6 @@ class DataFile:
         self.tree(Root.parse(data[at + 48:at + 96]), "named")
         for page in sorted(self.free):
             self.add("free page", page * self.size, (page + 1) * self.size, f"page {page}")
-
-    def add(self, region, start, end, what):
-        end = min(end, len(self.data))
-        if end > start:
-            self.spans.append(Span(region, start, end, what))
 
     def tree(self, root, database):
         if root.page != NO_PAGE:
@@ -98,12 +114,3 @@ class DataFile:
         self.add("overflow page", at, at + HEADER, f"page {number} of {database}")
         self.add("entry" if database == "log" else "row", at + HEADER, at + HEADER + size,
                  f"overflow {number}")
-
-    def regions(self):
-        return sorted({span.region for span in self.spans})
-
-    def pick(self, region, random):
-        """A random byte of a region, and what it belongs to."""
-        spans = [span for span in self.spans if span.region == region]
-        span = random.choices(spans, [s.end - s.start for s in spans])[0]
-        return random.randrange(span.start, span.end), span.what

@@ -3,7 +3,7 @@
 
 usage: slow_elections.py [--sync-ms N] [--delay-ms N] [--how step-down|term|kill]... [--rounds N] [--nodes N]
 
-Each flush of each disk takes N ms longer (a commit needs two), and each message takes N ms one way. The
+Each flush of each disk takes N ms longer (a commit needs one), and each message takes N ms one way. The
 leader steps down, or is stopped by SIGTERM or SIGKILL. Then a client writes through another member until a
 write succeeds. Reports the time from the step-down or signal to the success, which contains the commit of
 the write itself. Exit status: 0 if there was always a new leader, 1 if not.
@@ -24,10 +24,8 @@ WAIT_S = 120  # an election that takes longer than this has failed
 
 
 def slow_disks(cluster, sync_ms):
-    """The delay of both flushes of a commit is added to the sync, because strace can tell that call
-    from other writes."""
     for node in cluster:
-        node.wrapper = strace_words(f"fdatasync:delay_enter={2 * sync_ms * 1000}", "/dev/null", "fdatasync")
+        node.wrapper = strace_words(f"fdatasync:delay_enter={sync_ms * 1000}", node.dir / "strace.out", "fdatasync")
 
 
 class Elections:

@@ -3,6 +3,7 @@ import pytest
 
 from harness import EXIT_DISK_FULL, EXIT_IO, wait_until
 from inject import Attached, Injected, strace_works
+from journal_file import JOURNAL, LOG, at_syncs
 
 pytestmark = pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
 
@@ -22,11 +23,12 @@ def write_until_it_ends(node, via, key="k"):
     return written
 
 
-def test_sync_that_fails_ends_the_node_before_any_answer(trio):
+@pytest.mark.parametrize("file", [JOURNAL, LOG])
+def test_sync_that_fails_ends_the_node_before_any_answer(trio, file):
     """D2: after EIO from fdatasync the node exits with 81. It sends no reply that depended on that
     sync, and no other node loses data."""
     victim, other = trio.others(trio.leader())
-    with Attached(victim, "fdatasync:error=EIO"):
+    with at_syncs(victim, "error=EIO", file):
         written = write_until_it_ends(victim, other)
     victim.wait_exit(expect=EXIT_IO)
     errors = [x for x in victim.log_text().splitlines() if " error " in x]
@@ -43,7 +45,7 @@ def test_sync_that_fails_on_the_only_node(single):
     acked = 5
     for i in range(acked):
         node.ok("put", f"k{i}", "v")
-    with Attached(node, "fdatasync:error=EIO"):
+    with at_syncs(node, "error=EIO", JOURNAL):
         answer = node.ctl("put", f"k{acked}", "v", timeout="20s")
         assert answer.code in (3, 5) and answer.error in ("unknown_outcome", "unreachable"), answer
     node.wait_exit(20, expect=EXIT_IO)
@@ -68,11 +70,12 @@ def test_file_system_that_is_full(single, call):
 
 
 @pytest.mark.parametrize("error", ["EROFS", "EACCES", "ENOMEM"])
-def test_disk_that_fails_under_a_node_that_serves(single, error):
+@pytest.mark.parametrize("file", [JOURNAL, LOG])
+def test_disk_that_fails_under_a_node_that_serves(single, file, error):
     """The files were opened before. So the exit status is that of a bad disk (81), not of a bad
     configuration, whatever the error is."""
     node = single[1]
-    with Attached(node, f"fdatasync:error={error}"):
+    with at_syncs(node, f"error={error}", file):
         write_until_it_ends(node, node)
     node.wait_exit(20, expect=EXIT_IO)
     assert "check the disk and the kernel log" in node.log_text()

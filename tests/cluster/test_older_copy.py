@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 from harness import EXIT_DATA, wait_until
+from journal_file import FILES
 
 REMEMBERS = re.compile(r"node (\d) remembers this store in term (\d+)(?:, voting for it)?, with the log up to index "
                        r"(\d+); it began this time in term (\d+) \(vote \d\), with the log up to index (\d+) of "
@@ -21,12 +22,11 @@ def fill(node, name, count):
 def copy_of(node, name):
     """A copy of the data directory, taken while nothing is written."""
     copy = node.dir / name
-    files = ["log/data.mdb", "state/data.mdb"]
 
     def is_whole():
         shutil.rmtree(copy, ignore_errors=True)
         shutil.copytree(node.data, copy)
-        return all(filecmp.cmp(node.data / f, copy / f, shallow=False) for f in files)
+        return all(filecmp.cmp(node.data / f, copy / f, shallow=False) for f in FILES)
     wait_until(is_whole, 10, f"n{node.id} writes nothing while its directory is copied")
     return copy
 

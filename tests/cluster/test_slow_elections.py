@@ -20,8 +20,8 @@ def lose_leaders(cluster, **slow):
 
 @needs_strace
 def test_disks_that_are_slow_everywhere(make_cluster):
-    """Each sync takes 400 ms, so a vote takes longer than an election timeout."""
-    lose_leaders(make_cluster(3), sync_ms=400)
+    """Each sync takes 800 ms, so a vote takes longer than an election timeout."""
+    lose_leaders(make_cluster(3), sync_ms=800)
 
 
 def test_links_that_are_slow_everywhere(make_cluster):

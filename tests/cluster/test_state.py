@@ -2,6 +2,7 @@
 import re
 
 from harness import EXIT_DATA, wait_until
+from journal_file import JOURNAL, LOG
 
 
 def began_with(node):
@@ -79,16 +80,17 @@ def test_a_log_that_ends_before_its_state_is_refused(trio):
     """An older log/ is beside a newer state/. The missing entries may have been acknowledged."""
     victim = trio.others(trio.leader())[0]
     victim.stop()
-    older = (victim.data / "log" / "data.mdb").read_bytes()
+    older = {name: (victim.data / name).read_bytes() for name in (LOG, JOURNAL)}
     victim.start()
     for i in range(5):
         trio[1].ok("put", f"k{i}", "v")
     trio.settled()
     victim.stop()
-    (victim.data / "log" / "data.mdb").write_bytes(older)
-    victim.start(wait=False)
-    victim.wait_exit(10, expect=EXIT_DATA)
-    assert "entries are lost" in victim.log_text()
+    for name, words in ((LOG, "data.mdb is an older copy"), (JOURNAL, "entries are lost")):
+        (victim.data / name).write_bytes(older[name])
+        victim.start(wait=False)
+        victim.wait_exit(10, expect=EXIT_DATA)
+        assert words in victim.log_text()
 
 
 def test_such_a_log_is_refused_with_a_damaged_entry_too(trio):
@@ -106,6 +108,7 @@ def test_such_a_log_is_refused_with_a_damaged_entry_too(trio):
     trio.settled()
     victim.stop()
     (victim.data / "log" / "data.mdb").write_bytes(older.replace(marker, marker.upper()))
+    (victim.data / JOURNAL).unlink()  # it would show that data.mdb is older, before an entry is read
     victim.start(wait=False)
     victim.wait_exit(10, expect=EXIT_DATA)
     assert "the log begins after that" not in victim.log_text()
