@@ -1,22 +1,25 @@
 #!/usr/bin/python3
 """bit_flips.py - flip one bit in the data of a stopped node, and check what the node makes of it.
 
-usage: bit_flips.py [--rounds N] [--nodes 1|3] [--seed S] [--only CASE]
+usage: bit_flips.py [--rounds N] [--nodes 1|3] [--seed S] [--killed] [--only CASE]
 
-Each case flips one bit of log/data.mdb or state/data.mdb. The cases take the regions of the file in turn:
+Each case flips one bit of log/journal or of a data.mdb. The cases take the regions of the files in turn:
 the two meta pages, branch and leaf pages, the free list, free pages, overflow pages, named records and
-those of databases, entries, rows, and unused bytes. Then `raftctl check` reads the directory, and the
+those of databases, entries, rows, batches, and unused bytes. Then `raftctl check` reads the directory, and the
 node is started. With three nodes it has to be a follower of a cluster that keeps working. A single node
 has to lead and take writes. The node must do one of these:
   - be healthy, with the right data, and start again after a clean stop
   - refuse with exit status 78, 79 or 81, and name the file, and the page, entry or record.
 It must never give a wrong answer, end by a signal, or end without a message. If `check` says ok, the
 start must work.
+With --killed the node has ended by SIGKILL, and only its journal has the last writes. Damage in them must be
+refused: it must never look like the end of the journal.
 Prints the outcomes for each region. The run continues after a failed case and reports each one. Exit
 status: 0 if all cases passed, 1 if one failed. The build under test is RAFTD_BUILD (default: build/).
 """
 import argparse
 import collections
+import pathlib
 import random
 import re
 import shutil
@@ -27,11 +30,13 @@ from typing import NamedTuple
 
 from campaign import run_campaign, say
 from harness import EXIT_CONFIG, EXIT_DATA, EXIT_IO, Cluster
+from journal_file import BLOCK, FILES, JOURNAL, LOG, NEEDED, STATE, JournalFile, crash_after, wait_until_stored
 from lmdb_file import DataFile
 
 REFUSALS = {EXIT_CONFIG, EXIT_DATA, EXIT_IO}
 OPTIONS = {"raft.heartbeat_interval": "50ms", "raft.election_timeout": "300ms"}
 SMALL, LARGE = 120, 6
+PIECE = 1 << 16
 WHERE = re.compile(r" (?:page|index)=\d| (?:reason|cause)=")
 
 
@@ -48,12 +53,23 @@ class Case(NamedTuple):
     bit: int
 
     def __str__(self):
-        return f"case {self.number}: bit {self.bit} of byte {self.at} of {self.file}/data.mdb, {self.region} " \
+        return f"case {self.number}: bit {self.bit} of byte {self.at} of {self.file}, {self.region} " \
                f"({self.what})"
 
 
+def overwrite(path: pathlib.Path, data: bytearray) -> None:
+    """Write only the pieces that differ, because a journal is large and the next start syncs it."""
+    with open(path, "r+b") as file:
+        for at in range(0, len(data), PIECE):
+            if file.read(PIECE) != data[at:at + PIECE]:
+                file.seek(at)
+                file.write(data[at:at + PIECE])
+        file.truncate(len(data))
+
+
 class BitFlips:
-    def __init__(self, cluster, seed, say):
+    def __init__(self, cluster, seed, say, killed):
+        self.killed = killed
         self.cluster = cluster
         self.seed = seed
         self.say = say
@@ -62,6 +78,7 @@ class BitFlips:
         self.data = {}  # key -> value
         self.digest = None
         self.files = {}
+        self.places = []  # (file, region)
         self.outcomes = collections.Counter()  # (file, region, outcome)
         self.violations = []
 
@@ -83,11 +100,24 @@ class BitFlips:
         self.cluster.settled()
         self.victim.restart()  # one more flush, so that other pages are free
         self.digest = self.cluster.settled()[0]["digest"]
-        self.victim.stop()
-        self.good.mkdir()
-        for name in ("log", "state"):
-            shutil.copy(self.victim.data / name / "data.mdb", self.good / f"{name}.mdb")
-            self.files[name] = DataFile((self.good / f"{name}.mdb").read_bytes())
+        if self.killed:
+            self.crash()
+        else:
+            self.victim.stop()
+        shutil.copytree(self.victim.data, self.good)
+        self.files = {name: DataFile((self.good / name).read_bytes()) for name in (LOG, STATE)}
+        self.files[JOURNAL] = JournalFile((self.good / JOURNAL).read_bytes(), self.files[LOG], self.killed)
+        self.places = [(name, region) for name in FILES for region in self.files[name].regions()]
+        if self.killed:
+            self.places += [(JOURNAL, region) for region in NEEDED] * 4  # about half of the cases
+
+    def crash(self) -> None:
+        """The last batch is the largest, because no later one shows that it was acknowledged."""
+        with crash_after(self.victim), self.cluster.leader().batch() as batch:
+            for i, size in enumerate([10, 5000, 200, 20000]):
+                self.put(batch, f"k{800 + i}", "j" * size)
+            self.digest = self.cluster.settled()[0]["digest"]
+            wait_until_stored(self.victim)
 
     def put(self, batch, key, value):
         answer = batch.ask(f"put {key} {value}")
@@ -98,8 +128,7 @@ class BitFlips:
 
     def case(self, number):
         chance = random.Random(f"{self.seed}/{number}")
-        places = [(name, region) for name, file in self.files.items() for region in file.regions()]
-        name, region = places[number % len(places)]
+        name, region = self.places[number % len(self.places)]
         at, what = self.files[name].pick(region, chance)
         return Case(number, name, region, what, at, chance.randrange(8))
 
@@ -108,7 +137,7 @@ class BitFlips:
             data = bytearray(file.data)
             if case and name == case.file:
                 data[case.at] ^= 1 << case.bit
-            (self.victim.data / name / "data.mdb").write_bytes(data)
+            overwrite(self.victim.data / name, data)
 
     def refused(self, status, mark, when):
         lines = [x for x in self.victim.logged_since(mark).splitlines() if " error " in x or "raftd: store" in x]
@@ -182,6 +211,13 @@ class BitFlips:
             return "rows built anew"
         return "harmless" if sound else "healthy, check refused"
 
+    def judge_journal(self, case: Case, outcome: str) -> None:
+        is_needed = case.region in NEEDED
+        if outcome != (f"refused, {EXIT_DATA}" if is_needed else "harmless"):
+            raise Violation(f"the outcome is: {outcome}")
+        if is_needed and f"{JOURNAL} offset={case.at // BLOCK * BLOCK} " not in self.victim.log_tail(3):
+            raise Violation(f"it does not name the block: {self.victim.log_tail(3)}")
+
     def one_case(self, number):
         case = self.case(number)
         self.restore(case)
@@ -190,6 +226,8 @@ class BitFlips:
             outcome = self.outcome(sound)
             if sound and outcome.startswith("refused"):
                 raise Violation(f"check said ok, and it was {outcome}: {self.victim.log_tail(2)}")
+            if case.file == JOURNAL:
+                self.judge_journal(case, outcome)
         except AssertionError as error:
             outcome = "VIOLATION"
             self.violations.append(f"{case}: {error}")
@@ -214,17 +252,17 @@ class BitFlips:
     def summary(self):
         kinds = sorted({outcome for _, _, outcome in self.outcomes})
         width = max(map(len, kinds)) + 2
-        lines = [f"{'':24}" + "".join(f"{kind:>{width}}" for kind in kinds)]
+        lines = [f"{'':34}" + "".join(f"{kind:>{width}}" for kind in kinds)]
         for file, region in sorted({(f, r) for f, r, _ in self.outcomes}):
             counts = [self.outcomes[file, region, kind] for kind in kinds]
-            lines.append(f"  {file + ', ' + region:22}" + "".join(f"{n or '':>{width}}" for n in counts))
+            lines.append(f"  {file + ', ' + region:32}" + "".join(f"{n or '':>{width}}" for n in counts))
         return "\n".join([*lines, f"{self.outcomes.total()} flipped bits, {len(self.violations)} violations"])
 
 
-def run_bit_flips(cluster, cases, seed, say):
+def run_bit_flips(cluster, cases, seed, say, killed):
     """Raises Violation after the last case if a case failed."""
     cluster.formed()
-    return BitFlips(cluster, seed, say).run(cases)
+    return BitFlips(cluster, seed, say, killed).run(cases)
 
 
 def main():
@@ -232,14 +270,15 @@ def main():
     parser.add_argument("--rounds", type=int, default=100, help="cases")
     parser.add_argument("--nodes", type=int, choices=[1, 3], default=3)
     parser.add_argument("--seed", type=int, default=None, help="of the places (default: random)")
+    parser.add_argument("--killed", action="store_true", help="the node needs its journal")
     parser.add_argument("--only", type=int, nargs="+", help="these cases of the seed")
     options = parser.parse_args()
     seed = random.randrange(1 << 32) if options.seed is None else options.seed
     say(f"bit_flips: {options.rounds} cases, {options.nodes} nodes, seed {seed}")
     cluster = Cluster(options.nodes, options=OPTIONS, name="bit-flips")
     return run_campaign("bit_flips", cluster, lambda: run_bit_flips(
-        cluster, options.only or range(options.rounds), seed, say),
-        f"--nodes {options.nodes} --seed {seed} --rounds {options.rounds}")
+        cluster, options.only or range(options.rounds), seed, say, options.killed),
+        f"--nodes {options.nodes} --seed {seed} --rounds {options.rounds}{' --killed' if options.killed else ''}")
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ sweep.py describes the phases and how a fault is placed. The call fails once. A 
 and would hide the loss. Checks for each call:
   - the node ends with status 81 (EIO) or 80 (ENOSPC), after one line of level error that names the path.
     Some calls may fail without an effect: those on LOCK (its pid is only for people to read), and those that
-    allocate space ahead
+    allocate space ahead. If a start finds no space for the journal, the node runs without it
   - no reply that depended on the call was sent: the checks of kill_sweep.py hold here, too
   - the other nodes keep working.
 Prints the number of errors for each call and phase. Exit status: 0 if all checks passed, 1 if one

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """power_cuts.py - cut the power of all nodes at once, again and again, and check that no write is lost.
 
-usage: power_cuts.py [--rounds N] [--nodes N] [--writers N] [--seed S] [--preload LIBRARY]
+usage: power_cuts.py [--rounds N] [--nodes N] [--writers N] [--seed S] [--small] [--preload LIBRARY]
 
 Needs root: the data directory of each node is on its own ext4, in a file (a loop device). Clients write
 through all nodes all the time. In each round all raftd are frozen, at a random moment or right after one of
@@ -14,7 +14,7 @@ and the copies do not contain what was written and not synced. The nodes continu
 As in kill_rounds.py, no acknowledged write is missing, no revision is given twice, no term has two leaders,
 and digests are equal. Exit status: 0 if all checks passed, 1 if one failed. With --preload raftd runs with
 this library. The checks have to notice an fdatasync() that does nothing. The build under test is RAFTD_BUILD
-(default: build/).
+(default: build/). With --small the disks have 32 MiB. So a journal has 1 MiB, and its pages are reused often.
 """
 import argparse
 import collections
@@ -31,12 +31,20 @@ import time
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
 from inject import Attached
+from journal_file import JOURNAL, LOG, STATE
 from kill_rounds import Rounds, Violation
 
 IMAGE_SIZE = 1 << 30  # sparse
+SMALL_IMAGE_SIZE = 32 << 20
+SMALL_OPTIONS = {"storage.log_keep_entries": 1000}
 COULD_NOT_TELL_MAX = 10  # cuts that have to be repeated
 IN_FLIGHT, WRITES, FLUSHES = 8, 4, 15  # fields of /sys/dev/block/*/stat
-KINDS = [None, None, None, "pwrite64", "writev", "fdatasync"]  # None: at a random moment
+CALLS = {  # -> the most calls before a cut. LMDB commits only about once a second
+    (JOURNAL, "pwrite64"): 100, (JOURNAL, "fdatasync"): 100,
+    (LOG, "pwrite64"): 4, (LOG, "writev"): 2, (LOG, "fdatasync"): 2,
+    (STATE, "pwrite64"): 3, (STATE, "writev"): 1, (STATE, "fdatasync"): 1,
+}
+MOMENTS = [None, None, None, *CALLS]  # None: a random one
 ALONE = "RAFTD_POWER_CUTS_ALONE"  # set: the process runs in its own mount namespace, which ends with it
 
 
@@ -56,12 +64,12 @@ def can_mount():
 class Disk:
     """A file system for the data of one node."""
 
-    def __init__(self, node):
+    def __init__(self, node, size):
         self.image = node.dir / "disk.img"
         self.root = node.dir / "disk"
         self.root.mkdir()
         with open(self.image, "wb") as f:
-            f.truncate(IMAGE_SIZE)
+            f.truncate(size)
         call("mkfs.ext4", "-q", "-F", "-b", 4096, "-E", "lazy_itable_init=0,lazy_journal_init=0", self.image)
         self.mounted = False
         self.mount()
@@ -71,7 +79,7 @@ class Disk:
         node.data = self.root / "data"
 
     def mount(self):
-        # commit: the interval in seconds at which the journal is written without a sync.
+        # commit: the interval in seconds at which the journal of ext4 is written without a sync.
         call("mount", "-o", "loop,noatime,commit=300", self.image, self.root)
         self.mounted = True
 
@@ -135,28 +143,28 @@ class PowerCuts(Rounds):
         self.disks = disks
         self.told = collections.Counter()  # call -> cuts at this call
         self.cuts = 0
+        self.replays = 0  # cuts after which a journal had entries that LMDB did not have
         self.could_not_tell = 0
 
-    def stop_at(self, kind, node, stack):
+    def stop_at(self, file, kind, node, stack):
         """Stop the node at a call. strace stays until the stack ends, because it holds the threads
         there."""
-        inject = f"{kind}:signal=STOP:when={self.random.randrange(1, 20)}"
-        paths = [node.data / name / "data.mdb" for name in ("log", "state")]
-        attached = Attached(node, inject, kinds=kind, paths=paths)
+        inject = f"{kind}:signal=STOP:when={self.random.randint(1, CALLS[file, kind])}"
+        attached = Attached(node, inject, node.dir / "strace.out", kind, [node.data / file])
         with contextlib.ExitStack() as mine:
             mine.enter_context(attached)
             try:
-                wait_until(Frozen(node), 1, "it stops at the call")
+                wait_until(lambda: "stopped by SIGSTOP" in (node.dir / "strace.out").read_text(), 3,
+                           "it stops at the call")
             except AssertionError:
                 return None  # the node did not make the call in time
             stack.push(mine.pop_all())
-            return kind
+            return f"{kind} of {file}"
 
-    def freeze(self, kind):
+    def freeze(self, moment):
         """Freeze all nodes, one of them right after a call if it makes that call soon."""
         with contextlib.ExitStack() as stack:
-            if kind:
-                kind = self.stop_at(kind, self.random.choice(self.cluster.nodes), stack)
+            kind = moment and self.stop_at(*moment, self.random.choice(self.cluster.nodes), stack)
             for node in self.cluster:
                 node.signal(signal.SIGSTOP)
                 node.paused = True
@@ -184,15 +192,12 @@ class PowerCuts(Rounds):
         time.sleep(self.random.uniform(0, 0.4))
         term = max(self.history.first_in_term)
         acknowledged = self.history.count - before
-        kind = self.freeze(self.random.choice(KINDS))
+        kind = self.freeze(self.random.choice(MOMENTS))
         cut_at = time.monotonic()
         for disk in self.disks:
             disk.cut()
         lost = [disk.read_control() < self.cuts for disk in self.disks]
-        for node in self.cluster:
-            found = node.ctl("check", "--data-dir", node.data)
-            if found.code != 0:
-                raise Violation(f"node {node.id}: check says {found}")
+        in_journals = sum(node.ok("check", "--data-dir", node.data)["journal_entries"] for node in self.cluster)
         for node in self.cluster:
             node.start(wait=False)
         for node in self.cluster:
@@ -206,21 +211,23 @@ class PowerCuts(Rounds):
         self.gaps.append(max(0.0, at - cut_at))
         if all(lost):
             self.told[kind or "a random moment"] += 1
+            self.replays += in_journals > 0
         self.say(f"round {number}: cut at {kind or 'a random moment'}, {acknowledged} writes after the "
                  f"control, which is {'lost' if all(lost) else 'NOT lost: could not tell'}")
         return all(lost)
 
     def summary(self):
-        at = "\n".join(f"  at {kind:16} {count}" for kind, count in sorted(self.told.items()))
+        at = "\n".join(f"  at {kind:28} {count}" for kind, count in sorted(self.told.items()))
         return (f"{super().summary()}\n{sum(self.told.values())} power cuts of {len(self.disks)} disks in which "
-                f"the control was lost ({self.could_not_tell} could not tell):\n{at}")
+                f"the control was lost ({self.could_not_tell} could not tell):\n{at}\n"
+                f"after {self.replays} of them a journal had entries that LMDB did not have")
 
 
-def run_power_cuts(cluster, rounds, seed, writers, say):
+def run_power_cuts(cluster, size, rounds, seed, writers, say):
     disks = []
     try:
         for node in cluster:
-            disks.append(Disk(node))
+            disks.append(Disk(node, size))
         cluster.formed()
         run = PowerCuts(cluster, disks, seed, writers, say)
         try:
@@ -244,6 +251,7 @@ def main():
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--writers", type=int, default=6)
     parser.add_argument("--seed", type=int, default=None, help="of the moments (default: random)")
+    parser.add_argument("--small", action="store_true", help="disks on which a journal has 1 MiB")
     parser.add_argument("--preload", default=None, help="LD_PRELOAD of each raftd")
     options = parser.parse_args()
     if not can_mount():
@@ -253,13 +261,15 @@ def main():
         os.execvpe("unshare", ["unshare", "--mount", sys.executable, *sys.argv], {**os.environ, ALONE: "1"})
     seed = random.randrange(1 << 32) if options.seed is None else options.seed
     say(f"power_cuts: {options.rounds} rounds, {options.nodes} nodes, {options.writers} writers, seed {seed}")
-    cluster = Cluster(options.nodes, name="power-cuts")
+    size, settings = (SMALL_IMAGE_SIZE, SMALL_OPTIONS) if options.small else (IMAGE_SIZE, {})
+    cluster = Cluster(options.nodes, options=settings, name="power-cuts")
     for node in cluster:
         node.env = {"LD_PRELOAD": options.preload} if options.preload else {}
     return run_campaign(
         "power_cuts", cluster,
-        lambda: run_power_cuts(cluster, options.rounds, seed, options.writers, say),
-        f"--rounds {options.rounds} --nodes {options.nodes} --writers {options.writers} --seed {seed}")
+        lambda: run_power_cuts(cluster, size, options.rounds, seed, options.writers, say),
+        f"--rounds {options.rounds} --nodes {options.nodes} --writers {options.writers} --seed {seed}"
+        f"{' --small' if options.small else ''}")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 """What kill_sweep.py and error_sweep.py share: a run in phases, and every persistence call in it.
 
 One node, the victim, is tested. It makes its store, forms a cluster, votes, appends, leads, replaces a tail of
-its log that no other node has, trims, flushes, catches up after a long absence, starts and stops.
+its log that no other node has, trims, flushes, catches up after a long absence, starts and stops. It makes
+its journal, commits it to LMDB, bypasses it, and replays it.
 First each phase runs while strace records which calls touch files of the data directory, by which thread.
 Then the phase runs once for each of these calls, with a fault at that call, and the result is checked. A run
 may not reach its call, because threads combine their work differently each time, and the number of writes of
@@ -11,6 +12,7 @@ and the sweep fails if there are too many.
 import argparse
 import collections
 import contextlib
+import functools
 import itertools
 import pathlib
 import random
@@ -23,6 +25,7 @@ from typing import NamedTuple
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
 from inject import Attached, Injected, calls_on
+from journal_file import JOURNAL, NO_SPACE, crash_after, wait_for_lmdb, wait_until_stored
 
 KINDS = ("fdatasync,fsync,sync_file_range,pwrite64,pwritev,pwritev2,write,writev,rename,renameat,"
          "renameat2,link,linkat,unlink,unlinkat,rmdir,mkdir,mkdirat,ftruncate,truncate,fallocate,"
@@ -33,7 +36,7 @@ AWAY_ENTRIES = 500
 KEYS_MAX = 2500
 CLIENTS = 8
 TAIL_ENTRIES = 4
-MAY_FAIL = ("/LOCK", " fallocate(")  # for people to read only, and space that is allocated ahead
+MAY_FAIL = ("/LOCK", "fallocate(")  # for people to read only, and space that is allocated ahead
 TRIES = 3
 UNMET_SHARE = 0.5  # of the calls of a phase: if more are not reached, the sweep proves too little
 FEW_UNMET = 2  # of a sample, which is too small for a share: a flush may have come before the stop
@@ -53,6 +56,7 @@ class Bench:
         self.third = self.cluster[3] if nodes > 2 else None
         self.output = directory / "strace.out"
         self.acked = {}
+        self.stored = 0  # an index that the victim has acknowledged before it was killed
         self.keys = itertools.count(1)
         self.used_up = False  # it was made for one run only
 
@@ -163,9 +167,10 @@ class Bench:
 class Phase:
     """prepare() leaves the victim running (attached) or not started. drive() does what is recorded,
     and returns early if the victim ends."""
-    attached = True  # False: the victim is started under strace, and only its first thread is recorded
+    attached = True  # False: the victim is started under strace, and only its first thread is traced
     fresh = None  # arguments of Bench: each run gets a new cluster
     trusted = True  # the store exists already, so its directory has to be sound at any time
+    commits = True  # False: it does not wait for LMDB, so a commit of the log falls into it only by chance
 
     def prepare(self, bench):
         bench.make_lead(bench.partner)
@@ -193,6 +198,7 @@ class Creation(Phase):
 
 class Formation(Phase):
     """The victim has the lowest id, so it creates the cluster id and writes the first entry."""
+    commits = False
     fresh = {}
 
     def prepare(self, bench):
@@ -209,6 +215,7 @@ class Formation(Phase):
 
 class Bootstrap(Phase):
     """The victim becomes a cluster of one."""
+    commits = False
     fresh = {"nodes": 1, "founding": False}
 
     def prepare(self, bench):
@@ -232,9 +239,32 @@ class Start(Phase):
         bench.victim.wait_ready_or_ended()
 
 
+class NewJournal(Start):
+    """The victim opens a store without a journal, as after an upgrade."""
+
+    def prepare(self, bench: Bench) -> None:
+        super().prepare(bench)
+        (bench.victim.data / JOURNAL).unlink()
+
+
+class Replay(Start):
+    """The victim starts after SIGKILL. Only its journal has the last entries."""
+
+    def prepare(self, bench: Bench) -> None:
+        bench.make_lead(bench.partner)
+        with crash_after(bench.victim):
+            bench.put(bench.partner, [10, 20000, 1500, 10])
+            wait_until_stored(bench.victim)
+            bench.stored = bench.as_partner_knows()[0] or 0
+
+    def evidence(self, bench: Bench, logged: str) -> bool:
+        return "replayed the journal" in logged
+
+
 class Votes(Phase):
     """The victim votes for itself, and then for the partner. The third node does not answer, so the
     partner needs this vote."""
+    commits = False
 
     def prepare(self, bench):
         super().prepare(bench)
@@ -251,6 +281,7 @@ class Votes(Phase):
 
 class Appends(Phase):
     """The victim appends entries of all sizes, one after the other."""
+    commits = False
 
     def drive(self, bench):
         bench.put(bench.partner, [10, 100, 1500, 10, 20000, 10])
@@ -259,12 +290,43 @@ class Appends(Phase):
 
 class Leads(Phase):
     """The victim leads and acknowledges writes to a client."""
+    commits = False
 
     def prepare(self, bench):
         bench.make_lead(bench.victim)
 
     def drive(self, bench):
         bench.put(bench.victim, [10, 3000, 10, 10])
+
+
+class Commits(Votes):
+    """LMDB gets votes from the journal, and then entries."""
+    commits = True
+
+    def drive(self, bench: Bench) -> None:
+        super().drive(bench)
+        wait_for_lmdb(bench.victim)
+        if bench.alive():
+            bench.put(bench.victim, [10, 20000, 1500])
+            wait_for_lmdb(bench.victim)
+
+
+class Direct(Phase):
+    """A batch bypasses the journal, because it almost fills the victim's map."""
+    fresh = {}
+
+    def prepare(self, bench: Bench) -> None:
+        bench.victim.options["storage.map_size"] = "1M"
+        bench.cluster.formed()
+        del bench.victim.options["storage.map_size"]
+        super().prepare(bench)
+
+    def drive(self, bench: Bench) -> None:
+        bench.put(bench.partner, [10, 890_000])
+        bench.caught_up()
+
+    def evidence(self, bench: Bench, logged: str) -> bool:
+        return b"v" * 100 not in (bench.victim.data / JOURNAL).read_bytes()
 
 
 class Truncation(Phase):
@@ -310,6 +372,7 @@ class Truncation(Phase):
     def drive(self, bench):
         bench.victim.resume()
         bench.caught_up()
+        wait_for_lmdb(bench.victim)
 
     def evidence(self, bench, logged):
         return not bench.partner.ok("list", "tail")["kvs"]
@@ -326,10 +389,12 @@ class Trim(Phase):
         bench.put(bench.partner, [10, 10])
         bench.caught_up()
         bench.wait(lambda: (bench.victim_shows("first_index") or 0) > (first or 0), "the log is trimmed")
+        wait_for_lmdb(bench.victim)
 
 
 class Flush(Phase):
     """The state is flushed twice."""
+    commits = False
 
     def drive(self, bench):
         for sizes in ([10, 10, 5000], [10]):
@@ -378,7 +443,8 @@ class Stop(Phase):
 
 
 PHASES = {"creation": Creation(), "formation": Formation(), "bootstrap": Bootstrap(), "start": Start(),
-          "votes": Votes(), "appends": Appends(), "leads": Leads(), "truncation": Truncation(),
+          "journal": NewJournal(), "replay": Replay(), "votes": Votes(), "appends": Appends(), "leads": Leads(),
+          "commits": Commits(), "direct": Direct(), "truncation": Truncation(),
           "trim": Trim(), "flush": Flush(), "away": Away(), "stop": Stop()}
 
 
@@ -387,7 +453,7 @@ PHASES = {"creation": Creation(), "formation": Formation(), "bootstrap": Bootstr
 class Point(NamedTuple):
     phase: str
     fault: str
-    lane: str  # log, state, or all of the directory: the scope in which calls are counted
+    lane: str  # journal, log, state, or all except the journal: the scope in which calls are counted
     kind: str
     number: int
     total: int  # the number of these calls in the first run
@@ -401,6 +467,8 @@ class Point(NamedTuple):
 
 
 def lane_of(words, attached):
+    if JOURNAL in words:
+        return "journal"
     return "all" if not attached else "state" if "/data/state" in words else "log"
 
 
@@ -425,6 +493,7 @@ class Sweep:
         self.met = collections.Counter()     # (phase, fault, kind)
         self.unmet = collections.Counter()   # phase -> calls of the first run that were not made again
         self.unharmed = 0  # calls that may fail
+        self.replays = 0  # faults after which the journal had entries that LMDB did not have
         self.log_mark = 0
         self.term_before = None
 
@@ -470,7 +539,7 @@ class Sweep:
         self.log_mark = bench.victim.log_mark()
         running = bench.partner and bench.partner.is_running() and not bench.partner.paused
         self.term_before = bench.partner.status()["term"] if running else None
-        how = Attached if phase.attached else Injected
+        how = Attached if phase.attached else functools.partial(Injected, all_threads=False)
         with how(bench.victim, inject, bench.output, kinds,
                  [str(bench.victim.data) + path for path in paths]):
             phase.drive(bench)
@@ -480,11 +549,10 @@ class Sweep:
         phase = PHASES[name]
         self.drive(phase, None)
         data = self.bench.victim.data
-        calls = list(calls_on(self.bench.output, data))
         counts = collections.Counter()
-        for thread, kind, words in calls:
-            if phase.attached or thread == calls[0][0]:
-                lane = lane_of(words, phase.attached)
+        for thread, kind, words in calls_on(self.bench.output, data):
+            lane = lane_of(words, phase.attached)
+            if phase.commits or lane != "log":
                 counts[thread, lane, kind] += 1
                 self.paths.setdefault((name, lane), set()).update(paths_in(words, str(data)))
         self.calm()
@@ -511,10 +579,19 @@ class Sweep:
                 return line
         return None
 
+    def may_fail(self, point: Point, line: str) -> bool:
+        """A node that has no space for its journal starts without it."""
+        victim = self.bench.victim
+        if (point.fault, point.lane) == ("ENOSPC", "journal") and not PHASES[point.phase].attached:
+            if NO_SPACE not in victim.logged_since(self.log_mark) or (victim.data / JOURNAL).exists():
+                raise Violation(f"it does not start without a journal after {line}")
+            return True
+        return any(words in line for words in MAY_FAIL)
+
     def happened(self, point):
         """Did the fault reach the victim? Then the victim has ended with the right status."""
         victim, line = self.bench.victim, self.fault_line()
-        if line and any(words in line for words in MAY_FAIL) and victim.is_running():
+        if line and self.may_fail(point, line) and victim.is_running():
             self.unharmed += 1
             return True
         if line and victim.process:
@@ -542,10 +619,11 @@ class Sweep:
             if PHASES[point.phase].trusted or answer.code != 1:
                 raise Violation(f"check says {answer}")
             return
-        match, _ = self.bench.as_partner_knows()
-        if match is not None and answer.obj["last_index"] < match:
+        self.replays += answer.obj["journal_entries"] > 0
+        match = max(self.bench.as_partner_knows()[0] or 0, self.bench.stored)
+        if answer.obj["last_index"] < match:
             raise Violation(f"entry {match} was acknowledged, the log ends with {answer.obj}")
-        if point.phase == "votes":
+        if isinstance(PHASES[point.phase], Votes):
             led = [t for t, nodes in self.bench.cluster.leaders_by_term().items()
                    if t > self.term_before and self.bench.partner.id in nodes]
             promised = (answer.obj["term"], answer.obj["vote"])
@@ -640,6 +718,7 @@ class Sweep:
                     lines.append(f"  {phase:10}" + "".join(f"{count or '':>11}" for count in counts))
         lines.append(f"{sum(self.met.values())} calls met, all ok ({self.unharmed} of them may fail); "
                      f"{self.unmet.total()} that a phase made when it was looked at it did not make again")
+        lines.append(f"after {self.replays} faults the journal had entries that LMDB did not have")
         return "\n".join(lines)
 
 

@@ -21,6 +21,7 @@ needs_strace = pytest.mark.skipif(not strace_works(), reason="strace cannot trac
     (KillSweep, ["creation", "bootstrap"], 5),
     (KillSweep, ["truncation", "stop"], 4),
     (ErrorSweep, ["leads"], 6),
+    (ErrorSweep, ["journal", "replay"], 4),
 ])
 def test_sweep(kind, phases, points):
     sweep = kind(print)
@@ -47,20 +48,36 @@ def cut_power(*words):
 
 @needs_disks
 def test_power_cuts():
-    assert cut_power("--rounds", "3").returncode == 0
+    assert cut_power("--rounds", "3", "--small").returncode == 0
+
+
+LIE = """
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+int fdatasync(int fd)
+{
+    char name[16];
+    prctl(PR_GET_NAME, name);
+    return strstr(name, THREADS) ? 0 : fsync(fd);
+}
+"""
 
 
 @needs_disks
-def test_power_cuts_find_a_sync_that_lies(tmp_path):
-    (tmp_path / "lie.c").write_text("int fdatasync(int fd);\nint fdatasync(int fd) { return fd < 0; }\n")
+@pytest.mark.parametrize("threads", ["raftd", "raftd-journal"], ids=["all", "journal"])
+def test_power_cuts_find_a_sync_that_lies(tmp_path, threads):
+    (tmp_path / "lie.c").write_text(LIE.replace("THREADS", f'"{threads}"'))
     subprocess.run(["cc", "-shared", "-fPIC", "-o", "lie.so", "lie.c"], cwd=tmp_path, check=True)
     done = cut_power("--rounds", "10", "--preload", tmp_path / "lie.so")
     assert done.returncode == 1 and "power_cuts: FAILED" in done.stdout
+    assert "FAILED: could not tell" not in done.stdout
     shutil.rmtree(re.search(r"the cluster is in (.*)", done.stdout).group(1))
 
 
-def test_bit_flips(make_cluster):
+@pytest.mark.parametrize("killed, cases", [(False, 24), pytest.param(True, 5, marks=needs_strace)])
+def test_bit_flips(make_cluster, killed, cases):
     cluster = make_cluster(1, options=bit_flips.OPTIONS)
-    run = bit_flips.run_bit_flips(cluster, range(22), 1, print)
+    run = bit_flips.run_bit_flips(cluster, range(cases), 1, print, killed)
     print(run.summary())
-    assert run.outcomes.total() == 22
+    assert run.outcomes.total() == cases
