@@ -38,6 +38,7 @@ class Proxy:
         self.hit = threading.Event()
         self.mbit = None  # the rate in each direction, for all connections together; None: no limit
         self.free_at = {True: 0.0, False: 0.0}
+        self.is_cut = False  # a connection is closed as soon as it carries data
         self.pairs = []
         self.listener = socket.create_server((node.cluster.address, self.port))
         self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, QUEUE_BYTES)
@@ -89,7 +90,7 @@ class Proxy:
     def pump(self, a, b, pair):
         pieces, last = 0, time.monotonic()
         try:
-            while data := a.recv(65536):
+            while (data := a.recv(65536)) and not self.is_cut:
                 if self.mbit:
                     self.pace(len(data), b is pair.inner)
                 now = time.monotonic()

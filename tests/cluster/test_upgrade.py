@@ -12,10 +12,13 @@ from certs import Certs
 from exec_jobs import Exec, claims_expire
 from far_behind import bench, longest_log, write_until
 from harness import BUILD, CALM, EXIT_DATA, RAFTCTL, ROOT, wait_until
+from journal_file import FORMAT, JOURNAL, contents, crash_after
 from key_watches import KeyWatch
 from load import Load
 from slow_links import Writers
 from test_addresses import addresses, move
+from test_backup import data_of
+from test_recovery import check, needs_strace, write
 
 PROTOCOL = 4  # the highest that this raftd speaks
 
@@ -365,12 +368,51 @@ def test_both_versions_use_a_data_directory(make_cluster, old):
     assert digests == sorted(digests)
     assert node.ok("get", "k")["value"] == "3"
     node.stop()
-    check = node.ok("check", "--data-dir", node.data)
-    assert check["ok"] and check["format"] == 1
-    assert f"raftctl {check['used_by']}" in node.run("--version", text=True).stdout
+    found = check(node)
+    assert found["ok"] and found["format"] == 1
+    assert f"raftctl {found['used_by']}" in node.run("--version", text=True).stdout
     assert "format    1, last used by raftd " in node.run("check", "--data-dir", node.data, text=True).stdout
     node.build = old
     assert node.ok("check", "--data-dir", node.data)["ok"]
+
+
+def assert_refused_after_a_crash(node, old):
+    found, before = check(node), contents(node.data)
+    assert found["format"] == FORMAT and found["journal_entries"] > 0
+    node.build = old
+    node.start(wait=False)
+    node.wait_exit(expect=EXIT_DATA)
+    said = [node.log_tail(3).replace("=", " ")]
+    for command in (["check"], ["recover", "--members", node.id, "--force"], ["reset"], ["reset", "--force"]):
+        answer = node.ctl(*command, "--data-dir", node.data)
+        assert answer.code == 1, answer
+        said.append(answer.obj.get("problem") or answer.message)
+    print(*said, sep="\n")
+    for words in ("a format that this raftd does not read", f"format {FORMAT}", f"used_by {found['used_by']}"):
+        assert all(words in text for text in said)
+    assert contents(node.data) == before
+    node.build = BUILD
+
+
+@needs_strace
+@each_version
+def test_after_a_crash_the_way_back_is_a_clean_stop(make_cluster, old):
+    """In the second round, the journal is older than what the old version has written."""
+    cluster = make_cluster(1)
+    make_old(cluster, old)
+    node = cluster.formed()[1]
+    assert not (node.data / JOURNAL).exists()
+    done = {}
+    for name in "ab":
+        done |= write(node, 10, f"{name}/old")
+        node.kill()
+        node.build = BUILD
+        with crash_after(node.start()):
+            done |= write(node, 10, f"{name}/crash")
+        assert_refused_after_a_crash(node, old)
+        done |= write(node.start(), 10, f"{name}/stop")
+        change_to(node, old)
+        assert data_of(node) == done
 
 
 @each_version
