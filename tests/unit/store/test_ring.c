@@ -21,6 +21,13 @@ enum {
     ALL_BLOCKS = 0xffff,
 };
 
+/* ThreadSanitizer is 50 times slower, and there is only one thread. It gets a sample of the cases. */
+#ifdef __SANITIZE_THREAD__
+enum { STRIDE = 51 };
+#else
+enum { STRIDE = 1 };
+#endif
+
 static uint8_t file[PAGES * PAGE];
 static const struct store_ring ring = {{.bytes = {0x51, 0x52}}, file, PAGES};
 static struct fixture_log entries;
@@ -187,7 +194,7 @@ static void tear_in_every_way(size_t payload_size)
     memcpy(before, file, sizeof file);
     struct buf pages = encode(payload_size);
     unsigned all = (1U << pages.size / BLOCK) - 1;
-    for (unsigned blocks = 0; blocks <= all; blocks++) {
+    for (unsigned blocks = 0; blocks <= all; blocks += STRIDE) {
         memcpy(file, before, sizeof file);
         put_blocks(&pages, blocks);
         assert_true(assert_replays_to(entries.count - (blocks != all)).is_sound);
@@ -229,7 +236,7 @@ static void every_flipped_bit_is_refused_or_harmless(void **state)
     write_committed(1);
     write_batch(10);
     write_batch(10);
-    for (size_t bit = 0; bit < sizeof file * 8; bit++) {
+    for (size_t bit = 0; bit < sizeof file * 8; bit += STRIDE) {
         size_t at = bit / 8;
 
         file[at] ^= (uint8_t)(1U << bit % 8);
