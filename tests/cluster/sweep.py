@@ -312,14 +312,16 @@ class Commits(Votes):
 
 
 class Direct(Phase):
-    """A batch bypasses the journal, because it almost fills the victim's map."""
-    fresh = {}
+    """A batch bypasses the journal, because it almost fills the victim's map. The partner is the only voter,
+    because after an election the entry could be sent twice."""
+    fresh = {"nodes": 2}
 
     def prepare(self, bench: Bench) -> None:
         bench.victim.options["storage.map_size"] = "1M"
         bench.cluster.formed()
         del bench.victim.options["storage.map_size"]
-        super().prepare(bench)
+        wait_until(lambda: bench.partner.ctl("demote", bench.victim.id, "--force").code == 0, 30, "it is a learner")
+        bench.cluster.settled()
 
     def drive(self, bench: Bench) -> None:
         bench.put(bench.partner, [10, 890_000])
