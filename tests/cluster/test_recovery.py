@@ -308,8 +308,9 @@ def test_damaged_data_can_still_be_reset(single):
     node.start(wait=False)
     assert not node.wait_ready_or_ended() or "a log entry cannot be trusted" in node.logged_since(mark)
     if node.is_running():
+        write(node, 20, "b")  # the start has dropped the earlier entries
         node.stop()
-        damage(node.data / "log" / "data.mdb", b"a/8")
+        damage(node.data / "log" / "data.mdb", b"b/8")
     else:
         node.wait_exit(expect=EXIT_DATA)
     forgotten_by_force(node)
