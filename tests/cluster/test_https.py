@@ -167,7 +167,7 @@ def test_other_clients_are_refused(one):
     lines = [x for x in one.logged_since(mark).splitlines() if "HTTPS connection refused" in x]
     assert [re.search('why="([^";]*)', x)[1] for x in lines] == [
         "refuses our certificate: it does not know the authority", "speaks no TLS 1.3", "speaks no TLS"], lines
-    assert "write https:// there, or take [http] https away here" in lines[2]
+    assert "write https:// there, or set https = no here" in lines[2]
     assert metrics(one)["raftd_http_tls_refused_total"] == 7
     assert curl(one, "/livez")[:2] == (0, 200)
 
