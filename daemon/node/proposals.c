@@ -82,8 +82,12 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
      * the entry. A forward does not say which call it comes from. */
     bool is_awaited = state_level(n->state) > 1 || state_txn_version(txn->data, txn->size) == 2;
     raft_id awaited_by = is_awaited ? id->node : 0;
-    core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
-                                      .propose = {.data = data, .awaited_by = awaited_by}});
+    bool has_port =
+        n->config.api_url[0] != 0; /* then watches and contestants wait on all members */
+    core_step(n,
+              &(struct raft_event){
+                  .type = RAFT_EV_PROPOSE,
+                  .propose = {.data = data, .awaited_by = awaited_by, .awaited_by_all = has_port}});
     if (n->fx.propose_code == 0) {
         n->proposals.open_bytes += data->size;
         level_note(n, &(struct raft_entry){.index = n->fx.propose_index,

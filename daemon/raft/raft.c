@@ -216,9 +216,10 @@ static int on_propose(struct raft *r, const struct raft_event *e)
         return 0;
     }
     replication_append(r, RAFT_ENTRY_COMMAND, e->propose.data);
-    struct progress *waiting = peers_find(r, e->propose.awaited_by);
-    if (waiting) {
-        waiting->awaited = r->log.last;
+    for (uint32_t i = 0; i < r->peers_count; i++) {
+        if (e->propose.awaited_by_all || r->peers[i].id == e->propose.awaited_by) {
+            r->peers[i].awaited = r->log.last;
+        }
     }
     r->fx->propose_code = 0;
     r->fx->propose_index = r->log.last;

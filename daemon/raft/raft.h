@@ -108,6 +108,7 @@ struct raft_event {
         struct {
             struct blob *data;  /* borrowed; the core takes its own reference */
             raft_id awaited_by; /* a member that gets the commit index without delay; 0: none */
+            bool awaited_by_all;
         } propose;
         struct {
             uint64_t token; /* chosen by the caller, echoed */

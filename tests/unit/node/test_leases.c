@@ -448,6 +448,17 @@ static struct rig *cluster_with_ports(void **state)
     return g;
 }
 
+static void with_a_port_all_members_apply_without_delay(void **state)
+{
+    struct rig *g = cluster_with_ports(state);
+
+    grant(g, 3);
+    rig_run(g, 2);
+    for (raft_id id = 1; id <= 4; id++) {
+        assert_non_null(state_lease(node_state(g->nodes[id]), 3));
+    }
+}
+
 static void members_with_a_port_hear_of_each_renewal(void **state)
 {
     struct rig *g = cluster_with_ports(state);
@@ -520,6 +531,7 @@ int main(void)
         rig_test(a_low_disk_allows_revocations_and_refuses_grants),
         rig_test(a_refused_revocation_is_proposed_again),
         rig_test(a_new_leader_times_more_than_8192_leases),
+        rig_test(with_a_port_all_members_apply_without_delay),
         rig_test(members_with_a_port_hear_of_each_renewal),
         rig_test(only_renewals_are_shared),
         rig_test(a_shared_reply_answers_no_request),
