@@ -84,7 +84,7 @@ enum node_snapshot_end {
     NODE_SNAPSHOT_GIVEN_UP,
 };
 
-struct node_batch { /* what one transaction of the log thread writes */
+struct node_batch { /* what becomes durable together */
     uint64_t seq;   /* counts up from 1; node_persisted() repeats it */
     struct raft_save save;
 };

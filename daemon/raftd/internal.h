@@ -30,7 +30,7 @@ enum {
     SERVER_INFLIGHT_BYTES = 8 << 20, /* unacknowledged per follower */
     SERVER_INFLIGHT_MSGS = 64,
     SERVER_CACHE_BYTES = 16 << 20,  /* recent entries in memory: twice the unacknowledged ones */
-    SERVER_BATCH_BYTES = 4 << 20,   /* payload of one transaction of the log thread */
+    SERVER_BATCH_BYTES = 4 << 20,   /* payload of one batch */
     SERVER_HOLD_BYTES = 64 << 20,   /* log entries kept for members that lag: this size, */
     SERVER_HOLD_TIMES = 8,          /* or this multiple of log_keep_bytes if that is more */
     SERVER_PIECE_BYTES = 256 << 10, /* of a snapshot, in one message */

@@ -104,7 +104,7 @@ void server_stall_turn(struct server *s)
         return;
     }
     /* The timer fires at that time. If the loop comes much later, the process did not run, and
-     * neither did its log thread. That says nothing of the disk. */
+     * neither did its other threads. That says nothing of the disk. */
     if (s->now > at + s->config->election_timeout_ms) {
         s->batch_since = s->now;
         return;

@@ -3,7 +3,7 @@
  *   1  the event loop: callbacks queue frames, requests and completions, and decide nothing
  *   2  read the clock, once
  *   3  pass everything queued on to the node
- *   4  the node decides. The batch goes to the log thread, then messages to the members, then
+ *   4  the node decides. The batch goes to the store, then messages to the members, then
  *      answers to the clients
  *   5  work that can wait: watches, calls of the [api] port, flushes, backups, certificates, health
  *   6  send the remaining output, free closed connections */
