@@ -101,6 +101,9 @@ static bool read_line(FILE *file, struct buf *line)
 {
     int c;
 
+    if (feof(file) || ferror(file)) {
+        return false;
+    }
     line->size = 0;
     while ((c = fgetc(file)) != EOF && c != '\n') {
         buf_put_u8(line, (uint8_t)c);
