@@ -150,13 +150,16 @@ void calls_start(struct call *call)
 
 /* ---- The node's turn ---- */
 
-/* On a slow link a leader may never have a valid lease, and still commit. */
+/* Any leader counts that may answer. On a slow link it may never have a valid lease, and a new one
+ * answers before this node has learnt of its first commit. */
 static void look_for_leader(struct calls *calls)
 {
-    struct node_public view;
+    struct raft_view view;
 
-    node_public_get(calls->node, calls->now, &view);
-    if (view.leader || view.state == NODE_LEADER || view.state == NODE_HANDING_OVER) {
+    raft_view_get(node_raft(calls->node), &view);
+    bool hears_one =
+        view.leader && calls->now < view.leader_contact + calls->config.election_timeout_ms;
+    if (view.state == RAFT_LEADER || hears_one) {
         calls->leaderless_since = 0;
     } else if (!calls->leaderless_since) {
         calls->leaderless_since = calls->now;
