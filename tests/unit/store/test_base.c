@@ -1,5 +1,6 @@
 /* Where the log begins, through store.h: deleted entries, new beginnings, and damage that needs
  * no repair. */
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -405,8 +406,20 @@ static uint64_t last_report(int from)
     return last;
 }
 
-/* After a kill at any moment the batch in flight is there as a whole, its beginning included, or
- * not at all. */
+/* The journal has no trims, so the log begins as after this round or an earlier one. But a reset is
+ * never lost. */
+static void assert_base(const struct fixture_log *log, uint64_t round, raft_index found)
+{
+    raft_index base;
+    bool reset;
+
+    do {
+        round_of(log, round, &base, &reset);
+    } while (base != found && !reset && --round > 0);
+    assert_int_equal(found, base);
+}
+
+/* After a kill at any moment the entries of the batch in flight are all there, or none is. */
 static void a_killed_writer_leaves_whole_batches(void **state)
 {
     for (int life = 0; life < 8; life++) {
@@ -416,8 +429,6 @@ static void a_killed_writer_leaves_whole_batches(void **state)
         char name[16];
         int report[2];
         int status;
-        raft_index base;
-        bool reset;
 
         (void)snprintf(name, sizeof name, "life%d", life);
         fixture_path(dir, sizeof dir, *state, name);
@@ -428,6 +439,7 @@ static void a_killed_writer_leaves_whole_batches(void **state)
             write_rounds(dir, report[1]);
         }
         (void)close(report[1]);
+        assert_int_equal(poll(&(struct pollfd){.fd = report[0], .events = POLLIN}, 1, 60000), 1);
         (void)usleep(20000 + 7001 * (unsigned)life);
         assert_int_equal(kill(pid, SIGKILL), 0);
         assert_int_equal(waitpid(pid, &status, 0), pid);
@@ -440,10 +452,7 @@ static void a_killed_writer_leaves_whole_batches(void **state)
         for (uint64_t r = 1; r <= round; r++) {
             add_round(&log, r);
         }
-        if (round > 0) {
-            round_of(&log, round, &base, &reset);
-            assert_int_equal(info.base.index, base);
-        }
+        assert_base(&log, round, info.base.index);
         assert_int_equal(verify(s, &log, &info, NULL), 0);
         store_close(s);
         fixture_log_done(&log);
