@@ -1,7 +1,7 @@
 /* call.h - a call of a method, between its transport and the node. For this directory only.
  *
  * A handler is a chain of steps. Each step does one of three things last: it ends the call, it asks
- * the node, or it waits. Steps never call the node's requests themselves, because they also run
+ * the node, or it waits. Steps never pass requests to the node directly, because they also run
  * outside its turn. A call that has ended is freed at once. */
 #ifndef RAFTD_API_CALL_H
 #define RAFTD_API_CALL_H

@@ -5,7 +5,8 @@
 
 /* A holder that stops may send a last write and the revocation of its lease at the same time, to
  * different members. LavinMQ's last write would leave its cluster without a leader. So a write that
- * depends on a contestant's lease waits for a read, as a revocation may have to, and then this long. */
+ * depends on a contestant's lease is delayed: first by a read, because a revocation may need one,
+ * and then by this time. */
 enum { REVOCATION_LEAD_MS = 50 };
 
 /* ---- The answer to one operation ---- */

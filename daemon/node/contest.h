@@ -43,8 +43,8 @@ void contest_entered(struct contest *c, const struct state_answer *found);
 struct blob *contest_leave(const struct contest *c);
 
 enum { CONTEST_WAITS, CONTEST_HOLDS };
-/* One of these. -RD_ENO_LEASE: its key is gone or detached, or its lease is ending. -RD_ETOO_LARGE: the name
- * has more than STATE_EXAMINED_MAX keys. */
+/* CONTEST_WAITS or CONTEST_HOLDS. -RD_ENO_LEASE: its key is gone or detached, or its lease is
+ * ending. -RD_ETOO_LARGE: the name has more than STATE_EXAMINED_MAX keys. */
 int contest_look(struct contest *c, const struct state *state);
 
 /* The key that holds the name at this revision (0: now). It is borrowed until the state changes.
