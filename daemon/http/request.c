@@ -2,6 +2,8 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "base/mem.h"
@@ -45,11 +47,11 @@ bool http_is_gone(const struct http_request *r)
 
 enum http_method http_method(const struct http_request *r)
 {
-    static const enum evhttp_cmd_type commands[] = {[HTTP_GET] = EVHTTP_REQ_GET,
-                                                    [HTTP_HEAD] = EVHTTP_REQ_HEAD,
-                                                    [HTTP_OPTIONS] = EVHTTP_REQ_OPTIONS,
-                                                    [HTTP_POST] = EVHTTP_REQ_POST};
-    enum http_method method = HTTP_POST;
+    static const enum evhttp_cmd_type commands[] = {
+        [HTTP_GET] = EVHTTP_REQ_GET,         [HTTP_HEAD] = EVHTTP_REQ_HEAD,
+        [HTTP_OPTIONS] = EVHTTP_REQ_OPTIONS, [HTTP_POST] = EVHTTP_REQ_POST,
+        [HTTP_PUT] = EVHTTP_REQ_PUT,         [HTTP_DELETE] = EVHTTP_REQ_DELETE};
+    enum http_method method = HTTP_DELETE;
 
     while (method != HTTP_OTHER && commands[method] != evhttp_request_get_command(r->req)) {
         method--;
@@ -92,15 +94,62 @@ void http_take_body(struct http_request *r, struct buf *out)
     out->size += size;
 }
 
-void http_unescape(const char *text, struct buf *out)
+/* Returns where it ended: before one of `ends`, or at the end of the text. */
+static const char *unescape(const char *text, const char *ends, char plus, struct buf *out)
 {
-    while (*text) {
+    while (!strchr(ends, *text)) {
         bool is_escape = *text == '%' && isxdigit((uint8_t)text[1]) && isxdigit((uint8_t)text[2]);
 
         buf_put_u8(out, is_escape ? (uint8_t)strtoul((const char[]){text[1], text[2], 0}, NULL, 16)
-                                  : (uint8_t)*text);
+                                  : (uint8_t)(*text == '+' ? plus : *text));
         text += is_escape ? 3 : 1;
     }
+    return text;
+}
+
+void http_unescape(const char *text, struct buf *out)
+{
+    (void)unescape(text, "", '+', out);
+}
+
+/* libevent's parser refuses a name without a value, and cuts a value at %00. */
+bool http_query_next(const char **query, struct buf *name, struct buf *value)
+{
+    const char *begin = *query + strspn(*query, "&");
+
+    name->size = value->size = 0;
+    const char *end = unescape(begin, "&=", ' ', name);
+    *query = *end == '=' ? unescape(end + 1, "&", ' ', value) : end;
+    return *begin != 0;
+}
+
+bool http_query_has(const struct http_request *r, const char *name)
+{
+    struct buf found = BUF_INIT, value = BUF_INIT;
+    const char *query = http_query(r);
+    bool has = false;
+
+    while (!has && http_query_next(&query, &found, &value)) {
+        has = strcmp(buf_str(&found), name) == 0;
+    }
+    buf_done(&found);
+    buf_done(&value);
+    return has;
+}
+
+bool http_accepts(const struct http_request *r, const char *type)
+{
+    const char *accept = http_header(r, "Accept");
+    size_t size = strlen(type);
+
+    for (const char *p = accept ? accept : ""; *p; p += strcspn(p, ","), p += *p == ',') {
+        p += strspn(p, " \t");
+        if (strncasecmp(p, type, size) == 0 && strchr(",; \t", p[size])) {
+            size_t length = strcspn(p, ",");
+            return !(length >= 4 && memcmp(p + length - 4, ";q=0", 4) == 0);
+        }
+    }
+    return false;
 }
 
 /* ---- Answers ---- */

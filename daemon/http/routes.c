@@ -346,7 +346,7 @@ void routes_run(struct http_call *call, const struct http_state *state)
     enum http_method method = http_method(call->request);
     if (!route) {
         refuse_path(call);
-    } else if (method == HTTP_POST || method == HTTP_OTHER) {
+    } else if (method >= HTTP_POST || method == HTTP_OTHER) {
         reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
     } else {
         route->run(call, state);

@@ -48,6 +48,8 @@ enum {
 };
 
 #define HTTP_TYPE_JSON "application/json"
+#define HTTP_TYPE_NDJSON "application/x-ndjson"
+#define HTTP_TYPE_EVENTS "text/event-stream"
 
 struct http_listen {
     uint32_t count;
@@ -102,7 +104,15 @@ void http_server_stats(const struct http_server *h, struct http_stats *out);
 
 /* ---- Reading a request whose client is not gone. Results are borrowed ---- */
 
-enum http_method { HTTP_OTHER, HTTP_GET, HTTP_HEAD, HTTP_OPTIONS, HTTP_POST };
+enum http_method {
+    HTTP_OTHER,
+    HTTP_GET,
+    HTTP_HEAD,
+    HTTP_OPTIONS,
+    HTTP_POST,
+    HTTP_PUT,
+    HTTP_DELETE
+};
 
 bool http_is_gone(const struct http_request *r);
 enum http_method http_method(const struct http_request *r);
@@ -112,6 +122,12 @@ const char *http_query(const struct http_request *r);                    /* afte
 const char *http_header(const struct http_request *r, const char *name); /* NULL: none */
 void http_take_body(struct http_request *r, struct buf *out);            /* appends it */
 void http_unescape(const char *text, struct buf *out);                   /* appends, without %XX */
+/* Does the Accept header list this media type, and not with q=0? */
+bool http_accepts(const struct http_request *r, const char *type);
+/* Reads the next NAME or NAME=VALUE of a query into the buffers, and moves `query` behind it.
+ * False: there is none. */
+bool http_query_next(const char **query, struct buf *name, struct buf *value);
+bool http_query_has(const struct http_request *r, const char *name);
 
 /* ---- Answering. Nothing is sent to a client that is gone ---- */
 
