@@ -13,6 +13,8 @@
 
 struct api;
 
+enum { API_ISOLATED_T = 10 }; /* election timeouts without a leader, after which streams are cut */
+
 struct api_config {
     struct http_listen listen; /* without addresses and sockets, the port is off */
     struct tls_context *tls;   /* NULL: plain HTTP. Counted */
@@ -46,6 +48,7 @@ bool api_is_drained(const struct api *a);
 struct api_stats {
     struct http_stats http;
     uint64_t unavailable, denied; /* calls that failed for these reasons */
+    uint64_t reads;               /* linearizable ones that succeeded */
     uint64_t watches_cancelled;
 };
 void api_stats_get(const struct api *a, struct api_stats *out);

@@ -3,10 +3,7 @@
 #include "base/err.h"
 #include "base/log.h"
 
-enum {
-    ISOLATED_T = 10, /* election timeouts without a leader, after which streams are cut */
-    LEVEL_RETRY_MS = 100,
-};
+enum { LEVEL_RETRY_MS = 100 };
 
 bool share_take(struct share *share)
 {
@@ -203,6 +200,7 @@ void calls_answer(struct calls *calls, struct node_answer *answer)
         log_warning("api", "clients get \"not capable\" until the cluster is at level 2",
                     LOG_STR("why", answer->message));
     }
+    calls->stats.reads += call->ask == ASK_READ && answer->code == 0;
     answer_free(call->found);
     call->found = answer->found;
     answer->found = NULL;
@@ -234,7 +232,7 @@ static mono_ms isolated_at(const struct call *call)
         return UINT64_MAX;
     }
     return (since > call->began ? since : call->began) +
-           (mono_ms)ISOLATED_T * call->calls->config.election_timeout_ms;
+           (mono_ms)API_ISOLATED_T * call->calls->config.election_timeout_ms;
 }
 
 /* A stream is cut, not ended: after a proper end, LavinMQ would not ask another member. */

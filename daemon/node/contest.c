@@ -61,12 +61,87 @@ struct blob *contest_leave(const struct contest *c)
     return state_txn_of(&is_unchanged, &delete);
 }
 
+struct blob *contest_give_up(const struct contest *c)
+{
+    const struct state_op delete = own_op(c, STATE_OP_DELETE);
+    const struct state_compare still_waits = {.type = STATE_COMPARE_CREATE_REVISION,
+                                              .key = c->ahead.bytes,
+                                              .key_size = c->ahead.size,
+                                              .number = c->ahead.fence};
+
+    return state_txn_of(&still_waits, &delete);
+}
+
+/* ---- The contestants among the keys of a name ---- */
+
+bool contest_own_key(const struct contest *c, const struct state *state, struct state_kv *out)
+{
+    return state_get(state, c->own.bytes, c->own.size, out) && out->lease == c->lease;
+}
+
+struct search {
+    const struct contest *contest;
+    const struct state *state;
+    const struct state_op *range;
+    uint64_t keys;        /* examined so far */
+    struct state_kv best; /* lease 0: none yet */
+};
+
+static bool is_before(const struct state_kv *a, const struct state_kv *b)
+{
+    return a->create_revision != b->create_revision
+               ? a->create_revision < b->create_revision
+               : span_order(a->key, a->key_size, b->key, b->key_size) < 0;
+}
+
+static void try_lease(struct search *s, uint64_t lease)
+{
+    uint64_t latest = s->range->query.create_max;
+    bool wants_last = s->range->flags & STATE_DESCENDING;
+    struct contest rival;
+    struct state_kv kv;
+
+    contest_init(&rival, s->contest->own.bytes, s->contest->prefix_size - 1U, lease);
+    if (contest_own_key(&rival, s->state, &kv) && (!latest || kv.create_revision <= latest) &&
+        (!s->best.lease || is_before(&kv, &s->best) != wants_last)) {
+        s->best = kv;
+    }
+}
+
+static bool try_key(void *search, const struct state_kv *kv)
+{
+    struct search *s = search;
+
+    if (kv->lease) {
+        try_lease(s, kv->lease);
+    }
+    return ++s->keys <= state_leases(s->state);
+}
+
+/* Examines the keys of the name, or all leases if they are fewer. */
+static int find_contestant(const struct contest *c, const struct state *state,
+                           const struct state_op *range, struct state_kv *out)
+{
+    struct search s = {.contest = c, .state = state, .range = range};
+
+    state_each(state, c->own.bytes, c->prefix_size, NULL, 0, try_key, &s);
+    for (const struct state_lease *lease = state_lease_from(state, 0);
+         lease && s.keys > state_leases(state); lease = state_lease_from(state, lease->id + 1)) {
+        try_lease(&s, lease->id);
+    }
+    *out = s.best;
+    return s.best.lease ? 0 : -RD_ENOT_FOUND;
+}
+
 /* ---- The line ---- */
 
 /* The first key of the name in the order of their creation, or the last one. */
 static int find(const struct contest *c, const struct state *state, struct state_op range,
                 struct state_kv *out)
 {
+    if (c->only_contestants) {
+        return find_contestant(c, state, &range, out);
+    }
     uint8_t end[STATE_KEY_MAX];
     const struct span span = span_of_prefix(c->own.bytes, c->prefix_size, end);
     struct state_answer *found = mem_zalloc(sizeof *found);
@@ -123,7 +198,7 @@ int contest_look(struct contest *c, const struct state *state)
     if (!is_in_line(&c->own, state, &own) || own.lease != c->lease || (lease && lease->ended)) {
         return -RD_ENO_LEASE;
     }
-    if (is_in_line(&c->ahead, state, &ahead)) {
+    if (is_in_line(&c->ahead, state, &ahead) && ahead.lease == c->ahead_lease) {
         return CONTEST_WAITS;
     }
     int code = find_ahead(c, state, &ahead);
@@ -134,6 +209,7 @@ int contest_look(struct contest *c, const struct state *state)
         return CONTEST_HOLDS;
     }
     c->ahead.fence = ahead.create_revision;
+    c->ahead_lease = ahead.lease;
     c->ahead.size = ahead.key_size;
     memcpy(c->ahead.bytes, ahead.key, ahead.key_size);
     return CONTEST_WAITS;

@@ -26,8 +26,12 @@ struct contest_key {
 struct contest {
     uint64_t lease;
     uint16_t prefix_size; /* NAME/ */
+    /* Only keys NAME/LEASE with that lease count, and only the present can be read. Contestants with
+     * and without this flag exclude each other, because both count all of these keys. */
+    bool only_contestants;
     struct contest_key own;
     struct contest_key ahead; /* a key before it in the line, as of the last look */
+    uint64_t ahead_lease;
 };
 
 /* The name has at most CONTEST_NAME_MAX bytes (asserted). An observer has lease 0. */
@@ -41,6 +45,11 @@ void contest_entered(struct contest *c, const struct state_answer *found);
 /* Deletes the key, if only this attempt has put it. The order of two puts in the log does not show
  * which attempt the client still waits for, or has won with. */
 struct blob *contest_leave(const struct contest *c);
+/* After CONTEST_WAITS: deletes the key, whichever attempt has put it, if the key ahead still exists.
+ * So it never ends the time of a holder. After -RD_ECONFLICT, look again. */
+struct blob *contest_give_up(const struct contest *c);
+/* False: its key does not exist, or does not have its lease. */
+bool contest_own_key(const struct contest *c, const struct state *state, struct state_kv *out);
 
 enum { CONTEST_WAITS, CONTEST_HOLDS };
 /* CONTEST_WAITS or CONTEST_HOLDS. -RD_ENO_LEASE: its key is gone or detached, or its lease is

@@ -1,6 +1,7 @@
 /* Answers clients on the admin socket and over HTTP. The slot of a request has the function that
  * answers it. */
 #include "base/err.h"
+#include "native/lock.h"
 #include "raftd/internal.h"
 
 /* ---- One answer ---- */
@@ -51,6 +52,10 @@ static void answer_one(struct server *s, const struct node_answer *a)
     if (code && !slot->is_view) {
         char why[sizeof a->message];
         report_refusal(a, why, sizeof why);
+        if (code == -RD_ECONFLICT && slot->locked &&
+            !lock_admits(node_state(s->node), slot->locked, why, sizeof why)) {
+            code = -RD_ESTALE_FENCE;
+        }
         server_reply_error(s, slot, code, a->leader, why);
         return;
     }

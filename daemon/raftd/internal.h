@@ -82,8 +82,9 @@ struct key_watch {
     bool is_counted; /* in server_watches */
     bool is_prefix, wants_progress;
     bool is_blocked;
+    bool is_of_lock;    /* the answer function of its slot sends the changes */
     struct watch *open; /* NULL: it has not begun yet */
-    uint64_t told;      /* the revision in the last reply */
+    uint64_t told;      /* the revision in the last reply, or its lock_mark() */
 };
 
 struct server_watches {
@@ -117,6 +118,7 @@ struct slot {                 /* one open request of a client */
     uint64_t start;                /* leases: the first id. watch-key: the first revision, or 0 */
     server_answer_fn *next, *last; /* leases.c: the later steps of the request */
     struct blob *txn;              /* a write that waits for its read */
+    struct admin_request *locked;  /* a put or del under a lock; owned */
     mono_ms deadline;              /* leases */
     struct key_watch watch;        /* watch-key */
 };
@@ -266,6 +268,7 @@ extern const struct admin_command server_claim_commands[];         /* claims.c *
 extern const struct admin_command server_membership_commands[];    /* membership.c */
 extern const struct admin_command server_key_commands[];           /* keys.c */
 extern const struct admin_command server_lease_commands[];         /* leases.c */
+extern const struct admin_command server_lock_commands[];          /* locks.c */
 extern const struct admin_command server_watch_commands[];         /* key_watches.c */
 extern const struct admin_command server_backup_commands[];        /* backup.c */
 extern const struct admin_command server_config_commands[];        /* reload.c */
@@ -309,6 +312,9 @@ void server_watchers_run(struct server *s);
 
 /* leases.c: gives the request the id of a new lease, and raises its TTL to a valid one. */
 void server_lease_draw(struct server *s, struct admin_request *r);
+/* A linearizable read, then `next` within a turn of the node. It finds the slot's own answer
+ * function in `last`. */
+void server_read_then(struct server *s, uint64_t token, server_answer_fn *next, mono_ms deadline);
 /* As node_write(), for a transaction that needs the existing lease of its slot. */
 void server_lease_write(struct server *s, uint64_t token, struct blob *txn, mono_ms deadline);
 

@@ -1,16 +1,19 @@
-/* The command watch-key. Events are read from the history only while the client's connection has
- * space, so a slow client costs no memory. If it falls behind the history, its watch is cancelled. */
+/* The commands watch-key and watch-holder. Events are read from the history only while the client's
+ * connection has space, so a slow client costs no memory. If it falls behind the history, its watch
+ * is cancelled. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/err.h"
+#include "native/lock.h"
 #include "raftd/internal.h"
 #include "raftd/requests.h"
 
 enum {
     UNSENT_BYTES = 64 << 10, /* unread by the client: above it, no more events are sent */
     TURN_BYTES = 1 << 20,    /* of all watches in one turn */
+    LOCK_BYTES = 16 << 10,   /* the search for the holder of a lock counts as this many */
     TURN_CHANGES = 100000,   /* that all watches examine in one turn */
 };
 
@@ -111,6 +114,20 @@ static void end_if_removed(struct server *s)
     }
 }
 
+/* Silence would say that the holder is still the same. */
+static void end_if_isolated(struct server *s)
+{
+    mono_ms since = s->health.quorum_missing;
+    bool is_over = since && s->now >= since + API_ISOLATED_T * s->config->election_timeout_ms;
+
+    for (uint32_t i = 0; is_over && s->key_watches.count > 0 && i < s->slots_count; i++) {
+        if (s->slots[i].watch.open && s->slots[i].watch.is_of_lock) {
+            server_reply_error(s, &s->slots[i], -RD_ENO_QUORUM, 0,
+                               "this node has no quorum, and does not know the holder");
+        }
+    }
+}
+
 void server_key_watches_turn(struct server *s)
 {
     struct server_watches *w = &s->key_watches;
@@ -123,6 +140,9 @@ void server_key_watches_turn(struct server *s)
 
         if (api_owns(token)) {
             api_wake(s->api, token);
+        } else if (has_space(slot) && slot->watch.is_of_lock) {
+            server_continue(s, token);
+            sent += s->json.size + LOCK_BYTES;
         } else if (has_space(slot)) {
             sent += send_events(s, slot, &budget);
         } else if (!slot->watch.is_blocked) {
@@ -132,6 +152,7 @@ void server_key_watches_turn(struct server *s)
         }
     }
     end_if_removed(s);
+    end_if_isolated(s);
 }
 
 bool server_key_watches_have_work(struct server *s)
@@ -189,11 +210,28 @@ static void begin(struct server *s, struct slot *slot, const struct node_answer 
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
+/* Several changes of the holder within one turn are sent as one. */
+static void tell_holder(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    const struct state_kv holder = lock_holder(node_state(s->node), slot->key);
+
+    (void)answer;
+    slot->watch.is_of_lock = true;
+    if (!lock_watch(&slot->watch.open, node_state(s->node), slot->key,
+                    admin_call_get(slot->call))) {
+        server_reply_error(s, slot, -RD_ETOO_LARGE, 0, too_many);
+    } else if (slot->watch.told != lock_mark(&holder)) {
+        slot->watch.told = lock_mark(&holder);
+        lock_report(&s->json, slot->key, &holder);
+        (void)admin_answer_more(slot->call, s->json.data, s->json.size);
+    }
+}
+
 /* A watch from a given revision needs no leader. Another one begins after all writes that were
  * acknowledged before it. */
-static void run_watch(void *server, struct admin_call *call, struct admin_request *r)
+static void open_watch(struct server *s, struct admin_call *call, struct admin_request *r,
+                       server_answer_fn *first)
 {
-    struct server *s = server;
     char cluster[UUID_TEXT_SIZE];
 
     cluster_text(s, cluster);
@@ -208,7 +246,7 @@ static void run_watch(void *server, struct admin_call *call, struct admin_reques
         admin_answer(call, -RD_ETOO_LARGE, 0, too_many, NULL, 0);
         return;
     }
-    uint64_t token = server_slot_open(s, METRICS_OTHER, begin, call);
+    uint64_t token = server_slot_open(s, METRICS_OTHER, first, call);
     struct slot *slot = server_slot_find(s, token);
 
     s->key_watches.count++;
@@ -225,7 +263,19 @@ static void run_watch(void *server, struct admin_call *call, struct admin_reques
     }
 }
 
+static void run_watch(void *server, struct admin_call *call, struct admin_request *r)
+{
+    open_watch(server, call, r, begin);
+}
+
+static void run_watch_holder(void *server, struct admin_call *call, struct admin_request *r)
+{
+    r->after_set = r->progress = false;
+    open_watch(server, call, r, tell_holder);
+}
+
 const struct admin_command server_watch_commands[] = {
     {"watch-key", ADMIN_CHANGE, ADMIN_STREAM, request_check_watch, run_watch},
+    {"watch-holder", ADMIN_CHANGE, ADMIN_STREAM, request_check_name, run_watch_holder},
     {0},
 };

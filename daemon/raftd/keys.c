@@ -1,29 +1,59 @@
 /* The commands for keys: put, get, del, list. */
 #include "base/err.h"
+#include "native/lock.h"
 #include "raftd/internal.h"
 #include "raftd/requests.h"
 
 /* ---- Writes ---- */
 
-static void ask_write(struct server *s, struct admin_call *call, const struct admin_request *r,
-                      enum state_op_type type, server_answer_fn *answer)
+static void write_now(struct server *s, struct slot *slot, const struct admin_request *r)
 {
-    int code = request_txn(r, type, &s->txn);
+    uint64_t token = admin_call_get(slot->call);
+    int code =
+        request_txn(r, r->value ? STATE_OP_PUT : STATE_OP_DELETE, node_state(s->node), &s->txn);
 
     if (code) {
-        admin_answer(call, code, 0,
-                     "key <= 480 bytes, value <= 1 MiB, request <= 1.5 MiB: nothing was written",
-                     NULL, 0);
+        server_reply_error(
+            s, slot, code, 0,
+            "key <= 480 bytes, value <= 1 MiB, request <= 1.5 MiB: nothing was written");
         return;
     }
-    uint64_t token = server_slot_open(s, METRICS_WRITE, answer, call);
     struct blob *txn = blob_copy(s->txn.data, s->txn.size);
-
-    server_slot_find(s, token)->lease = r->lease;
-    if (type == STATE_OP_PUT && r->lease && !r->ttl_ms) {
-        server_lease_write(s, token, txn, s->now + r->timeout_ms);
+    if (r->value && r->lease && !r->ttl_ms) {
+        server_lease_write(s, token, txn, slot->deadline);
     } else {
-        node_write(s->node, token, txn, s->now + r->timeout_ms);
+        node_write(s->node, token, txn, slot->deadline);
+    }
+}
+
+static void write_if_admitted(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    char why[NODE_MESSAGE_SIZE];
+
+    (void)answer;
+    if (lock_admits(node_state(s->node), slot->locked, why, sizeof why)) {
+        slot->answer = slot->last ? slot->last : slot->answer;
+        write_now(s, slot, slot->locked);
+    } else if (slot->last) {
+        server_reply_error(s, slot, -RD_ESTALE_FENCE, 0, why);
+    } else { /* this node may not know the holder yet */
+        server_read_then(s, admin_call_get(slot->call), write_if_admitted, slot->deadline);
+    }
+}
+
+/* A put if the request has a value, else a delete. */
+static void ask_write(struct server *s, struct admin_call *call, struct admin_request *r,
+                      server_answer_fn *answer)
+{
+    struct slot *slot = server_slot_find(s, server_slot_open(s, METRICS_WRITE, answer, call));
+
+    slot->lease = r->lease;
+    slot->deadline = s->now + r->timeout_ms;
+    if (r->lock) {
+        slot->locked = admin_request_take(r);
+        write_if_admitted(s, slot, NULL);
+    } else {
+        write_now(s, slot, r);
     }
 }
 
@@ -33,25 +63,18 @@ static void answer_put(struct server *s, struct slot *slot, const struct node_an
     server_reply(s, slot, &s->json);
 }
 
-static void run_put(void *server, struct admin_call *call, struct admin_request *r)
-{
-    ask_write(server, call, r, STATE_OP_PUT, answer_put);
-}
-
 static void answer_leased(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     report_put_leased(&s->json, node_state(s->node), slot->lease, &answer->result);
     server_reply(s, slot, &s->json);
 }
 
-/* This is not a part of `put`, because an earlier raftd ignores unknown fields, and would store a
- * key that never ends. */
-static void run_put_leased(void *server, struct admin_call *call, struct admin_request *r)
+static void run_put(void *server, struct admin_call *call, struct admin_request *r)
 {
     if (r->ttl_ms) {
         server_lease_draw(server, r);
     }
-    ask_write(server, call, r, STATE_OP_PUT, answer_leased);
+    ask_write(server, call, r, r->lease ? answer_leased : answer_put);
 }
 
 static void answer_del(struct server *s, struct slot *slot, const struct node_answer *answer)
@@ -62,7 +85,8 @@ static void answer_del(struct server *s, struct slot *slot, const struct node_an
 
 static void run_del(void *server, struct admin_call *call, struct admin_request *r)
 {
-    ask_write(server, call, r, STATE_OP_DELETE, answer_del);
+    blob_unref(blob_take(&r->value));
+    ask_write(server, call, r, answer_del);
 }
 
 /* ---- Reads ---- */
@@ -126,9 +150,27 @@ static void run_list(void *server, struct admin_call *call, struct admin_request
     ask_read(server, call, r, answer_list);
 }
 
+/* ---- The table ---- */
+
+static const char needs_lock[] = "lock: the name of a lock is required";
+
+static const char *check_put_locked(const struct admin_request *r)
+{
+    return r->lock ? request_check_write(r) : needs_lock;
+}
+
+static const char *check_del_locked(const struct admin_request *r)
+{
+    return r->lock ? request_check_key(r) : needs_lock;
+}
+
+/* Writes with a lease or a lock have names of their own, because an earlier raftd ignores unknown
+ * fields. It would store a key that never ends, or take the fence for a term. */
 const struct admin_command server_key_commands[] = {
     {"put", ADMIN_CHANGE, ADMIN_ONCE, request_check_put, run_put},
-    {"put-leased", ADMIN_CHANGE, ADMIN_ONCE, request_check_put_leased, run_put_leased},
+    {"put-leased", ADMIN_CHANGE, ADMIN_ONCE, request_check_put_leased, run_put},
+    {"put-locked", ADMIN_CHANGE, ADMIN_ONCE, check_put_locked, run_put},
+    {"del-locked", ADMIN_CHANGE, ADMIN_ONCE, check_del_locked, run_del},
     {"get", ADMIN_CHANGE, ADMIN_ONCE, request_check_key, run_get},
     {"del", ADMIN_CHANGE, ADMIN_ONCE, request_check_key, run_del},
     {"list", ADMIN_CHANGE, ADMIN_ONCE, request_check_prefix, run_list},

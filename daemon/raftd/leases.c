@@ -45,8 +45,7 @@ static void answer_read(struct server *s, struct slot *slot, const struct node_a
     server_inbox_push(s, INBOX_CONTINUE)->token = admin_call_get(slot->call);
 }
 
-/* `next` finds the slot's own answer function in `last`. */
-static void read_then(struct server *s, uint64_t token, server_answer_fn *next, mono_ms deadline)
+void server_read_then(struct server *s, uint64_t token, server_answer_fn *next, mono_ms deadline)
 {
     struct slot *slot = server_slot_find(s, token);
 
@@ -76,7 +75,7 @@ void server_lease_write(struct server *s, uint64_t token, struct blob *txn, mono
         return;
     }
     server_slot_find(s, token)->txn = txn;
-    read_then(s, token, write_at_level_2, deadline);
+    server_read_then(s, token, write_at_level_2, deadline);
 }
 
 /* ---- One lease ---- */
@@ -161,8 +160,8 @@ static void run_list(void *server, struct admin_call *call, struct admin_request
 {
     struct server *s = server;
 
-    read_then(s, open_slot(s, METRICS_READ, r->lease ? answer_time : answer_page, call, r),
-              ask_times, s->now + r->timeout_ms);
+    server_read_then(s, open_slot(s, METRICS_READ, r->lease ? answer_time : answer_page, call, r),
+                     ask_times, s->now + r->timeout_ms);
 }
 
 const struct admin_command server_lease_commands[] = {

@@ -8,17 +8,14 @@
 
 #include "base/jw.h"
 #include "health/health.h"
-#include "node/node.h"
-#include "state/watch.h"
-#include "wire/admin.h"
+#include "native/report.h"
 
 #define REPORT_SCHEMA "raftd/1"
 #define REPORT_UNKNOWN UINT64_MAX /* a number that this node does not know: null */
 
 enum {
     REPORT_HTTP_MAX = 8,
-    REPORT_JSON_MAX = ADMIN_JSON_MAX, /* of one result; a longer one is refused */
-    REPORT_TROUBLE_SIZE = 400,        /* an address, the longest refusal, and a count */
+    REPORT_TROUBLE_SIZE = 400, /* an address, the longest refusal, and a count */
     REPORT_DATE_SIZE = 32,
     REPORT_LINE_SIZE = 2048, /* of the verdict; a longer one is cut */
 };
@@ -128,8 +125,6 @@ struct report_web { /* what /v1/leader has besides */
 };
 void report_web(struct buf *out, const struct node_public *p, const struct report_web *w);
 
-void report_put(struct buf *out, const struct state_result *r);
-void report_del(struct buf *out, const struct state_result *r);
 void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes);
 void report_bootstrap(struct buf *out, const struct uuid *cluster);
 void report_change(struct buf *out, const struct report_asked *asked,
@@ -137,36 +132,5 @@ void report_change(struct buf *out, const struct report_asked *asked,
 /* The progress of a change that is not done yet. */
 void report_progress(struct buf *out, const struct report_asked *asked,
                      const struct peer_change_reply *reply);
-void report_get(struct buf *out, const struct state_kv *kv);
-
-struct report_listed {  /* the keys to list */
-    const void *prefix; /* their prefix; NULL: any */
-    size_t prefix_size;
-    const void *from; /* the first key; NULL: no limit */
-    size_t from_size;
-    uint64_t limit; /* 0: no limit */
-    bool keys_only; /* sizes instead of values */
-};
-/* 0, or -RD_ETOO_LARGE if the result is longer than REPORT_JSON_MAX; then nothing is appended. */
-int report_list(struct buf *out, const struct state *state, const struct report_listed *listed);
-
-void report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
-                       const struct state_result *r);
-void report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);
-/* The leader's times, and the keys that this node's state has. */
-void report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease);
-void report_leases(struct buf *out, const struct state *state, const struct peer_lease *leases,
-                   uint32_t count);
-void report_no_lease(uint64_t id, char *text, size_t text_size);
-
-void report_watching(struct buf *out, const char *cluster, uint64_t revision); /* its first reply */
-/* One reply of a watch. It has all remaining events up to `revision`. */
-struct jw report_events_begin(struct buf *out);
-void report_event(struct jw *j, const struct watch_event *event);
-void report_events_end(struct jw *j, uint64_t revision);
-void report_compacted(struct buf *out, uint64_t oldest);
-
-/* Writes why a write was refused. Never empty, even if the node gave no message. */
-void report_refusal(const struct node_answer *answer, char *text, size_t text_size);
 
 #endif

@@ -4,28 +4,14 @@
 #ifndef RAFTD_RAFTD_REQUESTS_H
 #define RAFTD_RAFTD_REQUESTS_H
 
+#include "native/request.h"
 #include "node/types.h"
-#include "state/command.h"
-#include "wire/admin.h"
 
-const char *request_check_key(const struct admin_request *r);
-const char *request_check_prefix(const struct admin_request *r);
-const char *request_check_put(const struct admin_request *r);
-const char *request_check_put_leased(const struct admin_request *r);
-const char *request_check_lease(const struct admin_request *r);
-const char *request_check_ttl(const struct admin_request *r);
-const char *request_check_after(const struct admin_request *r);
-const char *request_check_watch(const struct admin_request *r);
 const char *request_check_level(const struct admin_request *r);
 const char *request_check_member(const struct admin_request *r); /* an id or a name */
 const char *request_check_add(const struct admin_request *r);
 const char *request_check_moved(const struct admin_request *r);
 const char *request_check_replace(const struct admin_request *r);
-
-struct state_op request_grant(const struct admin_request *r); /* of its `lease` and `ttl_ms` */
-/* The transaction of put and del: the conditions, a grant if a put has a TTL, then one operation.
- * Replaces what is in `out`. 0, or -RD_ETOO_LARGE. */
-int request_txn(const struct admin_request *r, enum state_op_type type, struct buf *out);
 
 /* The parts of a request that a change uses; it ignores the others. */
 enum {

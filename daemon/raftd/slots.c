@@ -61,6 +61,7 @@ void server_slot_close(struct server *s, struct slot *slot)
     blob_unref(slot->key);
     blob_unref(slot->from);
     blob_unref(slot->txn);
+    admin_request_free(slot->locked);
     *slot = (struct slot){.generation = slot->generation, .next_free = s->slots_free};
     s->slots_free = (uint32_t)(slot - s->slots + 1);
 }
@@ -71,6 +72,7 @@ void server_slots_free(struct server *s)
         blob_unref(s->slots[i].key);
         blob_unref(s->slots[i].from);
         blob_unref(s->slots[i].txn);
+        admin_request_free(s->slots[i].locked);
     }
     mem_free(s->slots);
 }

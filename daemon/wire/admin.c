@@ -17,7 +17,24 @@ void admin_request_done(struct admin_request *r)
     blob_unref(r->key);
     blob_unref(r->value);
     blob_unref(r->from);
-    r->key = r->value = r->from = NULL;
+    blob_unref(r->lock);
+    r->key = r->value = r->from = r->lock = NULL;
+}
+
+struct admin_request *admin_request_take(struct admin_request *r)
+{
+    struct admin_request *taken = mem_dup(r, sizeof *r);
+
+    r->key = r->value = r->from = r->lock = NULL;
+    return taken;
+}
+
+void admin_request_free(struct admin_request *r)
+{
+    if (r) {
+        admin_request_done(r);
+        mem_free(r);
+    }
 }
 
 void admin_reply_done(struct admin_reply *r)
@@ -41,7 +58,7 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size)
         m->address.len >= sizeof((struct admin_request *)0)->address ||
         m->text.len >= sizeof((struct admin_request *)0)->text ||
         (has_key && m->key.len > STATE_KEY_MAX) || m->from.len > STATE_KEY_MAX ||
-        value_size > STATE_VALUE_MAX) {
+        m->lock.len > STATE_KEY_MAX || value_size > STATE_VALUE_MAX) {
         return -RD_ETOO_LARGE;
     }
     return 0;
@@ -90,6 +107,9 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     if (r->from) {
         m.from = field_view(r->from->data, r->from->size);
     }
+    if (r->lock) {
+        m.lock = field_view(r->lock->data, r->lock->size);
+    }
     int err = request_check(&m, value_size);
     if (err < 0) {
         return err == -RD_EPROTOCOL ? -RD_EINVALID : err;
@@ -117,6 +137,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .replaces = m->replaces,
         .keys_only = m->keys_only != 0,
         .from = m->from.len ? blob_copy(m->from.data, m->from.len) : NULL,
+        .lock = m->lock.len ? blob_copy(m->lock.data, m->lock.len) : NULL,
         .lease = m->lease,
         .ttl_ms = m->ttl_ms,
         .prefix = m->prefix != 0,

@@ -32,6 +32,7 @@ struct admin_request {
     uint64_t if_revision;
     bool fence_set;
     uint64_t fence;
+    struct blob *lock; /* the fence is that of its holder; NULL: the fence is a term */
     bool stale;
     uint64_t limit;     /* list; 0: all */
     struct blob *from;  /* list: no key before this one; NULL: from the first */
@@ -48,6 +49,9 @@ struct admin_request {
     uint64_t after; /* watch-key: a revision. leases: an id */
 };
 void admin_request_done(struct admin_request *r);
+/* A request on the heap, which takes the blobs of `r`. */
+struct admin_request *admin_request_take(struct admin_request *r);
+void admin_request_free(struct admin_request *r); /* NULL is allowed */
 
 struct admin_reply {
     uint64_t id;

@@ -105,7 +105,7 @@ static void levels(void **state)
 static void txn_of(const struct admin_request *r, enum state_op_type type, struct buf *bytes,
                    struct state_txn *txn)
 {
-    assert_int_equal(request_txn(r, type, bytes), 0);
+    assert_int_equal(request_txn(r, type, NULL, bytes), 0);
     assert_int_equal(state_txn_decode(bytes->data, bytes->size, txn), 0);
     assert_int_equal(txn->ops_count, 1);
     assert_int_equal(txn->else_count, 0);

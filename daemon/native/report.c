@@ -1,18 +1,18 @@
-/* The part of report.h for keys, leases and watches. */
+#include "native/report.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/err.h"
 #include "base/units.h"
 #include "base/utf8.h"
-#include "raftd/report.h"
 
 enum {
     LEASE_KEYS_MAX = 1000,  /* that are listed with a lease */
     LEASES_BYTES = 1 << 20, /* a longer list of leases continues in the next reply */
 };
 
-static void put_id(struct jw *j, const char *field, uint64_t lease)
+void report_lease_id(struct jw *j, const char *field, uint64_t lease)
 {
     char text[17];
 
@@ -45,7 +45,7 @@ void report_put_leased(struct buf *out, const struct state *state, uint64_t leas
     jw_u64(&j, "revision", r->revision);
     jw_u64(&j, "index", r->index);
     jw_u64(&j, "term", r->term);
-    put_id(&j, "lease", lease);
+    report_lease_id(&j, "lease", lease);
     jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);
     jw_object_end(&j);
 }
@@ -55,7 +55,7 @@ void report_revoked(struct buf *out, uint64_t lease, const struct state_result *
     struct jw j = jw_begin(out);
 
     jw_object(&j, NULL);
-    put_id(&j, "lease", lease);
+    report_lease_id(&j, "lease", lease);
     jw_u64(&j, "deleted", r->deleted);
     jw_u64(&j, "revision", r->revision);
     jw_object_end(&j);
@@ -90,7 +90,7 @@ static void put_lease(struct jw *j, const struct state *state, const struct peer
     struct lease_keys keys = {.j = j};
 
     jw_object(j, NULL);
-    put_id(j, "lease", lease->id);
+    report_lease_id(j, "lease", lease->id);
     jw_u64(j, "ttl_ms", lease->ttl_s * 1000);
     jw_u64(j, "remaining_ms", lease->remaining_ms);
     jw_array(j, "keys");
@@ -122,7 +122,7 @@ void report_leases(struct buf *out, const struct state *state, const struct peer
         }
     }
     jw_array_end(&j);
-    put_id(&j, "more_after", state_lease_from(state, last + 1) ? last : 0);
+    report_lease_id(&j, "more_after", state_lease_from(state, last + 1) ? last : 0);
     jw_object_end(&j);
 }
 
@@ -159,7 +159,7 @@ void report_event(struct jw *j, const struct watch_event *event)
     jw_bytes(j, "key", event->kv.key, event->kv.key_size);
     if (!event->deleted) {
         jw_bytes(j, "value", event->kv.value, event->kv.value_size);
-        put_id(j, "lease", event->kv.lease);
+        report_lease_id(j, "lease", event->kv.lease);
     }
     jw_object_end(j);
 }
@@ -191,7 +191,7 @@ static void put_kv(struct jw *j, const struct state_kv *kv, bool key_only)
     jw_u64(j, "mod_revision", kv->mod_revision);
     jw_u64(j, "version", kv->version);
     if (kv->lease) {
-        put_id(j, "lease", kv->lease);
+        report_lease_id(j, "lease", kv->lease);
     }
     jw_object_end(j);
 }

@@ -1,0 +1,92 @@
+#include "native/lock.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/crc.h"
+#include "native/report.h"
+
+const char lock_is_free[] = "the lock has no holder";
+const char lock_is_gone[] =
+    "the lease has expired or was removed, or its key for the lock was deleted";
+
+void lock_init(struct contest *c, const struct blob *name, uint64_t lease)
+{
+    contest_init(c, name->data, name->size, lease);
+    c->only_contestants = true;
+}
+
+struct state_kv lock_holder(const struct state *state, const struct blob *name)
+{
+    struct state_kv holder;
+    struct contest c;
+
+    lock_init(&c, name, 0);
+    return contest_holder(&c, state, 0, &holder) ? (struct state_kv){0} : holder;
+}
+
+uint64_t lock_mark(const struct state_kv *holder)
+{
+    return holder->lease ? hash64(holder->mod_revision, holder->key, holder->key_size) | 2U : 1;
+}
+
+bool lock_has_contestant(const struct state *state, const struct blob *name, uint64_t lease)
+{
+    struct state_kv own;
+    struct contest c;
+
+    lock_init(&c, name, lease);
+    return contest_own_key(&c, state, &own);
+}
+
+bool lock_admits(const struct state *state, const struct admin_request *r, char *why,
+                 size_t why_size)
+{
+    const struct state_kv holder = lock_holder(state, r->lock);
+    char now[64];
+
+    if (holder.lease && holder.create_revision == r->fence) {
+        return true;
+    }
+    (void)snprintf(now, sizeof now, "the holder of the lock has fence %" PRIu64,
+                   holder.create_revision);
+    (void)snprintf(why, why_size, "%s, and the request has fence %" PRIu64 ": nothing was written",
+                   holder.lease ? now : lock_is_free, r->fence);
+    return false;
+}
+
+bool lock_watch(struct watch **watch, const struct state *state, const struct blob *name,
+                uint64_t token)
+{
+    struct contest c;
+
+    lock_init(&c, name, 0);
+    watch_close(*watch);
+    *watch = contest_watch(&c, state, token);
+    return *watch != NULL;
+}
+
+/* ---- For clients ---- */
+
+void lock_put_fields(struct jw *j, const struct blob *name, const struct state_kv *holder)
+{
+    jw_bytes(j, "name", name->data, name->size);
+    if (holder->lease) {
+        jw_bytes(j, "value", holder->value, holder->value_size);
+        report_lease_id(j, "lease", holder->lease);
+        jw_u64(j, "fence", holder->create_revision);
+    } else {
+        jw_null(j, "value");
+        jw_null(j, "lease");
+        jw_null(j, "fence");
+    }
+}
+
+void lock_report(struct buf *out, const struct blob *name, const struct state_kv *holder)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    lock_put_fields(&j, name, holder);
+    jw_object_end(&j);
+}

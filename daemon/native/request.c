@@ -1,0 +1,145 @@
+#include "native/request.h"
+
+#include "native/lock.h"
+
+/* ---- Checks ---- */
+
+static const char *check_name(const struct blob *name)
+{
+    return name && name->size > 0 && name->size <= CONTEST_NAME_MAX
+               ? NULL
+               : "the name of a lock has 1 to 463 bytes";
+}
+
+const char *request_check_key(const struct admin_request *r)
+{
+    if (!r->key || r->key->size == 0 || r->key->size > STATE_KEY_MAX) {
+        return "a key is required: 1 to 480 bytes";
+    }
+    if (r->lock && !r->fence_set) {
+        return "lock: the fence of its holder is required, too";
+    }
+    return r->lock ? check_name(r->lock) : NULL;
+}
+
+const char *request_check_prefix(const struct admin_request *r)
+{
+    return r->key && r->key->size > STATE_KEY_MAX ? "a prefix has at most 480 bytes" : NULL;
+}
+
+static const char *check_value(const struct admin_request *r)
+{
+    const char *wrong = request_check_key(r);
+
+    if (!wrong && !r->value) {
+        wrong = "put needs a value; it may be empty";
+    }
+    return wrong;
+}
+
+const char *request_check_put(const struct admin_request *r)
+{
+    return r->lease || r->ttl_ms ? "lease and ttl_ms need the command put-leased" : check_value(r);
+}
+
+const char *request_check_lease(const struct admin_request *r)
+{
+    return r->lease > 0 && r->lease <= STATE_LEASE_ID_MAX
+               ? NULL
+               : "lease: the id of a lease is required, 1 to 2^63-1";
+}
+
+const char *request_check_ttl(const struct admin_request *r)
+{
+    if (r->lease) {
+        return "lease: raftd chooses the id of a new lease; give only ttl_ms";
+    }
+    return r->ttl_ms > 0 && r->ttl_ms <= STATE_TTL_MAX_S * 1000
+               ? NULL
+               : "ttl_ms: a TTL is required, at most 9000000000 seconds";
+}
+
+const char *request_check_put_leased(const struct admin_request *r)
+{
+    const char *wrong = r->ttl_ms ? request_check_ttl(r) : request_check_lease(r);
+
+    return wrong ? wrong : check_value(r);
+}
+
+const char *request_check_after(const struct admin_request *r)
+{
+    return r->after > INT64_MAX ? "after: the limit is 2^63-1" : NULL;
+}
+
+const char *request_check_watch(const struct admin_request *r)
+{
+    const char *wrong = r->prefix ? request_check_prefix(r) : request_check_key(r);
+
+    return wrong ? wrong : request_check_after(r);
+}
+
+const char *request_check_write(const struct admin_request *r)
+{
+    return r->lease || r->ttl_ms ? request_check_put_leased(r) : check_value(r);
+}
+
+const char *request_check_name(const struct admin_request *r)
+{
+    return check_name(r->key);
+}
+
+const char *request_check_contestant(const struct admin_request *r)
+{
+    const char *wrong = check_name(r->key);
+
+    return wrong ? wrong : request_check_lease(r);
+}
+
+/* ---- Transactions ---- */
+
+struct state_op request_grant(const struct admin_request *r)
+{
+    return (struct state_op){.type = STATE_OP_GRANT, .lease = r->lease, .ttl_s = r->ttl_ms / 1000};
+}
+
+int request_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
+                struct buf *out)
+{
+    struct state_txn txn; /* large: only what the counts cover is set */
+    struct state_op op = {.type = type, .key = r->key->data, .key_size = (uint16_t)r->key->size};
+
+    if (type == STATE_OP_PUT) {
+        op.value = r->value->data;
+        op.value_size = r->value->size;
+        op.lease = r->lease;
+    }
+    state_txn_init(&txn);
+    if (op.lease && r->ttl_ms) {
+        txn.ops[txn.ops_count++] = request_grant(r);
+    }
+    txn.ops[txn.ops_count++] = op;
+    if (r->if_revision_set) {
+        txn.compares[txn.compares_count++] =
+            (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
+                                   .key = op.key,
+                                   .key_size = op.key_size,
+                                   .number = r->if_revision};
+    }
+    if (r->lock) { /* a key that holds a lock does so until it is deleted or loses its lease */
+        const struct state_kv holder = lock_holder(state, r->lock);
+        struct state_compare is_same = {.type = STATE_COMPARE_CREATE_REVISION,
+                                        .key = holder.key,
+                                        .key_size = holder.key_size,
+                                        .number = r->fence};
+
+        txn.compares[txn.compares_count++] = is_same;
+        is_same.type = STATE_COMPARE_LEASE;
+        is_same.number = holder.lease;
+        txn.compares[txn.compares_count++] = is_same;
+    } else if (r->fence_set) {
+        txn.compares[txn.compares_count++] =
+            (struct state_compare){.type = STATE_COMPARE_TERM, .number = r->fence};
+    }
+    out->size = 0;
+    return state_txn_encode(&txn, out);
+}

@@ -1,0 +1,29 @@
+/* request.h - requests about keys, leases and locks: their checks and their transactions.
+ *
+ * A check returns NULL if the request is correct, else what is wrong. Threads: any. */
+#ifndef RAFTD_NATIVE_REQUEST_H
+#define RAFTD_NATIVE_REQUEST_H
+
+#include "state/state.h"
+#include "wire/admin.h"
+
+const char *request_check_key(const struct admin_request *r);
+const char *request_check_prefix(const struct admin_request *r);
+const char *request_check_put(const struct admin_request *r);
+const char *request_check_put_leased(const struct admin_request *r);
+const char *request_check_lease(const struct admin_request *r);
+const char *request_check_ttl(const struct admin_request *r);
+const char *request_check_after(const struct admin_request *r);
+const char *request_check_watch(const struct admin_request *r);
+const char *request_check_write(const struct admin_request *r); /* a put, with or without a lease */
+const char *request_check_name(const struct admin_request *r);  /* `key` names a lock */
+const char *request_check_contestant(const struct admin_request *r); /* and it has a lease */
+
+struct state_op request_grant(const struct admin_request *r); /* of its `lease` and `ttl_ms` */
+/* The transaction of put and del: the conditions, a grant if a put has a TTL, then one operation.
+ * The state is used only with a lock, and lock_admits() the request in it. Replaces what is in
+ * `out`. 0, or -RD_ETOO_LARGE. */
+int request_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
+                struct buf *out);
+
+#endif
