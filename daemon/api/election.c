@@ -9,7 +9,7 @@ enum { UNRENEWED_TTL_MS = 60000, AGAIN_MS = 50 };
 /* False: the call has ended. */
 static bool begin(struct call *call, ProtobufCBinaryData name)
 {
-    if (name.len > CONTEST_NAME_MAX) {
+    if (name.len > STATE_NAME_MAX) {
         call_end(call, API_TOO_LARGE);
         return false;
     }

@@ -140,6 +140,13 @@ int units_parse_size(const char *text, uint64_t *bytes)
                : parse_with_unit(text, size_units, bytes);
 }
 
+int units_parse_hex_id(const char *text, uint64_t *id)
+{
+    text += strncasecmp(text, "0x", 2) == 0 ? 2 : 0;
+    *id = text[strspn(text, "0123456789abcdefABCDEF")] ? 0 : strtoull(text, NULL, 16);
+    return *id > 0 && *id <= INT64_MAX ? 0 : -RD_EINVALID;
+}
+
 int units_parse_yes_no(const char *text, bool *yes)
 {
     static const char *const words[][2] = {{"no", "yes"}, {"false", "true"}, {"off", "on"},

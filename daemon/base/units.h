@@ -19,6 +19,9 @@ int units_parse_yes_no(const char *text, bool *yes);
 /* A decimal number from low to high, without anything around it. 0, or -RD_EINVALID. */
 int units_parse_number(const char *text, uint64_t low, uint64_t high, uint64_t *value);
 
+/* A hexadecimal number from 1 to 2^63-1, with or without 0x. 0, or -RD_EINVALID. */
+int units_parse_hex_id(const char *text, uint64_t *id);
+
 #define UNITS_HOST_SIZE 256
 struct host_port {
     char host[UNITS_HOST_SIZE]; /* without brackets */

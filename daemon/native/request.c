@@ -6,7 +6,7 @@
 
 static const char *check_name(const struct blob *name)
 {
-    return name && name->size > 0 && name->size <= CONTEST_NAME_MAX
+    return name && name->size > 0 && name->size <= STATE_NAME_MAX
                ? NULL
                : "the name of a lock has 1 to 463 bytes";
 }

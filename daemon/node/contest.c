@@ -9,7 +9,7 @@
 
 void contest_init(struct contest *c, const void *name, size_t name_size, uint64_t lease)
 {
-    rd_assert(name_size <= CONTEST_NAME_MAX);
+    rd_assert(name_size <= STATE_NAME_MAX);
     *c = (struct contest){.lease = lease, .prefix_size = (uint16_t)(name_size + 1)};
     if (name_size > 0) {
         memcpy(c->own.bytes, name, name_size);

@@ -15,8 +15,6 @@
 #include "state/answer.h"
 #include "state/watch.h"
 
-enum { CONTEST_NAME_MAX = STATE_KEY_MAX - 17 }; /* a slash and 16 digits follow it */
-
 struct contest_key {
     uint64_t fence; /* 0: none */
     uint16_t size;
@@ -34,7 +32,7 @@ struct contest {
     uint64_t ahead_lease;
 };
 
-/* The name has at most CONTEST_NAME_MAX bytes (asserted). An observer has lease 0. */
+/* The name has at most STATE_NAME_MAX bytes (asserted). An observer has lease 0. */
 void contest_init(struct contest *c, const void *name, size_t name_size, uint64_t lease);
 
 /* A contestant that enters again with the same lease keeps its place. With a TTL above 0, the

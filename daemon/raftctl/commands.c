@@ -4,6 +4,7 @@
 #include "raftctl/client/batch.h"
 #include "raftctl/client/changes.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/holders.h"
 #include "raftctl/client/keys.h"
 #include "raftctl/client/leases.h"
 #include "raftctl/client/many_keys.h"
@@ -186,12 +187,52 @@ const struct command command_table[] = {
      .examples = "  raftctl follow --hook /etc/raftd/hooks.d\n"
                  "  raftctl follow --hook ./announce --hook-timeout 5s\n",
      .run = follow_run},
+    {.name = "lock",
+     .group = GROUP_LOCKS,
+     .args = "NAME -- CMD...",
+     .args_min = 2,
+     .args_max = 2,
+     .takes_rest = true,
+     .usage_status = EXEC_FAILED,
+     .options = OPTIONS(OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, OPT_END),
+     .required = OPT_END,
+     .needs = NEEDS_OPERATOR,
+     .help = "run a command only while it holds a lock",
+     .details =
+         "Waits for the lock NAME, then runs CMD as exec does, with the same signals and exit "
+         "statuses: 75 if the lock was lost, 124 if --wait-timeout passed. The environment of CMD "
+         "also has RAFTD_LOCK and RAFTD_LEASE. RAFTD_FENCE is higher for each new holder. An "
+         "election is a lock with a --value.\n\nraftctl renews a lease with --ttl (default 10s). "
+         "CMD goes on while the cluster elects a leader or raftd restarts, for at least 0.4 of the "
+         "TTL. Without a renewal, CMD is ended before the lease is. When CMD ends, the next holder "
+         "starts at once. If raftctl is killed, it starts when the lease has expired.\n\n" LEVEL_2,
+     .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
+                 "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
+                 "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",
+     .run = lock_run},
+    {.name = "holder",
+     .group = GROUP_LOCKS,
+     .args = "NAME",
+     .args_min = 1,
+     .args_max = 1,
+     .options = OPTIONS(OPT_WATCH, OPT_END),
+     .required = OPT_END,
+     .needs = NEEDS_OPERATOR,
+     .in_batch = true,
+     .help = "the holder of a lock; exit 7 if there is none",
+     .details =
+         "Prints the holder's value, a tab, and its fence and lease. --watch goes on after a "
+         "restart of raftd, and may leave out a holder that has already been replaced.",
+     .examples = "  raftctl holder db | cut -f1\n",
+     .fill = fill_holder,
+     .render = render_holder,
+     .run_watch = holders_watch},
     {.name = "put",
      .group = GROUP_KEYS,
      .args = "KEY VALUE",
      .args_min = 2,
      .args_max = 2,
-     .options = OPTIONS(OPT_IF_REVISION, OPT_FENCE, OPT_TTL, OPT_LEASE, OPT_END),
+     .options = OPTIONS(OPT_IF_REVISION, OPT_LOCK, OPT_FENCE, OPT_TTL, OPT_LEASE, OPT_END),
      .required = OPT_END,
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_FIRST,
@@ -222,7 +263,7 @@ const struct command command_table[] = {
      .args = "KEY",
      .args_min = 1,
      .args_max = 1,
-     .options = OPTIONS(OPT_PREFIX, OPT_IF_REVISION, OPT_END),
+     .options = OPTIONS(OPT_PREFIX, OPT_IF_REVISION, OPT_LOCK, OPT_FENCE, OPT_END),
      .required = OPT_END,
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_FIRST,

@@ -95,29 +95,29 @@ void help_usage_line(const struct command *command, struct buf *out)
         return;
     }
     buf_printf(out, "Usage: raftctl %s", command->name);
-    if (command->args[0] && !command->takes_rest) {
-        buf_printf(out, " %s", command->args);
+    const char *rest = command->takes_rest ? strstr(command->args, "--") : NULL;
+    if (command->args[0] && rest != command->args) {
+        buf_printf(out, " %.*s", rest ? (int)(rest - command->args) - 1 : WIDTH, command->args);
     }
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
         words.size = 0;
         put_option_use(&option_table[*o], command_requires(command, *o), &words);
         put_use(out, &line, &words);
     }
-    buf_done(&words);
-    if (command->takes_rest) { /* options have to stand before it */
-        buf_printf(out, " %s", command->args);
+    if (rest) { /* options have to stand before it */
+        words.size = 0;
+        buf_printf(&words, " %s", rest);
+        put_use(out, &line, &words);
     }
+    buf_done(&words);
     buf_put_u8(out, '\n');
 }
 
 static const char *const headings[GROUP_COUNT] = {
-    [GROUP_STATE] = "State of the cluster",
-    [GROUP_SIDECAR] = "Programs that depend on the leader",
-    [GROUP_KEYS] = "Keys",
-    [GROUP_LEADERSHIP] = "Leadership",
-    [GROUP_MEMBERS] = "Members",
-    [GROUP_DATA] = "Backups and recovery",
-    [GROUP_NODE] = "This node",
+    [GROUP_STATE] = "State of the cluster", [GROUP_SIDECAR] = "Programs that depend on the leader",
+    [GROUP_LOCKS] = "Locks and elections",  [GROUP_KEYS] = "Keys",
+    [GROUP_LEADERSHIP] = "Leadership",      [GROUP_MEMBERS] = "Members",
+    [GROUP_DATA] = "Backups and recovery",  [GROUP_NODE] = "This node",
 };
 
 static void put_group(struct buf *out, const struct command *table, int group)
@@ -152,7 +152,7 @@ void help_all(const struct command *table, struct buf *out)
                 "\nExit status: 0 done, or yes; 1 refused, or no; 2 usage; 3 raftd not reachable;\n"
                 "4 no leader or no quorum; 5 timed out, outcome unknown;\n"
                 "6 unsafe without --force; 7 not found; 8 permission denied.\n"
-                "(exec has its own: raftctl help exec.)\n"
+                "(exec and lock have their own: raftctl help exec.)\n"
                 "\nMore about a command: raftctl help COMMAND\n");
 }
 

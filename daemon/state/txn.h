@@ -14,13 +14,14 @@
 #include "state/span.h"
 
 enum {
-    STATE_VALUE_MAX = 1024 * 1024,   /* bytes */
-    STATE_REQUEST_MAX = 1536 * 1024, /* bytes of one encoded transaction */
-    STATE_OPS_MAX = 128,             /* compares, and operations per branch */
-    STATE_DEPTH_MAX = 8,             /* levels of transactions, with the outermost */
-    STATE_ELEMENTS_MAX = 1024,       /* compares and operations of all levels */
-    STATE_DELETES_MAX = 10000,       /* keys that one operation deletes */
-    STATE_EXAMINED_MAX = 100000,     /* keys that one transaction compares, reads or deletes */
+    STATE_NAME_MAX = STATE_KEY_MAX - 17, /* of a lock: a slash and 16 digits follow it */
+    STATE_VALUE_MAX = 1024 * 1024,       /* bytes */
+    STATE_REQUEST_MAX = 1536 * 1024,     /* bytes of one encoded transaction */
+    STATE_OPS_MAX = 128,                 /* compares, and operations per branch */
+    STATE_DEPTH_MAX = 8,                 /* levels of transactions, with the outermost */
+    STATE_ELEMENTS_MAX = 1024,           /* compares and operations of all levels */
+    STATE_DELETES_MAX = 10000,           /* keys that one operation deletes */
+    STATE_EXAMINED_MAX = 100000,         /* keys that one transaction compares, reads or deletes */
     /* Other work that the size of a request does not limit also counts as one examined key: */
     STATE_EXAMINED_BYTES = 256,  /* of a stored value that a put keeps, or that a range sorts by */
     STATE_EXAMINED_CHANGES = 16, /* after the revision that a range reads */

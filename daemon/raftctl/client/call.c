@@ -283,10 +283,11 @@ static int print_text(const struct ctl *ctl, const struct invocation *inv, const
 int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct buf answer = BUF_INIT;
+    run_fn *run = inv->set[OPT_WATCH] ? inv->command->run_watch : inv->command->run;
     int status = 0;
 
-    if (inv->command->run) {
-        return inv->command->run(ctl, inv, e);
+    if (run) {
+        return run(ctl, inv, e);
     }
     int code = command_call(ctl, inv, &answer, &status, e);
     if (code == 0) {

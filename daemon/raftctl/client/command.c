@@ -74,8 +74,8 @@ static const char *const elsewhere[][2] = {
     {"endpoint", "status"},
     {"snapshot", "backup"},
     {"save", "backup"},
-    {"lock", "exec"},
-    {"elect", "exec"},
+    {"elect", "lock"},
+    {"flock", "lock"},
 };
 
 static const char *by_other_word(const char *name, const char *next)

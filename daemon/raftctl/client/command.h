@@ -42,6 +42,7 @@ enum command_needs { /* which users raftd allows; only for help and errors, beca
 enum command_group { /* where help shows it */
                      GROUP_STATE,
                      GROUP_SIDECAR,
+                     GROUP_LOCKS,
                      GROUP_KEYS,
                      GROUP_LEADERSHIP,
                      GROUP_MEMBERS,
@@ -55,7 +56,7 @@ struct command {
     enum command_group group;
     const char *args; /* as shown in help, "" if there are none */
     uint32_t args_min, args_max;
-    bool takes_rest; /* the first argument and all that follow are another program's command line */
+    bool takes_rest; /* the last argument and all that follow are another program's command line */
     const enum option_id *options; /* ends with OPT_END */
     enum option_id required;       /* an option that must be given, or OPT_END */
     const enum option_id *also;    /* more of them, ends with OPT_END; NULL: none */
@@ -77,7 +78,8 @@ struct command {
     int (*judge)(const json_t *answer, struct ctl_error *e);
     /* Adds notes on stderr after the answer was printed. Not called in a batch. May be NULL. */
     void (*advise)(struct ctl *ctl, const struct invocation *inv, const struct buf *answer);
-    run_fn *run; /* NULL: a plain command */
+    run_fn *run;       /* NULL: a plain command */
+    run_fn *run_watch; /* instead, with --watch */
 };
 
 const struct command *command_find(const struct command *table, const char *name); /* NULL: none */

@@ -5,6 +5,7 @@
 #ifndef RAFTD_RAFTCTL_CLIENT_ERROR_H
 #define RAFTD_RAFTCTL_CLIENT_ERROR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"
@@ -30,5 +31,8 @@ const char *ctl_code_name(int code);
 /* Replace control characters, and all bytes above 127 if the text is not UTF-8, by '?'. A message
  * may quote an argument or a file name, which can hold any bytes. */
 void ctl_make_printable(char *text);
+
+/* Is raftd only stopping, starting, hanging, or without a leader? */
+bool ctl_may_pass(int code);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -9,6 +10,7 @@
 #include "raftctl/client/answer.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/holders.h"
 #include "raftctl/client/leases.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
@@ -79,18 +81,28 @@ static int fill_value(const struct ctl *ctl, const char *value, struct admin_req
     return 0;
 }
 
+static int fill_locked(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    if (!inv->set[OPT_FENCE]) {
+        return ctl_fail(
+            e, -RD_EUSAGE,
+            "--lock needs --fence, as in --lock \"$RAFTD_LOCK\" --fence \"$RAFTD_FENCE\"");
+    }
+    (void)snprintf(req->command, sizeof req->command, "%s-locked", req->value ? "put" : "del");
+    return lock_name_read(inv->text[OPT_LOCK], &req->lock, e);
+}
+
 static int fill_conditions(const struct ctl *ctl, const struct invocation *inv,
                            struct admin_request *req, struct ctl_error *e)
 {
     (void)ctl;
-    (void)e;
     req->if_revision_set = inv->set[OPT_IF_REVISION];
     req->if_revision = inv->number[OPT_IF_REVISION];
     req->fence_set = inv->set[OPT_FENCE];
     req->fence = inv->number[OPT_FENCE];
     req->stale = inv->set[OPT_STALE];
     req->limit = inv->number[OPT_LIMIT];
-    return 0;
+    return inv->set[OPT_LOCK] ? fill_locked(inv, req, e) : 0;
 }
 
 static int fill_leased(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)

@@ -1,27 +1,22 @@
 #include "raftctl/client/leases.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/human.h"
 #include "base/typed.h"
+#include "base/units.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
-#include "state/command.h"
 
 /* ---- Requests ---- */
 
 int lease_id_read(const char *text, uint64_t *id, struct ctl_error *e)
 {
     char *copy = mem_strdup(text);
-    const char *digits = typed_read(copy, TYPED_ARGUMENT, NULL);
+    int code = units_parse_hex_id(typed_read(copy, TYPED_ARGUMENT, NULL), id);
 
-    digits += strncasecmp(digits, "0x", 2) == 0 ? 2 : 0;
-    *id = digits[strspn(digits, "0123456789abcdefABCDEF")] ? 0 : strtoull(digits, NULL, 16);
     mem_free(copy);
-    if (*id == 0 || *id > STATE_LEASE_ID_MAX) {
+    if (code) {
         return ctl_fail(e, -RD_EUSAGE,
                         "'%s' is not the id of a lease: give the hexadecimal number that "
                         "add-lease printed",

@@ -199,6 +199,9 @@ int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, 
 {
     const char *prefix = inv->args[0];
 
+    if (inv->set[OPT_FENCE] || inv->set[OPT_LOCK]) {
+        return ctl_fail(e, -RD_EUSAGE, "--lock and --fence guard one key, and exclude --prefix");
+    }
     if (!prefix[0] || inv->set[OPT_IF_REVISION]) {
         return ctl_fail(e, -RD_EUSAGE,
                         prefix[0] ? "--prefix and --if-revision exclude each other"

@@ -31,8 +31,13 @@ const struct option option_table[OPT_COUNT] = {
     [OPT_VERSION] = {"version", 'V', OPTION_FLAG, NULL, 0, 0, NULL, "show the version and exit"},
     [OPT_IF_REVISION] = {"if-revision", 0, OPTION_NUMBER, "N", 0, UINT64_MAX, NULL,
                          "only if the key was last changed at revision N; 0: only if absent"},
-    [OPT_FENCE] = {"fence", 0, OPTION_NUMBER, "TERM", 1, UINT64_MAX, NULL,
-                   "only while the leader's term is TERM"},
+    [OPT_FENCE] = {"fence", 0, OPTION_NUMBER, "N", 1, UINT64_MAX, NULL,
+                   "only while the leader's term is N; with --lock, while its holder has fence N"},
+    [OPT_LOCK] = {"lock", 0, OPTION_TEXT, "NAME", 0, 0, NULL, "the lock that --fence belongs to"},
+    [OPT_VALUE] = {"value", 0, OPTION_TEXT, "V", 0, 0, NULL,
+                   "what holder shows, such as an address (default: the name of this host)"},
+    [OPT_WATCH] = {"watch", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "also print each change, until interrupted"},
     [OPT_STALE] = {"stale", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "answer at once from this node's own state, which may be old"},
     [OPT_LIMIT] = {"limit", 0, OPTION_NUMBER, "N", 1, UINT64_MAX, NULL, "at most N keys"},
@@ -82,8 +87,8 @@ const struct option option_table[OPT_COUNT] = {
     [OPT_HOOK_TIMEOUT] = {"hook-timeout", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
                           "a hook that runs longer gets SIGTERM, and SIGKILL 2s later, with its "
                           "process group (default 30s; 0s: no limit)"},
-    [OPT_WAIT_TIMEOUT] = {"wait-timeout", 0, OPTION_DURATION, "D", 1, DAY_MS, NULL,
-                          "give up if this node does not lead by then (default: never)"},
+    [OPT_WAIT_TIMEOUT] = {"wait-timeout", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
+                          "give up if CMD cannot start by then (default: never; 0: try once)"},
     [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
                    "time from SIGTERM to SIGKILL, less if the lease ends before (default 2s)"},
     [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
@@ -189,12 +194,14 @@ static void take_flag(struct parser *p, enum option_id id, const char *text)
     }
 }
 
-/* Remove quotes and a comment. A key is taken byte for byte, as everywhere. */
+/* Remove quotes and a comment. A key, name or value is taken byte for byte, as everywhere. */
 static const char *read_typed(enum option_id id, char *typed)
 {
     const unsigned how = option_table[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
 
-    return id == OPT_FROM ? typed : typed_read(typed, how | TYPED_ARGUMENT, NULL);
+    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE
+               ? typed
+               : typed_read(typed, how | TYPED_ARGUMENT, NULL);
 }
 
 /* `typed` is NULL for a flag without a value. */
@@ -211,7 +218,7 @@ static void take_value(struct parser *p, enum option_id id, char *typed)
         take_flag(p, id, typed ? text : NULL);
         break;
     case OPTION_TEXT:
-        if (!text[0]) {
+        if (!text[0] && id != OPT_VALUE) {
             MISTAKE(p, "--%s: the value is empty", o->name);
         }
         break;
@@ -331,11 +338,14 @@ static void take_argument(struct parser *p, const char *word)
         take_command(p, word);
         return;
     }
-    if (inv->command->takes_rest) {
-        inv->args_count = 1;
+    if (inv->command->takes_rest && inv->args_count + 1 == inv->command->args_max) {
+        inv->args_count++;
         inv->rest = p->words + p->at - 1;
         p->at = p->count;
         return;
+    }
+    if (inv->command->takes_rest && p->only_args) {
+        MISTAKE(p, "an argument is missing before --: %s", inv->command->args);
     }
     if (inv->args_count == inv->command->args_max) {
         const char *hint = strcmp(inv->command->name, "watch") == 0 ? " (for keys: watch-key)" : "";

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,29 +15,38 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/holder.h"
 #include "raftctl/sidecar/job.h"
 #include "raftctl/sidecar/relay.h"
 
-enum { GRACE_MS_DEFAULT = 2000, RETRY_MS_MIN = 50, RETRY_MS_MAX = 1000, POLL_MS_MAX = 60000 };
+enum {
+    GRACE_MS_DEFAULT = 2000,
+    TTL_MS_DEFAULT = 10000,
+    RETRY_MS_MIN = 50,
+    POLL_MS_MAX = 60000,
+    SLOW_MS = 2000, /* after this time without an answer, a note says so */
+};
 
 struct exec {
     struct ctl *ctl;
     const struct invocation *inv;
+    const char *name; /* of the command */
     struct holder holder;
     struct relay relay;
     struct job job;
 
-    uint64_t began, give_up_at; /* of the wait for leadership */
+    uint64_t began, give_up_at; /* of the wait */
+    bool tries_once;
     uint64_t retry_at, retry_ms;
     bool told_missing; /* a note says that raftd is missing; reset when it answers */
-    bool told_waiting; /* a note says that this node does not lead */
+    bool told_waiting; /* a note says that the program has to wait */
     bool told;         /* one of these notes was printed */
     int absent; /* errno: why the program cannot be run now; 0: it can, or a warning was printed */
     char missing[CTL_MESSAGE_SIZE]; /* why raftd does not answer; "": it does */
 
-    uint64_t lost_at; /* 0: this node leads */
+    uint64_t lost_at; /* 0: the program may run */
     char why_lost[CTL_MESSAGE_SIZE];
 };
 
@@ -52,127 +62,141 @@ static void doze(const struct exec *x, int job_fd, uint64_t until)
     (void)poll(p, sizeof p / sizeof p[0], left < POLL_MS_MAX ? (int)left : POLL_MS_MAX);
 }
 
-/* ---- Until this node leads ---- */
+/* ---- Talking to raftd ---- */
 
-/* Errors that may be gone at the next attempt: raftd starts, stops, hangs, or has too many
- * clients. */
+/* Errors that may be gone at the next attempt. raftd may also have too many clients, or not be in
+ * a cluster yet. */
 static bool may_pass(int code)
 {
-    static const int passing[] = {-RD_EDAEMON, -RD_ETIMEOUT, -RD_ENOT_READY, -RD_ETOO_LARGE};
-
-    for (size_t i = 0; i < sizeof passing / sizeof passing[0]; i++) {
-        if (passing[i] == code) {
-            return true;
-        }
-    }
-    return false;
+    return ctl_may_pass(code) || code == -RD_ETOO_LARGE || code == -RD_EUNCONFIGURED;
 }
 
-static int raftd_missing(struct exec *x, int code, struct ctl_error *e)
+/* Connects if that is due, takes replies, and asks. After an error the connection is closed. */
+static int converse(struct exec *x, enum lease_verdict *verdict, struct ctl_error *e)
 {
-    holder_close(&x->holder);
-    if (!may_pass(code)) {
-        return code;
+    *verdict = LEASE_NONE;
+    if (!x->ctl->client && mono_now_ms() < x->retry_at) {
+        return 0;
     }
-    x->retry_ms = mono_earlier(2 * x->retry_ms, RETRY_MS_MAX);
-    x->retry_at = ctl_deadline(x->retry_ms);
-    (void)snprintf(x->missing, sizeof x->missing, "%s", e->message);
-    if (!x->told_missing) {
-        ctl_note(x->ctl, "raftctl: exec: waiting for raftd: %s", x->missing);
-    }
-    x->told_missing = x->told = true;
-    return 0;
-}
-
-/* raftd answers. The first time, a note says that exec waits until this node leads. */
-static void raftd_found(struct exec *x)
-{
-    if (!x->holder.where[0]) {
-        return;
-    }
-    x->missing[0] = 0;
-    x->told_missing = false;
-    x->retry_ms = RETRY_MS_MIN;
-    if (!x->told_waiting && x->holder.lease.fence == 0 &&
-        lease_due(&x->holder.lease) == UINT64_MAX && !x->holder.lease.open) {
-        ctl_note(x->ctl, "raftctl: exec: waiting until this node leads: %s", x->holder.where);
-        x->told_waiting = x->told = true;
-    }
-}
-
-static int try_to_lead(struct exec *x, enum lease_verdict *verdict, struct ctl_error *e)
-{
-    int code = 0;
-
-    if (!x->ctl->client) {
-        if (mono_now_ms() < x->retry_at) {
-            return 0;
-        }
-        x->holder.where[0] = 0;
-        code = holder_open(&x->holder, e);
-    }
-    if (code == 0) {
-        code = holder_turn(&x->holder, verdict, e);
-    }
+    int code = x->ctl->client ? 0 : holder_open(&x->holder, e);
+    code = code ? code : holder_turn(&x->holder, verdict, e);
     if (code) {
-        return raftd_missing(x, code, e);
+        holder_close(&x->holder);
+        x->retry_ms = mono_earlier(2 * x->retry_ms, x->holder.kind->retry_ms_max);
+        x->retry_at = ctl_deadline(x->retry_ms);
+        (void)snprintf(x->missing, sizeof x->missing, "%s", e->message);
+    } else if (x->holder.where[0]) {
+        x->missing[0] = 0;
+        x->told_missing = false;
+        x->retry_ms = RETRY_MS_MIN;
     }
-    raftd_found(x);
-    return 0;
+    return code;
 }
 
-/* Warn about a missing program when the wait begins, and not only when this node leads. It may
- * still be installed until then. */
-static void tell_absence(struct exec *x)
+static uint64_t converse_due(const struct exec *x)
 {
+    return x->ctl->client ? holder_due(&x->holder) : x->retry_at;
+}
+
+/* ---- Until the program may start ---- */
+
+static bool has_to_wait(const struct exec *x)
+{
+    return x->holder.has_to_wait && x->holder.where[0] && !x->holder.lease.open;
+}
+
+static const char *why_waiting(const struct exec *x)
+{
+    const char *last = x->missing[0] ? x->missing : x->holder.where;
+
+    return last[0] ? last : x->holder.kind->silence;
+}
+
+/* Warns about a missing program when the wait begins, and not only when it ends. The program may
+ * still be installed until then. */
+static void tell_waiting(struct exec *x)
+{
+    const char *holds = x->holder.kind->holds;
+
+    if (has_to_wait(x) && !x->missing[0] && !x->told_waiting) {
+        ctl_note(x->ctl, "raftctl: %s: waiting until %s: %s", x->name, holds, why_waiting(x));
+        x->told_waiting = x->told = true;
+    } else if (x->missing[0] ? !x->told_missing : !x->told && mono_now_ms() >= x->began + SLOW_MS) {
+        ctl_note(x->ctl, "raftctl: %s: waiting for raftd: %s", x->name, why_waiting(x));
+        x->told_missing = x->missing[0] != 0;
+        x->told = true;
+    }
     if (x->absent && x->told) {
-        ctl_warn("exec", "%s cannot be run now: %s. Install it before this node leads",
-                 x->inv->rest[0], err_text(-x->absent));
+        ctl_warn(x->name, "%s cannot be run now: %s. Install it before %s", x->inv->rest[0],
+                 err_text(-x->absent), holds);
         x->absent = 0;
     }
 }
 
 static int waited_enough(const struct exec *x, struct ctl_error *e)
 {
-    const char *last = x->missing[0] ? x->missing : x->holder.where;
-
-    (void)ctl_fail(e, -RD_ETIMEOUT, "this node does not lead after %s: %s",
-                   human_duration_text(mono_now_ms() - x->began).text,
-                   last[0] ? last : "raftd has not answered");
+    (void)ctl_fail(e, -RD_ETIMEOUT, "%s after %s: %s", x->holder.kind->lacks,
+                   human_duration_text(mono_now_ms() - x->began).text, why_waiting(x));
     e->status = EXEC_WAITED;
     e->leader = x->missing[0] ? 0 : x->holder.leader;
     return e->code;
 }
 
-static int wait_to_lead(struct exec *x, struct ctl_error *e)
+static int wait_to_start(struct exec *x, struct ctl_error *e)
 {
     for (;;) {
-        enum lease_verdict verdict = LEASE_NONE;
-        int code = try_to_lead(x, &verdict, e);
-        if (code || verdict == LEASE_BEGINS) {
+        enum lease_verdict verdict;
+        int code = converse(x, &verdict, e);
+        if (verdict == LEASE_BEGINS && (code == 0 || x->holder.kind->outlasts_connection)) {
+            return 0;
+        }
+        if (code && !may_pass(code)) {
             return code;
         }
-        tell_absence(x);
-        if (mono_now_ms() >= x->give_up_at) {
+        if (x->tries_once && has_to_wait(x)) {
             return waited_enough(x, e);
         }
-        uint64_t due = x->ctl->client ? holder_due(&x->holder) : x->retry_at;
+        tell_waiting(x);
+        if (mono_now_ms() >= x->give_up_at) { /* after one try, 124 means that the answer was no */
+            return x->tries_once ? ctl_fail(e, -RD_ETIMEOUT, "%s", why_waiting(x))
+                                 : waited_enough(x, e);
+        }
+        uint64_t due = mono_earlier(converse_due(x), x->told ? UINT64_MAX : x->began + SLOW_MS);
         doze(x, -1, mono_earlier(due, x->give_up_at));
         int number = relay_next(&x->relay);
         if (number) {
+            holder_release(&x->holder);
             relay_end_by(number);
         }
     }
 }
 
-/* ---- While it leads ---- */
+/* ---- While it runs ---- */
+
+static int set_text(const char *name, const char *text)
+{
+    return setenv(name, text, 1); /* NOLINT(concurrency-mt-unsafe): one thread */
+}
 
 static int set_number(const char *name, uint64_t value)
 {
     char text[24];
 
     (void)snprintf(text, sizeof text, "%" PRIu64, value);
-    return setenv(name, text, 1); /* NOLINT(concurrency-mt-unsafe): one thread */
+    return set_text(name, text);
+}
+
+static bool set_environment(const struct holder *h)
+{
+    char lease[24];
+
+    (void)snprintf(lease, sizeof lease, "%" PRIx64, h->lock.lease);
+    if (h->lock.name &&
+        (set_text("RAFTD_LOCK", h->inv->args[0]) || set_text("RAFTD_LEASE", lease))) {
+        return false;
+    }
+    return !set_number("RAFTD_FENCE", h->lease.fence) && !set_number("RAFTD_TERM", h->term) &&
+           !set_number("RAFTD_NODE_ID", h->node) && !set_text("RAFTD_CLUSTER_ID", h->cluster_id);
 }
 
 /* Can raftctl give its terminal to the program? Not if stdout is a pipe: the process that reads it
@@ -206,9 +230,7 @@ static int start(struct exec *x, struct ctl_error *e)
     command.terminal = has_terminal();
     (void)sigaction(SIGCHLD, NULL, &command.child_action);
     find_title(x, &command);
-    if (set_number("RAFTD_FENCE", h->lease.fence) || set_number("RAFTD_TERM", h->term) ||
-        set_number("RAFTD_NODE_ID", h->node) ||
-        setenv("RAFTD_CLUSTER_ID", h->cluster_id, 1)) { /* NOLINT(concurrency-mt-unsafe) */
+    if (!set_environment(h)) {
         return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s", command.argv[0],
                         err_text(-errno));
     }
@@ -218,8 +240,8 @@ static int start(struct exec *x, struct ctl_error *e)
                         err_text(code));
     }
     if (x->told) {
-        ctl_note(x->ctl, "raftctl: exec: this node leads with fence %" PRIu64 ": running %s",
-                 h->lease.fence, command.argv[0]);
+        ctl_note(x->ctl, "raftctl: %s: %s with fence %" PRIu64 ": running %s", x->name,
+                 h->kind->holds, h->lease.fence, command.argv[0]);
     }
     return 0;
 }
@@ -238,27 +260,36 @@ static void lose(struct exec *x, const char *why)
 static void lose_silently(struct exec *x)
 {
     uint64_t unanswered_ms = lease_unanswered_ms(&x->holder.lease, mono_now_ms());
-    char why[128] = "its lease was not renewed in time";
+    char why[CTL_MESSAGE_SIZE] = "its lease was not renewed in time";
 
-    if (unanswered_ms) {
-        (void)snprintf(why, sizeof why, "raftd has not answered for %s",
-                       human_duration_text(unanswered_ms).text);
+    if (!x->ctl->client) {
+        (void)snprintf(why, sizeof why, "%s", x->missing);
+    } else if (unanswered_ms) {
+        (void)snprintf(why, sizeof why, "raftd has not answered for %s%s",
+                       human_duration_text(unanswered_ms).text,
+                       x->holder.lock.name ? ", so it has no quorum or hangs" : "");
     }
     lose(x, why);
 }
 
+/* The guardian ends the program in time if raftd stays away. */
 static void talk(struct exec *x)
 {
+    uint64_t ends_at = x->holder.lease.ends_at;
     enum lease_verdict verdict;
     struct ctl_error e;
 
-    if (!x->ctl->client) {
+    if (x->lost_at && !x->ctl->client) {
+        x->retry_at = UINT64_MAX;
         return;
     }
-    if (holder_turn(&x->holder, &verdict, &e)) {
-        holder_close(&x->holder);
+    int code = converse(x, &verdict, &e);
+    if (code && !(x->holder.kind->outlasts_connection && may_pass(code))) {
         lose(x, e.message);
     } else if (verdict == LEASE_LOST) {
+        if (x->holder.lease.ends_at < ends_at && !x->lost_at) {
+            job_renew(&x->job, &x->holder.lease);
+        }
         lose(x, x->holder.where);
     } else if (verdict == LEASE_GOES_ON) {
         job_renew(&x->job, &x->holder.lease);
@@ -282,9 +313,8 @@ static void pass_signals(struct exec *x)
 static void look_at_halt(struct exec *x)
 {
     if (x->job.halted && x->job.terminal) {
-        ctl_note(x->ctl,
-                 "raftctl: exec: %s cannot be stopped from the terminal while this node leads",
-                 x->inv->rest[0]);
+        ctl_note(x->ctl, "raftctl: %s: %s cannot be stopped from the terminal while %s", x->name,
+                 x->inv->rest[0], x->holder.kind->holds);
         job_signal(&x->job, SIGCONT);
     }
 }
@@ -304,7 +334,7 @@ static void follow(struct exec *x)
         }
         talk(x);
         look_at_halt(x);
-        uint64_t due = mono_earlier(holder_due(&x->holder), job_due(&x->job, mono_now_ms()));
+        uint64_t due = mono_earlier(converse_due(x), job_due(&x->job, mono_now_ms()));
         doze(x, job_fd(&x->job), due);
     }
 }
@@ -313,9 +343,8 @@ static void follow(struct exec *x)
 
 static int lost(const struct exec *x, struct ctl_error *e)
 {
-    (void)ctl_fail(e, -RD_ENOT_LEADER,
-                   "leadership with fence %" PRIu64 " is lost: %s. %s was %s within %s",
-                   x->holder.lease.fence, x->why_lost, x->inv->rest[0],
+    (void)ctl_fail(e, -RD_ENOT_LEADER, "%s with fence %" PRIu64 " is lost: %s. %s was %s within %s",
+                   x->holder.kind->what, x->holder.lease.fence, x->why_lost, x->inv->rest[0],
                    x->job.killing || x->job.forsaken ? "killed" : "stopped",
                    human_duration_text(mono_now_ms() - x->lost_at).text);
     e->status = EXEC_LOST;
@@ -365,7 +394,7 @@ static int run(struct exec *x, struct ctl_error *e)
     if (code) {
         return ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code));
     }
-    code = wait_to_lead(x, e);
+    code = wait_to_start(x, e);
     if (code == 0) {
         code = start(x, e);
     }
@@ -378,16 +407,30 @@ static int run(struct exec *x, struct ctl_error *e)
     return code;
 }
 
-int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int run_as(const struct holder *holder, struct ctl_error *e)
 {
     static struct exec x; /* large */
-    uint64_t grace_ms = inv->set[OPT_GRACE] ? inv->number[OPT_GRACE] : GRACE_MS_DEFAULT;
+    const struct invocation *inv = holder->inv;
 
-    x = (struct exec){.ctl = ctl, .inv = inv, .began = mono_now_ms(), .retry_ms = RETRY_MS_MIN};
-    x.give_up_at =
-        inv->set[OPT_WAIT_TIMEOUT] ? x.began + inv->number[OPT_WAIT_TIMEOUT] : UINT64_MAX;
-    holder_init(&x.holder, ctl, inv->command, grace_ms);
-    int code = run(&x, e);
+    x = (struct exec){.ctl = holder->ctl,
+                      .inv = inv,
+                      .name = inv->command->name,
+                      .holder = *holder,
+                      .began = mono_now_ms(),
+                      .give_up_at = UINT64_MAX,
+                      .retry_ms = RETRY_MS_MIN};
+    if (inv->set[OPT_WAIT_TIMEOUT]) {
+        x.tries_once = inv->number[OPT_WAIT_TIMEOUT] == 0;
+        x.give_up_at = x.began + (x.tries_once ? x.ctl->timeout_ms : inv->number[OPT_WAIT_TIMEOUT]);
+    }
+    lease_init(&x.holder.lease, inv->set[OPT_GRACE] ? inv->number[OPT_GRACE] : GRACE_MS_DEFAULT);
+    return run(&x, e);
+}
+
+/* ---- The commands ---- */
+
+static int result_of(int code, struct ctl_error *e)
+{
     if (code < 0 && e->status == 0) {
         e->status = EXEC_FAILED;
     }
@@ -395,4 +438,27 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
         e->code = -RD_EINVALID; /* the socket path is too long: the usage line would not help */
     }
     return code < 0 ? e->code : code;
+}
+
+int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const struct holder holder = {.kind = &holder_of_leadership, .ctl = ctl, .inv = inv};
+
+    return result_of(run_as(&holder, e), e);
+}
+
+int lock_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct holder holder = {.kind = &holder_of_lock, .ctl = ctl, .inv = inv};
+    char host[HOST_NAME_MAX + 1] = "";
+    const char *value = inv->set[OPT_VALUE] ? inv->text[OPT_VALUE] : host;
+
+    (void)gethostname(host, sizeof host);
+    holder.lock.value = blob_copy(value, strlen(value));
+    holder.lock.ttl_ms = inv->set[OPT_TTL] ? inv->number[OPT_TTL] : TTL_MS_DEFAULT;
+    int code = lock_name_read(inv->args[0], &holder.lock.name, e);
+    code = code ? code : run_as(&holder, e);
+    blob_unref(holder.lock.name);
+    blob_unref(holder.lock.value);
+    return result_of(code, e);
 }

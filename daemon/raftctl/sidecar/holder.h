@@ -1,47 +1,73 @@
-/* holder.h - talks to raftd for a client that acts as leader.
+/* holder.h - talks to raftd for a program that runs only while it holds something: the leadership
+ * of this node (leadership.c), or a lock (lock.c).
  *
- * `hold` asks for a claim: may this client act as leader, and until when? `watch` reports changes,
- * and only says when to ask again. `release` tells raftd that the client has stopped acting.
- * Threads: one. */
+ * A question asks for a claim: may the program run, and until when? One is open at a time. A stream
+ * reports changes, and only says when to ask again. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_HOLDER_H
 #define RAFTD_RAFTCTL_SIDECAR_HOLDER_H
 
-#include <stdint.h>
-
-#include "raftctl/client/ctl.h"
-#include "raftctl/client/error.h"
+#include "raftctl/client/command.h"
 #include "raftctl/sidecar/lease.h"
 
-struct holder {
-    struct ctl *ctl;               /* ctl->client is the connection; borrowed */
-    const struct command *command; /* borrowed */
+struct holder;
+
+struct holder_kind { /* an error of these functions ends the connection */
+    int (*ask)(struct holder *h, struct ctl_error *e); /* opens the stream, too, if none is open */
+    int (*take)(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
+                struct ctl_error *e);
+    void (*release)(struct holder *h); /* no process of the program is left */
+    bool outlasts_connection;
+    uint64_t retry_ms_max;                      /* between two attempts to connect */
+    const char *what, *holds, *lacks, *silence; /* parts of sentences */
+};
+extern const struct holder_kind holder_of_leadership, holder_of_lock;
+
+struct holder_lock {
+    struct blob *name, *value; /* borrowed; NULL: it holds the leadership */
+    uint64_t ttl_ms;
+    uint64_t lease; /* 0: none yet */
+    bool has_entered;
+};
+
+struct holder { /* the caller sets the first five fields */
+    const struct holder_kind *kind;
+    struct ctl *ctl;              /* ctl->client is the connection; borrowed */
+    const struct invocation *inv; /* borrowed */
+    struct holder_lock lock;
     struct lease lease;
-    uint64_t hold_id, watch_id; /* of the open requests */
+    uint64_t hold_id, watch_id; /* of the open question, and of the stream or 0 */
     uint64_t term;              /* in the last answer */
     uint32_t node;              /* 0: no answer yet */
     char cluster_id[64];
     uint32_t leader;  /* 0: none is known */
-    char where[1024]; /* the last state of this node, as part of a sentence; "": none yet */
+    bool has_to_wait; /* raftd has answered no */
+    char where[1024]; /* the reason, as part of a sentence; "": none yet */
 };
 
-void holder_init(struct holder *h, struct ctl *ctl, const struct command *command,
-                 uint64_t grace_ms);
-
-/* Connect. Returns as client_open() and client_send(). */
-int holder_open(struct holder *h, struct ctl_error *e);
-void holder_close(struct holder *h); /* does nothing if it is closed */
+int holder_open(struct holder *h, struct ctl_error *e); /* returns as client_open() */
+void holder_close(struct holder *h);                    /* does nothing if it is closed */
 
 /* The descriptor for poll(), and the time at which holder_turn() has to be called. */
 int holder_fd(const struct holder *h);
 uint64_t holder_due(const struct holder *h);
 
-/* Take all replies, and send the next question if it is due. 0, and *out is not LEASE_NONE if there
- * was an answer that matters; or the reason why the connection ended or was refused. */
+/* Take all replies, and send the next question if it is due. *out is not LEASE_NONE if there was an
+ * answer that matters, even after an error. 0, or why the connection ended or was refused. */
 int holder_turn(struct holder *h, enum lease_verdict *out, struct ctl_error *e);
 
-/* Tell raftd that the client has stopped acting as leader. First waits for an answer that is still
- * open, at most until the claim expires: after that raftd does not wait for this client either.
- * Closes the connection. */
+/* Tell raftd that the program has stopped, or will not start. Closes the connection. */
 void holder_release(struct holder *h);
+
+/* ---- For the kinds. Each returns 0, -RD_ETIMEOUT, or another error of raftd or the connection ---- */
+
+int holder_send(struct holder *h, struct admin_request *request, uint64_t *id, struct ctl_error *e);
+int holder_take_next(struct holder *h, uint64_t deadline, enum lease_verdict *out,
+                     struct ctl_error *e);
+/* Sends a request and waits for its reply. Other replies are dropped. */
+int holder_call(struct holder *h, struct admin_request *request, uint64_t deadline,
+                struct ctl_error *e);
+
+/* Takes an answer that says yes or no in this field. */
+enum lease_verdict holder_claim(struct holder *h, const json_t *claim, const char *field);
 
 #endif

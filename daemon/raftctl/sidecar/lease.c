@@ -27,8 +27,15 @@ void lease_lose(struct lease *l)
     l->lost = true;
 }
 
-static void ask_again(struct lease *l, uint64_t at, uint64_t now)
+void lease_skip_answer(struct lease *l)
 {
+    l->open = false;
+    lease_wake(l);
+}
+
+void lease_keep_alive(struct lease *l, uint64_t remaining_ms, uint64_t now)
+{
+    uint64_t at = l->asked_at + remaining_ms / 4;
     uint64_t earliest = now + LEASE_PACE_MS;
 
     at = at > earliest ? at : earliest;
@@ -48,7 +55,7 @@ static enum lease_verdict begin(struct lease *l, const struct lease_answer *a, u
 {
     l->longest_ms = l->ends_at = 0;
     extend(l, a->remaining_ms);
-    ask_again(l, l->asked_at + a->remaining_ms / 4, now);
+    lease_keep_alive(l, a->remaining_ms, now);
     if (now >= lease_term_at(l)) { /* the program would get SIGTERM as soon as it runs */
         return LEASE_NONE;
     }
@@ -72,7 +79,7 @@ enum lease_verdict lease_answered(struct lease *l, const struct lease_answer *a,
         return LEASE_LOST;
     }
     extend(l, a->remaining_ms);
-    ask_again(l, l->asked_at + a->remaining_ms / 4, now);
+    lease_keep_alive(l, a->remaining_ms, now);
     return LEASE_GOES_ON;
 }
 

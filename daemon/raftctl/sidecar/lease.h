@@ -1,5 +1,5 @@
-/* lease.h - what raftd's answers to `hold` mean for a program that runs only on the leader: may it
- * start, until when may it run, and when to ask again.
+/* lease.h - what raftd's answers mean for a program that runs only on the leader, or under a lock:
+ * may it start, until when may it run, and when to ask again. Below, to hold a lock is to lead.
  *
  * Pure: all times are arguments, on mono_now_ms()'s clock. The duration of a claim counts from the
  * time at which the request was *sent*, because raftd may have made the answer at any time after
@@ -54,6 +54,10 @@ void lease_wake(struct lease *l);
 
 void lease_asked(struct lease *l, uint64_t now);
 enum lease_verdict lease_answered(struct lease *l, const struct lease_answer *a, uint64_t now);
+/* The open question gets no claim as its answer: ask again at once. */
+void lease_skip_answer(struct lease *l);
+/* Ask again after a quarter of this time. lease_answered() does it after a yes. */
+void lease_keep_alive(struct lease *l, uint64_t remaining_ms, uint64_t now);
 /* Leadership is lost for another reason than an answer. */
 void lease_lose(struct lease *l);
 

@@ -82,7 +82,7 @@ static void names_are_independent(void **state)
 static void the_longest_name_fits_with_a_new_lease(void **state)
 {
     struct rig *g = begin(state);
-    const char name[CONTEST_NAME_MAX] = {0};
+    const char name[STATE_NAME_MAX] = {0};
     struct contest c;
 
     contest_init(&c, name, sizeof name, STATE_LEASE_ID_MAX);

@@ -1,0 +1,184 @@
+/* The holder of `lock`. It gets a lease, enters the line, and then asks `hold-lock`, which renews the
+ * lease. The lease is known before the key exists, so each step can be repeated on a new connection.
+ * `watch-holder` is the stream. */
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mono.h"
+#include "base/units.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/client.h"
+#include "raftctl/client/leases.h"
+#include "raftctl/client/output.h"
+#include "raftctl/sidecar/holder.h"
+
+enum {
+    RETRY_MS = 100,
+    RELEASE_MS = 3000, /* outlasts an election or a restart of raftd */
+    LEAVE_MS = 1000,   /* instead, if the lock is not held */
+    EVICTED_MS = 100,  /* from SIGTERM to SIGKILL if the next holder may be starting */
+};
+
+/* ---- Answers. Each returns the verdict ---- */
+
+static enum lease_verdict take_lease(struct holder *h, const json_t *answer)
+{
+    const char *id = answer_text(answer, "lease");
+
+    (void)units_parse_hex_id(id ? id : "", &h->lock.lease);
+    lease_note_ttl(h->ctl, h->inv, answer);
+    lease_skip_answer(&h->lease);
+    return LEASE_NONE;
+}
+
+static enum lease_verdict take_entry(struct holder *h, const json_t *answer)
+{
+    (void)answer;
+    h->lock.has_entered = true;
+    lease_skip_answer(&h->lease);
+    return LEASE_NONE;
+}
+
+/* A contestant whose lease is gone begins again at the end of the line. */
+static enum lease_verdict take_loss(struct holder *h, const char *why)
+{
+    (void)snprintf(h->where, sizeof h->where, "%.*s", (int)sizeof h->where - 1, why);
+    lease_skip_answer(&h->lease);
+    if (h->lease.fence) {
+        lease_lose(&h->lease);
+        return LEASE_LOST;
+    }
+    h->lock.lease = 0;
+    h->lock.has_entered = h->has_to_wait = false;
+    return LEASE_NONE;
+}
+
+static enum lease_verdict take_claim(struct holder *h, const json_t *claim)
+{
+    const char *value = answer_text(claim, "value"), *cluster = answer_text(claim, "cluster_id");
+
+    if (h->lease.fence && cluster && strcmp(cluster, h->cluster_id) != 0) {
+        return take_loss(h, "raftd is in another cluster now"); /* a backup has the lease, too */
+    }
+    enum lease_verdict verdict = holder_claim(h, claim, "holds");
+    lease_keep_alive(&h->lease, answer_number(claim, "lease_remaining_ms", 0), mono_now_ms());
+    (void)snprintf(h->where, sizeof h->where, "%.100s holds %.*s with fence %" PRIu64,
+                   value && value[0] ? value : "another client", (int)h->lock.name->size,
+                   (const char *)h->lock.name->data, answer_number(claim, "fence", 0));
+    ctl_make_printable(h->where);
+    return verdict;
+}
+
+/* ---- The steps ---- */
+
+enum step { GRANT, ENTER, HOLD };
+
+static enum step step_of(const struct holder_lock *lock)
+{
+    if (lock->has_entered) {
+        return HOLD;
+    }
+    return lock->lease ? ENTER : GRANT;
+}
+
+static int ask(struct holder *h, struct ctl_error *e)
+{
+    const struct holder_lock *lock = &h->lock;
+    struct admin_request stream = {.command = "watch-holder", .key = lock->name};
+    struct admin_request questions[] = {
+        [GRANT] = {.command = "add-lease", .ttl_ms = lock->ttl_ms},
+        [ENTER] = {.command = "enter-lock",
+                   .key = lock->name,
+                   .value = lock->value,
+                   .lease = lock->lease},
+        [HOLD] = {.command = "hold-lock", .key = lock->name, .lease = lock->lease},
+    };
+    int code = holder_send(h, &questions[step_of(lock)], &h->hold_id, e);
+
+    if (code == 0 && lock->has_entered && !h->watch_id) {
+        code = holder_send(h, &stream, &h->watch_id, e);
+    }
+    return code;
+}
+
+static int take_answer(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
+                       struct ctl_error *e)
+{
+    static enum lease_verdict (*const takers[])(struct holder *, const json_t *) = {
+        [GRANT] = take_lease, [ENTER] = take_entry, [HOLD] = take_claim};
+
+    if (reply->code == 0) {
+        json_t *answer = client_json(reply);
+
+        *out = takers[step_of(&h->lock)](h, answer);
+        json_decref(answer);
+    } else if (command_refused(h->inv->command, reply, e) == -RD_ENO_LEASE) {
+        *out = take_loss(h, e->message);
+    } else {
+        return reply->code;
+    }
+    if (*out == LEASE_LOST) {
+        h->lease.ends_at =
+            mono_earlier(h->lease.ends_at, ctl_deadline(EVICTED_MS + lease_margin_ms(&h->lease)));
+    }
+    return 0;
+}
+
+/* Without a stream, the next renewal still finds each change. */
+static int take(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
+                struct ctl_error *e)
+{
+    if (reply->id == h->hold_id || client_is_refusal(reply)) {
+        return take_answer(h, reply, out, e);
+    }
+    if (reply->more) {
+        lease_wake(&h->lease);
+    } else {
+        h->watch_id = 0;
+    }
+    return 0;
+}
+
+/* ---- The end ---- */
+
+static int remove_lease(struct holder *h, uint64_t deadline, struct ctl_error *e)
+{
+    struct admin_request request = {.command = "remove-lease", .lease = h->lock.lease};
+    int code = h->ctl->client ? 0 : holder_open(h, e);
+
+    code = code ? code : holder_call(h, &request, deadline, e);
+    holder_close(h);
+    return code == -RD_ENO_LEASE ? 0 : code;
+}
+
+static void release(struct holder *h)
+{
+    bool holds = h->lease.fence && !h->lease.lost;
+    uint64_t deadline = ctl_deadline(holds ? RELEASE_MS : LEAVE_MS);
+    struct ctl_error e;
+    int code = h->lock.lease ? remove_lease(h, deadline, &e) : 0;
+
+    while (ctl_may_pass(code) && ctl_deadline(RETRY_MS) < deadline) {
+        (void)poll(NULL, 0, RETRY_MS);
+        code = remove_lease(h, deadline, &e);
+    }
+    if (code && holds) {
+        ctl_warn("lock", "the lock may stay held until lease %" PRIx64 " expires: %s",
+                 h->lock.lease, e.message);
+    }
+}
+
+const struct holder_kind holder_of_lock = {
+    .ask = ask,
+    .take = take,
+    .release = release,
+    .outlasts_connection = true,
+    .retry_ms_max = RETRY_MS,
+    .what = "the lock",
+    .holds = "the lock is acquired",
+    .lacks = "the lock is not acquired",
+    .silence = "no answer has come; raftctl status shows whether there is a leader",
+};
