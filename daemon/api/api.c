@@ -103,6 +103,16 @@ mono_ms api_due(struct api *a)
     return mono_earlier(calls_due(&a->calls), gateway_due(&a->gateway));
 }
 
+void api_flushing(struct api *a)
+{
+    calls_flushing(&a->calls);
+}
+
+bool api_has_resumers(const struct api *a)
+{
+    return a->calls.has_resumers;
+}
+
 void api_drain(struct api *a)
 {
     a->calls.is_draining = true;

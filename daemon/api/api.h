@@ -1,4 +1,5 @@
-/* api.h - the [api] port: etcd's v3 calls as JSON over HTTP (raftd-api(7)).
+/* api.h - the [api] port: etcd's v3 calls and raftd's own paths, as JSON over HTTP
+ * (raftd-api(7)).
  *
  * One turn:  api_take() between node_begin() and node_end(); api_answer() for the node's answers
  *            and api_wake() for ready watches, if api_owns() their token; then api_turn().
@@ -36,10 +37,15 @@ bool api_set_users(struct api *a, struct users *users);
 
 void api_take(struct api *a, mono_ms now);
 bool api_owns(uint64_t token);                              /* its bit 31 is set */
-void api_answer(struct api *a, struct node_answer *answer); /* takes `found` */
+void api_answer(struct api *a, struct node_answer *answer); /* takes `found` and `leases` */
 void api_wake(struct api *a, uint64_t token);
 void api_turn(struct api *a);
 mono_ms api_due(struct api *a); /* UINT64_MAX: no time is set */
+
+/* After a restart, the history begins with the revision of the last flush. So each flush tells idle
+ * streams of changes its revision, and a process that has ended such a stream makes no more flushes. */
+void api_flushing(struct api *a);
+bool api_has_resumers(const struct api *a);
 
 /* The process stops: requests that were read are answered, and streams are cut. */
 void api_drain(struct api *a);
@@ -56,5 +62,6 @@ void api_stats_get(const struct api *a, struct api_stats *out);
 /* For the manual: calls cb for each method that is served, in the order of the table. */
 typedef void api_method_cb(void *arg, const char *path, const char *help);
 void api_each_method(api_method_cb *cb, void *arg);
+void api_each_route(api_method_cb *cb, void *arg); /* the same for the paths under /v1/ */
 
 #endif

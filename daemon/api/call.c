@@ -1,6 +1,7 @@
 #include "api/call.h"
 
 #include <endian.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/err.h"
@@ -90,6 +91,10 @@ static void call_free(struct call *call)
     mem_free(call->watches);
     blob_unref(call->txn);
     answer_free(call->found);
+    if (call->v1) {
+        admin_request_done(&call->v1->request);
+        buf_done(&call->v1->pending);
+    }
     pool_done(&call->requests.pool);
     pool_done(&calls->scratch);
     mem_free(call);
@@ -209,6 +214,10 @@ static void ask_if_led(struct call *call, enum call_ask ask, call_step *next)
     if (calls_lack_leader(call->calls, API_LEADERLESS_T)) {
         blob_unref(blob_take(&call->txn));
         call->code = -RD_ENO_LEADER;
+        if (call->v1) {
+            (void)snprintf(call->v1->why, sizeof call->v1->why,
+                           "no leader is known: try again, or ask another member");
+        }
         call_yield(call, next);
     } else {
         call_ask(call, ask, call->calls->now + call_patience(call), next);

@@ -12,6 +12,7 @@
 #include "api/json.h"
 #include "base/prng.h"
 #include "etcd.pb-c.h"
+#include "native/request.h"
 #include "node/contest.h"
 
 #define API_ETCD_VERSION "3.4.23" /* clients choose their calls by it */
@@ -29,17 +30,18 @@ struct call;
 typedef void call_step(struct call *call);
 
 enum method_flag {
-    METHOD_PUBLIC = 1,   /* needs no credentials */
-    METHOD_LOCAL = 2,    /* needs neither a leader nor level 2 */
-    METHOD_STREAM = 4,   /* answers with any number of messages */
-    METHOD_MANY = 8,     /* takes several messages */
-    METHOD_HELD = 16,    /* may stay open for ever, and counts for max_streams */
-    METHOD_URGENT = 32,  /* does not wait behind a flood of other calls */
-    METHOD_CONTEST = 64, /* all of its errors have CODE_UNKNOWN, as in etcd */
+    METHOD_PUBLIC = 1,    /* needs no credentials */
+    METHOD_LOCAL = 2,     /* needs neither a leader nor level 2 */
+    METHOD_STREAM = 4,    /* answers with any number of messages */
+    METHOD_MANY = 8,      /* takes several messages */
+    METHOD_HELD = 16,     /* may stay open for ever, and counts for max_streams */
+    METHOD_URGENT = 32,   /* does not wait behind a flood of other calls */
+    METHOD_CONTEST = 64,  /* all of its errors have CODE_UNKNOWN, as in etcd */
+    METHOD_RESUMES = 128, /* its client resumes after a revision: see api_flushing() */
 };
 
 struct method {
-    const char *path; /* after /v3/ */
+    const char *path; /* after /v3/, or as the manual shows it */
     const ProtobufCMessageDescriptor *request;
     call_step *run; /* NULL: raftd leaves it out, and `help` says what to use */
     unsigned flags;
@@ -64,6 +66,18 @@ struct call_watch {
     bool is_ready;
 };
 
+struct call_v1 { /* a call under /v1/ */
+    struct admin_request request;
+    uint64_t wait_ms;
+    bool is_raw, is_watch, is_ndjson;
+    char why[NODE_MESSAGE_SIZE]; /* of the node's last refusal */
+    struct buf pending;          /* changes: an event that may be the last of its revision, */
+    const char *event;           /* its name, */
+    uint64_t revision;           /* and that revision */
+    uint64_t told;               /* the last complete revision that the client knows */
+    mono_ms due;                 /* the next heartbeat or renewal */
+};
+
 TAILQ_HEAD(call_queue, call);
 
 struct call {
@@ -80,6 +94,7 @@ struct call {
     mono_ms began;
     call_step *next;
     call_step *leave;     /* runs instead if the client leaves; NULL: the call ends */
+    call_step *stop;      /* runs instead if raftd stops; NULL: a call that may last is cut */
     mono_ms sleeps_until; /* 0: it does not sleep */
     bool is_counted;      /* for max_streams */
     bool is_abandoned, is_doomed, has_written;
@@ -87,11 +102,14 @@ struct call {
     enum call_ask ask; /* what the node is asked, until it answers */
     struct blob *txn;
     uint64_t lease;
+    const uint64_t *leases; /* ASK_TIME: these instead, unless their count is 0 */
+    uint32_t leases_count;
     mono_ms deadline;
     int code; /* the answer */
     struct state_result result;
     struct state_answer *found;
     struct peer_lease time;
+    struct peer_leases *times; /* of `leases` */
 
     struct call_watch *watches;
     uint32_t watches_count, watches_capacity;
@@ -99,6 +117,7 @@ struct call {
     int64_t next_watch_id;
     const Etcd__RequestOp *op; /* calls on keys */
     struct contest *contest;
+    struct call_v1 *v1;                 /* in the pool of the requests; NULL: a call of etcd */
     uint64_t holder_fence, holder_mark; /* observe: of the last message; 0: no holder */
 };
 
@@ -111,7 +130,8 @@ struct calls {
     mono_ms leaderless_since; /* 0: a leader is known */
     mono_ms review_at;
     bool is_draining;
-    bool is_resting; /* in this turn, only urgent calls begin and take steps */
+    bool has_resumers; /* the stop has ended a stream with METHOD_RESUMES */
+    bool is_resting;   /* in this turn, only urgent calls begin and take steps */
     struct call_slot {
         struct call *call;
     } *slots; /* by the numbers of the calls */

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "native/report.h"
 
 enum { LEVEL_RETRY_MS = 100 };
 
@@ -66,6 +67,7 @@ static void withdraw(struct call *call)
     if (call->ask && !call->queue) {
         node_cancel(call->calls->node, call->token);
     }
+    blob_unref(blob_take(&call->txn));
     call->ask = ASK_NOTHING;
 }
 
@@ -184,6 +186,9 @@ void calls_ask(struct calls *calls)
             node_read(calls->node, call->token, call->deadline);
         } else if (call->ask == ASK_RENEW) {
             node_renew_lease(calls->node, call->token, call->lease, call->deadline);
+        } else if (call->leases_count) {
+            node_time_leases(calls->node, call->token, call->leases, call->leases_count,
+                             call->deadline);
         } else {
             node_time_leases(calls->node, call->token, &call->lease, 1, call->deadline);
         }
@@ -207,6 +212,13 @@ void calls_answer(struct calls *calls, struct node_answer *answer)
     call->code = answer->code;
     call->result = answer->result;
     call->time = answer->leases ? answer->leases->items[0] : call->time;
+    if (call->leases_count && answer->leases) {
+        call->times = pool_keep(&call->requests.pool, answer->leases);
+        answer->leases = NULL;
+    }
+    if (call->v1 && call->code) {
+        report_refusal(answer, call->v1->why, sizeof call->v1->why);
+    }
     call->ask = ASK_NOTHING;
     call_yield(call, call->next);
 }
@@ -250,7 +262,11 @@ static void review(struct call *call)
 {
     struct calls *calls = call->calls;
 
-    if (is_to_cut(call)) {
+    if (calls->is_draining && call->stop && !call->is_abandoned && !call->is_doomed) {
+        withdraw(call);
+        call_yield(call, call->stop);
+        call->stop = NULL;
+    } else if (is_to_cut(call)) {
         withdraw(call);
         call_cut(call);
     } else if (call->is_abandoned && call->client) {
@@ -288,6 +304,19 @@ static void resume_blocked(struct calls *calls)
     for (struct call *call = TAILQ_FIRST(&calls->blocked), *next; call; call = next) {
         next = TAILQ_NEXT(call, link);
         if (call->sink->has_room(call->client)) {
+            call_yield(call, call->next);
+        }
+    }
+}
+
+void calls_flushing(struct calls *calls)
+{
+    for (uint32_t i = 0; i < calls->slots_count; i++) {
+        struct call *call = calls->slots[i].call;
+
+        if (call && call->method->flags & METHOD_RESUMES && call->watches && call->sleeps_until &&
+            call->v1->told < state_revision(call_state(call))) {
+            call->v1->due = 0;
             call_yield(call, call->next);
         }
     }

@@ -6,8 +6,7 @@
 
 enum { UNRENEWED_TTL_MS = 60000, AGAIN_MS = 50 };
 
-/* False: the call has ended. */
-static bool begin(struct call *call, ProtobufCBinaryData name)
+bool api_contest_begin(struct call *call, ProtobufCBinaryData name)
 {
     if (name.len > STATE_NAME_MAX) {
         call_end(call, API_TOO_LARGE);
@@ -15,6 +14,7 @@ static bool begin(struct call *call, ProtobufCBinaryData name)
     }
     struct contest *c = call->contest = pool_array(&call->requests.pool, 1, sizeof *c);
     contest_init(c, name.data, name.len, call->lease);
+    c->only_contestants = call->v1 != NULL;
     if (!user_may_use(call->user,
                       &(struct span){.key = c->own.bytes, .key_size = c->prefix_size})) {
         call_end(call, API_DENIED);
@@ -24,9 +24,7 @@ static bool begin(struct call *call, ProtobufCBinaryData name)
     return true;
 }
 
-/* Watches from the present state on, whatever an earlier watch has missed. It can fail only the
- * first time. False: the call has ended. */
-static bool watch_anew(struct call *call)
+bool api_contest_watch(struct call *call)
 {
     watch_close(call->watches->open);
     call->watches->open = contest_watch(call->contest, call_state(call), call->token);
@@ -39,19 +37,17 @@ static bool watch_anew(struct call *call)
 
 /* ---- A contestant ---- */
 
-static void leave(struct call *call);
-
 /* The key must not stay because of an election, or it would hold the name without a client. */
 static void left(struct call *call)
 {
     if (error_from(call->code) && call->code != -RD_EREMOVED) {
-        call_sleep(call, API_RETRY_MS, leave);
+        call_sleep(call, API_RETRY_MS, api_contest_leave);
     } else {
         call_end(call, API_OK);
     }
 }
 
-static void leave(struct call *call)
+void api_contest_leave(struct call *call)
 {
     call_write(call, contest_leave(call->contest), left);
 }
@@ -95,7 +91,7 @@ static void look(struct call *call)
         call_end(call, error_from(standing));
     } else if (standing == CONTEST_HOLDS) {
         call_ask(call, ASK_TIME, call->calls->now + call_patience(call), confirmed);
-    } else if (watch_anew(call)) {
+    } else if (api_contest_watch(call)) {
         call->sink->hold(call->client);
         call_wait(call, look);
     }
@@ -105,7 +101,7 @@ static void entered(struct call *call)
 {
     if (!call_failed(call)) {
         contest_entered(call->contest, call->found);
-        call->leave = leave;
+        call->leave = api_contest_leave;
         look(call);
     }
 }
@@ -119,7 +115,7 @@ static void enter(struct call *call, ProtobufCBinaryData name, int64_t lease,
     call->lease = lease ? (uint64_t)lease : call_draw_lease(call);
     if (lease < 0 || value.len > STATE_VALUE_MAX) {
         call_end(call, lease < 0 ? API_NO_LEASE : API_TOO_LARGE);
-    } else if (begin(call, name) && watch_anew(call)) {
+    } else if (api_contest_begin(call, name) && api_contest_watch(call)) {
         call_write(call, contest_enter(call->contest, value.data, value.len, ttl_s), entered);
     }
 }
@@ -236,7 +232,7 @@ static void reply_holder(struct call *call)
 
 void api_leader(struct call *call)
 {
-    if (begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
+    if (api_contest_begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
         call_read(call, reply_holder);
     }
 }
@@ -273,7 +269,7 @@ static void follow(struct call *call)
     }
     enum watch_found found = watch_read(call->watches->open, &budget, &event);
     if (found == WATCH_CANCELLED) {
-        if (watch_anew(call)) {
+        if (api_contest_watch(call)) {
             tell(call, state_revision(call_state(call)));
         }
     } else if (found != WATCH_EVENT) {
@@ -293,7 +289,7 @@ static void caught_up(struct call *call)
 {
     if (call->code) {
         call_sleep(call, AGAIN_MS, catch_up);
-    } else if (!call_blocks(call, caught_up) && watch_anew(call)) {
+    } else if (!call_blocks(call, caught_up) && api_contest_watch(call)) {
         tell(call, state_revision(call_state(call)));
     }
 }
@@ -305,7 +301,7 @@ static void catch_up(struct call *call)
 
 void api_observe(struct call *call)
 {
-    if (begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
+    if (api_contest_begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
         call->sink->hold(call->client);
         catch_up(call);
     }

@@ -6,7 +6,10 @@
 
 #define ETCD "etcdserver: "
 
-static const struct api_error errors[] = {
+static const struct {
+    enum api_code code;
+    const char *text;
+} errors[] = {
     [API_NO_KEY] = {CODE_INVALID, ETCD "key is not provided"},
     [API_KEY_NOT_FOUND] = {CODE_INVALID, ETCD "key not found"},
     [API_VALUE_PROVIDED] = {CODE_INVALID, ETCD "value is provided"},
@@ -47,7 +50,7 @@ static const struct api_error errors[] = {
 
 struct api_error error_of(enum api_failure failure)
 {
-    return errors[failure];
+    return (struct api_error){errors[failure].code, errors[failure].text, failure};
 }
 
 /* All other codes become a time-out, after which clients try another member. "no leader" would end

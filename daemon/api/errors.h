@@ -51,7 +51,8 @@ enum api_failure {
 
 struct api_error {
     enum api_code code;
-    const char *text; /* borrowed */
+    const char *text;         /* borrowed */
+    enum api_failure failure; /* API_OK: the text is not from the table */
 };
 
 struct api_error error_of(enum api_failure failure);

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/jw.h"
+#include "base/err.h"
 
 static void exchange_free(struct exchange *x)
 {
@@ -172,3 +172,100 @@ static void v2_end(void *client, const struct api_error *error)
 }
 
 const struct sink exchange_v2 = {v2_message, v2_end, cut, hold, has_room};
+
+/* ---- raftd's own paths: their handlers write the body themselves ---- */
+
+static int v1_status(int code)
+{
+    static const struct {
+        int code, status;
+    } statuses[] = {
+        {RD_EINVALID, 400},   {RD_EPERMISSION, 403}, {RD_ENOT_FOUND, 404},
+        {RD_ENO_LEASE, 404},  {RD_ECONFLICT, 409},   {RD_ESTALE_FENCE, 409},
+        {RD_ECOMPACTED, 410}, {RD_ETOO_LARGE, 413},  {RD_ENO_SPACE, 507},
+    };
+
+    for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
+        if (statuses[i].code == -code) {
+            return statuses[i].status;
+        }
+    }
+    return 503;
+}
+
+struct jw exchange_v1_error(struct exchange *x, int code, const char *why)
+{
+    struct jw json = jw_begin(&x->body);
+
+    x->body.size = 0;
+    x->status = v1_status(code);
+    jw_object(&json, NULL);
+    jw_object(&json, "error");
+    jw_str(&json, "code", err_name(code));
+    jw_str(&json, "message", why);
+    jw_object_end(&json);
+    return json;
+}
+
+/* The failures of code that is shared with the calls of etcd. */
+static void put_v1_failure(struct exchange *x, const struct api_error *error)
+{
+    static const struct v1_failure {
+        enum api_failure failure;
+        int code, status;
+        const char *why; /* NULL: the error's own text */
+    } failures[] = {
+        {API_NO_PATH, RD_ENOT_FOUND, 404,
+         "there is no such path; this port has /v1/keys, /v1/changes, /v1/leases and "
+         "/v1/locks/NAME"},
+        {API_BROWSER, RD_EPERMISSION, 403, NULL},
+        {API_DENIED, RD_EPERMISSION, 403,
+         "a key is outside the prefix of this user in [api] users"},
+        {API_NO_USER, RD_EPERMISSION, 401,
+         "this port needs a user: send NAME:SECRET as Authorization: Basic"},
+        {API_WRONG_SECRET, RD_EPERMISSION, 401, "the name of the user or the secret is wrong"},
+        {API_BAD_TOKEN, RD_EPERMISSION, 401,
+         "the token is not valid: get a new one, or use Authorization: Basic"},
+        {API_TOO_LARGE, RD_ETOO_LARGE, 413, "the lease has more than 100000 keys"},
+        {API_TOO_MANY, RD_ENOT_READY, 429,
+         "too many streams or answers are open: try again, or raise [api] max_streams"},
+        {API_NOT_CAPABLE, RD_ENOT_READY, 503,
+         "the cluster is not at level 2, which needs all members: see raftctl status"},
+        {API_TIMED_OUT, RD_EUNKNOWN_OUTCOME, 503,
+         "no leader has answered; a change may still be applied"},
+    };
+    const struct v1_failure *f = failures;
+
+    while (f->failure != error->failure && f->failure != API_TIMED_OUT) {
+        f++;
+    }
+    struct jw json = exchange_v1_error(x, -f->code, f->why ? f->why : error->text);
+    jw_object_end(&json);
+    x->status = f->status;
+    if (x->status == 401) {
+        http_put_header(x->request, "WWW-Authenticate", "Basic realm=\"raftd\"");
+    }
+}
+
+static void v1_end(void *client, const struct api_error *error)
+{
+    struct exchange *x = client;
+
+    if (x->is_streaming) {
+        http_stream_end(x->request);
+        exchange_free(x);
+        return;
+    }
+    if (error) {
+        put_v1_failure(x, error);
+    }
+    if (x->status == 200 && x->call->v1->is_raw) {
+        http_reply(x->request, x->status, "application/octet-stream", &x->body);
+        exchange_free(x);
+    } else {
+        buf_put_u8(&x->body, '\n');
+        exchange_reply(x);
+    }
+}
+
+const struct sink exchange_v1 = {NULL, v1_end, cut, hold, has_room};

@@ -4,6 +4,7 @@
 #define RAFTD_API_EXCHANGE_H
 
 #include "api/call.h"
+#include "base/jw.h"
 
 struct exchange {
     TAILQ_ENTRY(exchange) link; /* until the gateway has read it */
@@ -18,9 +19,12 @@ struct exchange {
 
 extern const struct sink exchange_v3;
 extern const struct sink exchange_v2; /* for a range of one key */
+extern const struct sink exchange_v1; /* it takes no messages */
 
 void exchange_reply(struct exchange *x); /* sends status and body, and frees it */
 /* Appends the error as the body of a call without a stream. Returns the status. */
 int exchange_put_error(struct api_error error, struct buf *out);
+/* Replaces status and body by an error of raftd. The caller ends the outer object. */
+struct jw exchange_v1_error(struct exchange *x, int code, const char *why);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "api/calls.h"
 #include "api/methods.h"
+#include "api/v1.h"
 #include "base/err.h"
 
 #define V2_KEYS "/v2/keys"
@@ -33,8 +34,8 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
     if (verb == wanted || (wanted == HTTP_GET && !http_wants_body(x->request))) {
         return true;
     }
-    (void)exchange_put_error((struct api_error){CODE_UNIMPLEMENTED, "Method Not Allowed"},
-                             &x->body);
+    (void)exchange_put_error(
+        (struct api_error){.code = CODE_UNIMPLEMENTED, .text = "Method Not Allowed"}, &x->body);
     http_put_header(x->request, "Allow", wanted == HTTP_POST ? "POST" : "GET, HEAD, OPTIONS");
     x->status = 405;
     exchange_reply(x);
@@ -42,11 +43,13 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
 }
 
 /* Else any web page could write to loopback. A page whose host name was pointed at this address
- * sends neither header with a GET, so v2 also looks at the client's name. */
+ * sends neither header with a GET, so paths that read by GET also look at the client's name. */
 static bool is_from_browser(const struct http_request *r)
 {
+    bool reads_by_get = after(V2_KEYS, http_path(r)) || after(V1_PATHS, http_path(r));
+
     return http_header(r, "Origin") || http_header(r, "Sec-Fetch-Site") ||
-           (after(V2_KEYS, http_path(r)) && after("Mozilla/", http_header(r, "User-Agent")));
+           (reads_by_get && after("Mozilla/", http_header(r, "User-Agent")));
 }
 
 /* ---- Calls ---- */
@@ -102,7 +105,7 @@ static void start(struct gateway *g, struct exchange *x, const struct sink *sink
     }
     if (code == -RD_EINVALID) {
         x->method = NULL; /* in etcd, this error never has the form of a stream */
-        sink->end(x, &(struct api_error){CODE_INVALID, buf_str(&why)});
+        sink->end(x, &(struct api_error){.code = CODE_INVALID, .text = buf_str(&why)});
     } else {
         refuse(g, x, sink, failure ? failure : error_from(code));
     }
@@ -117,7 +120,8 @@ static void serve_v3(struct gateway *g, struct exchange *x)
     if (x->method->run) {
         start(g, x, &exchange_v3, read_v3);
     } else {
-        exchange_v3.end(x, &(struct api_error){CODE_UNIMPLEMENTED, x->method->help});
+        exchange_v3.end(x,
+                        &(struct api_error){.code = CODE_UNIMPLEMENTED, .text = x->method->help});
     }
 }
 
@@ -167,8 +171,11 @@ static void serve(struct gateway *g, struct exchange *x)
         return;
     }
     path_server *server = server_of(x);
+    bool is_v1 = after(V1_PATHS, http_path(x->request));
     if (is_from_browser(x->request)) {
-        refuse(g, x, &exchange_v3, API_BROWSER);
+        refuse(g, x, is_v1 ? &exchange_v1 : &exchange_v3, API_BROWSER);
+    } else if (is_v1) {
+        v1_serve(g->calls, x);
     } else if (!server) {
         refuse(g, x, &exchange_v3, API_NO_PATH);
     } else if (has_verb(x, x->method ? HTTP_POST : HTTP_GET)) {
@@ -187,7 +194,7 @@ static void *on_request(void *gateway, struct http_request *request)
     path = path ? path : after("/v3beta/", http_path(request));
     *x = (struct exchange){.server = g->server,
                            .request = request,
-                           .method = path ? method_find(path) : NULL,
+                           .method = path ? method_find(path) : v1_find(request),
                            .status = 200};
     TAILQ_INSERT_TAIL(&g->fresh[method_lane(x->method)], x, link);
     return x;

@@ -46,6 +46,14 @@ static struct keys keys_of(struct call *call)
     return keys;
 }
 
+enum api_failure api_lease_access(struct call *call)
+{
+    enum api_failure failure = user_is_confined(call->user) ? keys_of(call).failure : API_OK;
+
+    pool_done(&call->calls->scratch);
+    return failure;
+}
+
 /* ---- Grant and revoke ---- */
 
 static uint64_t ttl_of(const struct call *call)
@@ -77,22 +85,25 @@ void api_grant(struct call *call)
     call_write(call, state_txn_of(NULL, &grant), granted);
 }
 
-static void revoke_now(struct call *call)
+void api_revoke_then(struct call *call, call_step *next)
 {
     struct state_op revoke = {
         .type = STATE_OP_REVOKE, .flags = STATE_IN_PARTS, .lease = call->lease};
-    enum api_failure failure = error_from(call->code);
+    enum api_failure failure = call->code ? error_from(call->code) : api_lease_access(call);
 
-    if (!failure && user_is_confined(call->user)) {
-        failure = keys_of(call).failure;
-        pool_done(&call->calls->scratch);
+    if (user_is_confined(call->user)) {
         revoke.granted_by = state_index(call_state(call)); /* not a later lease with this id */
     }
     if (failure) {
         call_end(call, failure);
     } else {
-        call_write(call, state_txn_of(NULL, &revoke), call_reply_header);
+        call_write(call, state_txn_of(NULL, &revoke), next);
     }
+}
+
+static void revoke_now(struct call *call)
+{
+    api_revoke_then(call, call_reply_header);
 }
 
 void api_revoke(struct call *call)

@@ -13,4 +13,12 @@ call_step api_campaign, api_proclaim, api_resign, api_leader, api_observe;     /
 call_step api_lock, api_unlock;
 call_step api_members, api_status, api_nothing, api_authenticate; /* cluster.c */
 
+/* For the handlers under /v1/, too. A user with a prefix needs a read before the first two. */
+enum api_failure api_lease_access(struct call *call); /* may the user use all keys of its lease? */
+void api_revoke_then(struct call *call, call_step *next);
+/* Each of these two returns false if it has ended the call. */
+bool api_contest_begin(struct call *call, ProtobufCBinaryData name);
+bool api_contest_watch(struct call *call); /* from now on; it can fail only the first time */
+call_step api_contest_leave;
+
 #endif

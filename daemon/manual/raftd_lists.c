@@ -67,29 +67,34 @@ static void path_cb(void *arg, const char *path, const char *help)
     roff_put_text(arg, help);
 }
 
-static int put_paths(const char *word, struct buf *out)
+static int put_each(void (*each)(http_path_cb *cb, void *arg), const char *word, struct buf *out)
 {
     buf_put_str(out, ".Bl -tag -width Ds\n");
-    http_each_path(path_cb, out);
+    each(path_cb, out);
     buf_put_str(out, ".El\n");
     return *word ? -1 : 0;
+}
+
+static int put_paths(const char *word, struct buf *out)
+{
+    return put_each(http_each_path, word, out);
 }
 
 static int put_methods(const char *word, struct buf *out)
 {
-    buf_put_str(out, ".Bl -tag -width Ds\n");
-    api_each_method(path_cb, out);
-    buf_put_str(out, ".El\n");
-    return *word ? -1 : 0;
+    return put_each(api_each_method, word, out);
+}
+
+static int put_routes(const char *word, struct buf *out)
+{
+    return put_each(api_each_route, word, out);
 }
 
 int main(int argc, char **argv)
 {
-    static const struct template_list lists[] = {{"options", put_options},
-                                                 {"metrics", put_metrics},
-                                                 {"paths", put_paths},
-                                                 {"methods", put_methods},
-                                                 {0}};
+    static const struct template_list lists[] = {{"options", put_options}, {"metrics", put_metrics},
+                                                 {"routes", put_routes},   {"paths", put_paths},
+                                                 {"methods", put_methods}, {0}};
 
     return template_main(argc, argv, lists);
 }

@@ -55,17 +55,6 @@ bool lock_admits(const struct state *state, const struct admin_request *r, char 
     return false;
 }
 
-bool lock_watch(struct watch **watch, const struct state *state, const struct blob *name,
-                uint64_t token)
-{
-    struct contest c;
-
-    lock_init(&c, name, 0);
-    watch_close(*watch);
-    *watch = contest_watch(&c, state, token);
-    return *watch != NULL;
-}
-
 /* ---- For clients ---- */
 
 void lock_put_fields(struct jw *j, const struct blob *name, const struct state_kv *holder)

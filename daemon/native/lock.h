@@ -21,10 +21,6 @@ bool lock_has_contestant(const struct state *state, const struct blob *name, uin
  * A state that lags may say no wrongly. The transaction checks a yes again. */
 bool lock_admits(const struct state *state, const struct admin_request *r, char *why,
                  size_t why_size);
-/* Replaces the watch, which may be NULL, by one from the present state on. False: too many are
- * open, which is possible only the first time. */
-bool lock_watch(struct watch **watch, const struct state *state, const struct blob *name,
-                uint64_t token);
 
 void lock_put_fields(struct jw *j, const struct blob *name, const struct state_kv *holder);
 void lock_report(struct buf *out, const struct blob *name, const struct state_kv *holder);

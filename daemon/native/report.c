@@ -126,6 +126,18 @@ void report_leases(struct buf *out, const struct state *state, const struct peer
     jw_object_end(&j);
 }
 
+uint32_t report_leases_from(const struct state *state, uint64_t first,
+                            uint64_t ids[PEER_LEASES_MAX])
+{
+    const struct state_lease *lease = state_lease_from(state, first);
+    uint32_t count = 0;
+
+    for (; lease && count < PEER_LEASES_MAX; lease = state_lease_from(state, lease->id + 1)) {
+        ids[count++] = lease->id;
+    }
+    return count;
+}
+
 void report_no_lease(uint64_t id, char *text, size_t text_size)
 {
     (void)snprintf(text, text_size,
@@ -226,6 +238,17 @@ static bool list_kv(void *arg, const struct state_kv *kv)
     put_kv(&run->j, kv, run->keys_only);
     run->too_large = run->j.out->size - run->begin > REPORT_JSON_MAX;
     return !run->too_large;
+}
+
+struct report_listed report_listed_of(const struct blob *prefix, const struct blob *from,
+                                      uint64_t limit, bool keys_only)
+{
+    return (struct report_listed){.prefix = prefix ? prefix->data : NULL,
+                                  .prefix_size = prefix ? prefix->size : 0,
+                                  .from = from ? from->data : NULL,
+                                  .from_size = from ? from->size : 0,
+                                  .limit = limit,
+                                  .keys_only = keys_only};
 }
 
 int report_list(struct buf *out, const struct state *state, const struct report_listed *listed)

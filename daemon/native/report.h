@@ -26,6 +26,8 @@ struct report_listed {  /* the keys to list */
     uint64_t limit; /* 0: no limit */
     bool keys_only; /* sizes instead of values */
 };
+struct report_listed report_listed_of(const struct blob *prefix, const struct blob *from,
+                                      uint64_t limit, bool keys_only);
 /* 0, or -RD_ETOO_LARGE if the result is longer than REPORT_JSON_MAX; then nothing is appended. */
 int report_list(struct buf *out, const struct state *state, const struct report_listed *listed);
 
@@ -36,6 +38,9 @@ void report_revoked(struct buf *out, uint64_t lease, const struct state_result *
 void report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease);
 void report_leases(struct buf *out, const struct state *state, const struct peer_lease *leases,
                    uint32_t count);
+/* The ids for one page of that list. Returns their count. */
+uint32_t report_leases_from(const struct state *state, uint64_t first,
+                            uint64_t ids[PEER_LEASES_MAX]);
 void report_no_lease(uint64_t id, char *text, size_t text_size);
 
 void report_watching(struct buf *out, const char *cluster, uint64_t revision); /* its first reply */

@@ -97,6 +97,14 @@ const char *request_check_contestant(const struct admin_request *r)
 
 /* ---- Transactions ---- */
 
+struct span request_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX])
+{
+    const struct span one = {.key = key ? key->data : NULL,
+                             .key_size = key ? (uint16_t)key->size : 0};
+
+    return is_prefix ? span_of_prefix(one.key, one.key_size, end) : one;
+}
+
 struct state_op request_grant(const struct admin_request *r)
 {
     return (struct state_op){.type = STATE_OP_GRANT, .lease = r->lease, .ttl_s = r->ttl_ms / 1000};

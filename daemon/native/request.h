@@ -19,6 +19,8 @@ const char *request_check_write(const struct admin_request *r); /* a put, with o
 const char *request_check_name(const struct admin_request *r);  /* `key` names a lock */
 const char *request_check_contestant(const struct admin_request *r); /* and it has a lease */
 
+/* One key, or all with a prefix, which may be NULL. The span borrows `key` and `end`. */
+struct span request_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX]);
 struct state_op request_grant(const struct admin_request *r); /* of its `lease` and `ttl_ms` */
 /* The transaction of put and del: the conditions, a grant if a put has a TTL, then one operation.
  * The state is used only with a lock, and lock_admits() the request in it. Replaces what is in

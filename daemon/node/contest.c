@@ -50,26 +50,29 @@ void contest_entered(struct contest *c, const struct state_answer *found)
     c->own.fence = answer_key(found, 0).create_revision;
 }
 
-struct blob *contest_leave(const struct contest *c)
+static struct blob *delete_if(const struct contest *c, const struct contest_key *key,
+                              enum state_compare_type type, uint64_t number)
 {
     const struct state_op delete = own_op(c, STATE_OP_DELETE);
-    const struct state_compare is_unchanged = {.type = STATE_COMPARE_MOD_REVISION,
-                                               .key = c->own.bytes,
-                                               .key_size = c->own.size,
-                                               .number = c->own.fence};
+    const struct state_compare compare = {
+        .type = type, .key = key->bytes, .key_size = key->size, .number = number};
 
-    return state_txn_of(&is_unchanged, &delete);
+    return state_txn_of(&compare, &delete);
+}
+
+struct blob *contest_leave(const struct contest *c)
+{
+    return delete_if(c, &c->own, STATE_COMPARE_MOD_REVISION, c->own.fence);
 }
 
 struct blob *contest_give_up(const struct contest *c)
 {
-    const struct state_op delete = own_op(c, STATE_OP_DELETE);
-    const struct state_compare still_waits = {.type = STATE_COMPARE_CREATE_REVISION,
-                                              .key = c->ahead.bytes,
-                                              .key_size = c->ahead.size,
-                                              .number = c->ahead.fence};
+    return delete_if(c, &c->ahead, STATE_COMPARE_CREATE_REVISION, c->ahead.fence);
+}
 
-    return state_txn_of(&still_waits, &delete);
+struct blob *contest_resign(const struct contest *c)
+{
+    return delete_if(c, &c->own, STATE_COMPARE_LEASE, c->lease);
 }
 
 /* ---- The contestants among the keys of a name ---- */

@@ -46,6 +46,7 @@ struct blob *contest_leave(const struct contest *c);
 /* After CONTEST_WAITS: deletes the key, whichever attempt has put it, if the key ahead still exists.
  * So it never ends the time of a holder. After -RD_ECONFLICT, look again. */
 struct blob *contest_give_up(const struct contest *c);
+struct blob *contest_resign(const struct contest *c); /* deletes the key if it has the lease */
 /* False: its key does not exist, or does not have its lease. */
 bool contest_own_key(const struct contest *c, const struct state *state, struct state_kv *out);
 

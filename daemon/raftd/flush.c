@@ -239,6 +239,9 @@ mono_ms server_flush_due(const struct server *s)
     if (s->flush_wanted > node_flushed_to(s->node)) {
         return s->now;
     }
+    if (s->has_resumers) {
+        return UINT64_MAX;
+    }
     if (waits_for_readers(s)) { /* a reader that ends causes a turn */
         return s->disk_low ? s->now + FLUSH_EVERY_MS : s->flush_at + FLUSH_READERS_MS;
     }
@@ -270,7 +273,7 @@ void server_flush_last(struct server *s)
         (void)poll(&ready, 1, FLUSH_LAST_MS);
     }
     server_flush_take(s);
-    if (store_state_is_idle(s->store) && node_flush_wanted(s->node)) {
+    if (store_state_is_idle(s->store) && server_flush_due(s) != UINT64_MAX) {
         submit(s); /* store_close() waits for it */
     }
 }

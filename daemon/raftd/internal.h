@@ -216,8 +216,9 @@ struct server {
     raft_index flush_snapshot;
     uint32_t flush_format; /* of the flush under way */
 
-    bool ran;      /* server_open() succeeded */
-    bool draining; /* stopping: no new requests are accepted, open ones are finished */
+    bool ran;          /* server_open() succeeded */
+    bool draining;     /* stopping: no new requests are accepted, open ones are finished */
+    bool has_resumers; /* api_has_resumers(), also after the port is closed */
     mono_ms drain_until;
 
     struct server_health health;

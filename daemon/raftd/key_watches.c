@@ -188,13 +188,9 @@ static void cluster_text(const struct server *s, char text[UUID_TEXT_SIZE])
 
 static void begin(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
-    const uint8_t *key = slot->key ? slot->key->data : NULL;
-    uint16_t size = slot->key ? (uint16_t)slot->key->size : 0;
     uint8_t end[STATE_KEY_MAX];
     char cluster[UUID_TEXT_SIZE];
-    const struct watch_wish wish = {.span = slot->watch.is_prefix
-                                                ? span_of_prefix(key, size, end)
-                                                : (struct span){.key = key, .key_size = size},
+    const struct watch_wish wish = {.span = request_span(slot->key, slot->watch.is_prefix, end),
                                     .start = slot->start,
                                     .token = admin_call_get(slot->call)};
 
@@ -214,11 +210,14 @@ static void begin(struct server *s, struct slot *slot, const struct node_answer 
 static void tell_holder(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     const struct state_kv holder = lock_holder(node_state(s->node), slot->key);
+    struct contest observer;
 
     (void)answer;
     slot->watch.is_of_lock = true;
-    if (!lock_watch(&slot->watch.open, node_state(s->node), slot->key,
-                    admin_call_get(slot->call))) {
+    lock_init(&observer, slot->key, 0);
+    watch_close(slot->watch.open);
+    slot->watch.open = contest_watch(&observer, node_state(s->node), admin_call_get(slot->call));
+    if (!slot->watch.open) {
         server_reply_error(s, slot, -RD_ETOO_LARGE, 0, too_many);
     } else if (slot->watch.told != lock_mark(&holder)) {
         slot->watch.told = lock_mark(&holder);

@@ -128,12 +128,8 @@ static void run_get(void *server, struct admin_call *call, struct admin_request 
 
 static void answer_list(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
-    const struct report_listed listed = {.prefix = slot->key ? slot->key->data : NULL,
-                                         .prefix_size = slot->key ? slot->key->size : 0,
-                                         .from = slot->from ? slot->from->data : NULL,
-                                         .from_size = slot->from ? slot->from->size : 0,
-                                         .limit = slot->limit,
-                                         .keys_only = slot->keys_only};
+    const struct report_listed listed =
+        report_listed_of(slot->key, slot->from, slot->limit, slot->keys_only);
 
     (void)answer;
     if (report_list(&s->json, node_state(s->node), &listed)) {

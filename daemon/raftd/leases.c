@@ -139,14 +139,10 @@ static void answer_page(struct server *s, struct slot *slot, const struct node_a
 static void ask_times(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     const struct state *state = node_state(s->node);
-    const struct state_lease *lease = slot->lease ? NULL : state_lease_from(state, slot->start);
     uint64_t ids[PEER_LEASES_MAX] = {slot->lease};
-    uint32_t count = slot->lease != 0;
+    uint32_t count = slot->lease ? 1 : report_leases_from(state, slot->start, ids);
 
     (void)answer;
-    for (; lease && count < PEER_LEASES_MAX; lease = state_lease_from(state, lease->id + 1)) {
-        ids[count++] = lease->id;
-    }
     if (count == 0) {
         report_leases(&s->json, state, NULL, 0);
         server_reply(s, slot, &s->json);

@@ -143,8 +143,10 @@ static int turn(struct server *s)
     }
     server_key_watches_turn(s); /* 5 */
     api_turn(s->api);
+    s->has_resumers = api_has_resumers(s->api);
     if (server_flush_turn(s)) {
         server_key_watches_tell(s);
+        api_flushing(s->api);
     }
     server_backups_turn(s);
     server_certs_turn(s);

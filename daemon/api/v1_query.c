@@ -1,0 +1,156 @@
+#include "api/v1_query.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/units.h"
+
+/* ---- Kinds of values ---- */
+
+static int read_number(const char *text, void *field)
+{
+    return units_parse_number(text, 0, INT64_MAX, field);
+}
+
+static int read_lease(const char *text, void *field)
+{
+    return units_parse_hex_id(text, field);
+}
+
+static int read_wait(const char *text, void *field)
+{
+    return units_parse_duration(text, field) || *(uint64_t *)field > STATE_TTL_MAX_S * 1000;
+}
+
+static int read_ttl(const char *text, void *field)
+{
+    return read_wait(text, field) || *(uint64_t *)field == 0;
+}
+
+static int read_flag(const char *text, void *field)
+{
+    return units_parse_yes_no(text[0] ? text : "yes", field);
+}
+
+#define BYTES NULL, NULL
+#define NUMBER read_number, "a number"
+#define LEASE read_lease, "the hexadecimal id of a lease"
+#define FLAG read_flag, "yes or no"
+#define AT(field) offsetof(struct call_v1, field)
+
+static const struct parameter {
+    const char *name;
+    int (*read)(const char *text, void *field); /* not 0: the text is wrong. NULL: it is a blob */
+    const char *expected;
+    size_t field, given; /* given: a bool that is set, too; 0: none */
+} parameters[V1_PARAMETERS] = {
+    [V1_KEY] = {"key", BYTES, AT(request.key), 0},
+    [V1_PREFIX] = {"prefix", BYTES, AT(request.key), AT(request.prefix)},
+    [V1_FROM] = {"from", BYTES, AT(request.from), 0},
+    [V1_LOCK] = {"lock", BYTES, AT(request.lock), 0},
+    [V1_LIMIT] = {"limit", NUMBER, AT(request.limit), 0},
+    [V1_IF_REVISION] = {"if_revision", NUMBER, AT(request.if_revision),
+                        AT(request.if_revision_set)},
+    [V1_FENCE] = {"fence", NUMBER, AT(request.fence), AT(request.fence_set)},
+    [V1_AFTER] = {"after", NUMBER, AT(request.after), AT(request.after_set)},
+    [V1_LEASE] = {"lease", LEASE, AT(request.lease), 0},
+    [V1_AFTER_LEASE] = {"after", LEASE, AT(request.lease), 0},
+    [V1_TTL] = {"ttl", read_ttl, "a time above 0 with a unit, as in 30s", AT(request.ttl_ms), 0},
+    [V1_WAIT] = {"wait", read_wait, "a time with a unit, as in 30s", AT(wait_ms), 0},
+    [V1_STALE] = {"stale", FLAG, AT(request.stale), 0},
+    [V1_KEYS_ONLY] = {"keys_only", FLAG, AT(request.keys_only), 0},
+    [V1_RAW] = {"raw", FLAG, AT(is_raw), 0},
+    [V1_WATCH] = {"watch", FLAG, AT(is_watch), 0},
+};
+
+/* ---- One parameter ---- */
+
+int v1_query_refuse(struct call_v1 *out, int code, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(out->why, sizeof out->why, format, args);
+    va_end(args);
+    return code;
+}
+
+int v1_query_take(enum v1_parameter parameter, struct buf *text, struct call_v1 *out)
+{
+    const struct parameter *p = &parameters[parameter];
+    void *field = (char *)out + p->field;
+
+    if (text->size > STATE_KEY_MAX) {
+        return v1_query_refuse(out, -RD_ETOO_LARGE, "%s has %zu bytes, the limit is %d", p->name,
+                               text->size, STATE_KEY_MAX);
+    }
+    if (!p->read) {
+        *(struct blob **)field = blob_copy(text->data, text->size);
+    } else if (strlen(buf_str(text)) != text->size || p->read(buf_str(text), field)) {
+        return v1_query_refuse(out, -RD_EINVALID, "%s: '%.40s' is not %s", p->name, buf_str(text),
+                               p->expected);
+    }
+    if (p->given) {
+        *(bool *)((char *)out + p->given) = true;
+    }
+    return 0;
+}
+
+/* ---- The query ---- */
+
+static int refuse_unknown(const char *name, unsigned allowed, struct call_v1 *out)
+{
+    struct buf names = BUF_INIT;
+
+    for (enum v1_parameter p = 0; p < V1_PARAMETERS; p++) {
+        if (allowed & 1U << p) {
+            buf_printf(&names, "%s%s", names.size ? ", " : "", parameters[p].name);
+        }
+    }
+    int code =
+        v1_query_refuse(out, -RD_EINVALID, "there is no parameter '%.40s'; this request takes %s",
+                        name, allowed ? buf_str(&names) : "none");
+    buf_done(&names);
+    return code;
+}
+
+static int take_named(const char *name, struct buf *value, unsigned allowed, unsigned *seen,
+                      struct call_v1 *out)
+{
+    static const enum v1_parameter rivals[][2] = {{V1_KEY, V1_PREFIX}, {V1_TTL, V1_LEASE}};
+    enum v1_parameter p = 0;
+
+    while (p < V1_PARAMETERS && !(allowed & 1U << p && strcmp(parameters[p].name, name) == 0)) {
+        p++;
+    }
+    if (p == V1_PARAMETERS) {
+        return refuse_unknown(name, allowed, out);
+    }
+    if (*seen & 1U << p) {
+        return v1_query_refuse(out, -RD_EINVALID, "%s is given twice", name);
+    }
+    *seen |= 1U << p;
+    for (size_t i = 0; i < sizeof rivals / sizeof *rivals; i++) {
+        if (*seen & 1U << rivals[i][0] && *seen & 1U << rivals[i][1]) {
+            return v1_query_refuse(out, -RD_EINVALID, "give %s or %s, but not both",
+                                   parameters[rivals[i][0]].name, parameters[rivals[i][1]].name);
+        }
+    }
+    return v1_query_take(p, value, out);
+}
+
+int v1_query_read(const char *query, unsigned allowed, struct call_v1 *out)
+{
+    struct buf name = BUF_INIT, value = BUF_INIT;
+    unsigned seen = 0;
+    int code = 0;
+
+    while (code == 0 && http_query_next(&query, &name, &value)) {
+        code = take_named(buf_str(&name), &value, allowed, &seen, out);
+    }
+    buf_done(&name);
+    buf_done(&value);
+    return code;
+}

@@ -1,0 +1,35 @@
+/* v1_query.h - reads the parameters of a path under /v1/. For this directory only.
+ *
+ * Each function returns 0, or -RD_EINVALID or -RD_ETOO_LARGE with the reason in `out->why`. */
+#ifndef RAFTD_API_V1_QUERY_H
+#define RAFTD_API_V1_QUERY_H
+
+#include "api/call.h"
+
+enum v1_parameter {
+    V1_KEY,
+    V1_PREFIX,
+    V1_FROM,
+    V1_LOCK,
+    V1_LIMIT,
+    V1_IF_REVISION,
+    V1_FENCE,
+    V1_AFTER,
+    V1_LEASE,
+    V1_AFTER_LEASE,
+    V1_TTL,
+    V1_WAIT,
+    V1_STALE,
+    V1_KEYS_ONLY,
+    V1_RAW,
+    V1_WATCH,
+    V1_PARAMETERS,
+};
+
+int v1_query_take(enum v1_parameter parameter, struct buf *text, struct call_v1 *out);
+/* `allowed` has a bit for each parameter. Another one is refused: it may be a misspelt condition. */
+int v1_query_read(const char *query, unsigned allowed, struct call_v1 *out);
+int v1_query_refuse(struct call_v1 *out, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+#endif
