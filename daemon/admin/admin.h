@@ -99,6 +99,8 @@ size_t admin_call_unsent(const struct admin_call *call);
 /* The number of the call's connection. It is never used again. */
 uint64_t admin_call_client(const struct admin_call *call);
 
+bool admin_call_may(const struct admin_call *call, enum admin_permission permission);
+
 /* From now on this client reports when it stops acting on a claim. */
 void admin_call_hold(struct admin_call *call);
 bool admin_call_is_holders(const struct admin_call *call); /* was that called for it? */

@@ -63,6 +63,11 @@ void admin_call_hold(struct admin_call *call)
     call->conn->holds = true;
 }
 
+bool admin_call_may(const struct admin_call *call, enum admin_permission permission)
+{
+    return credentials_allow(&call->conn->who, &call->conn->admin->policy, permission);
+}
+
 bool admin_call_is_holders(const struct admin_call *call)
 {
     return call->conn->holds;

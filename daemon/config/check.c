@@ -51,6 +51,15 @@ static void fill_name(struct load *l)
     buf_done(&ignored);
 }
 
+static void fill_show_locks(struct load *l)
+{
+    struct config *c = &l->config;
+
+    if (!l->options[row("http", "show_locks")].given) {
+        c->http_show_locks = !c->api_users[0] && !c->api_client_ca[0];
+    }
+}
+
 /* A follower must be able to miss one or two heartbeats without an election. */
 static void check_timing(struct load *l)
 {
@@ -392,6 +401,7 @@ void load_check(struct load *l)
     }
     check_id(l);
     fill_name(l);
+    fill_show_locks(l);
     fill_advertise(l);
     check_timing(l);
     check_members(l);

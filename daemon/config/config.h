@@ -50,6 +50,7 @@ struct config {
     /* [http] */
     struct config_addresses http_listen;
     uint64_t http_max_watchers;
+    bool http_show_locks;
     bool http_https; /* on TCP addresses; needs [tls] */
     /* [api] */
     struct config_addresses api_listen;

@@ -116,6 +116,10 @@ const struct option option_table[OPTIONS] = {
      "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls]. Unix sockets "
      "stay plain. Clients must trust an authority in tls.ca, and show no certificate.",
      0, 0, FIELD(http_https), OPTION_YES_NO, 0},
+    {"http", "show_locks", "",
+     "yes: the page and the overview show the names and values of locks to every HTTP client and "
+     "local user. Default: yes, unless [api] has users or client_ca.",
+     0, 0, FIELD(http_show_locks), OPTION_YES_NO, 0},
 
     {"api", "listen", "",
      "Address and port for applications that speak etcd's v3 JSON protocol, such as LavinMQ and "

@@ -46,7 +46,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 36 };
+enum { OPTIONS = 37 };
 extern const struct option option_table[OPTIONS];
 
 /* Does the user mean this name? Case does not matter, and '-' or a blank stands for '_'. */

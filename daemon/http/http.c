@@ -20,7 +20,7 @@ static void on_gone(void *owner)
 {
     struct http_call *call = owner;
 
-    if (call->is_watcher) {
+    if (call->is_watcher || call->is_viewer) {
         call_gone(call);
     }
 }
@@ -47,6 +47,7 @@ int http_open(struct event_base *base, const struct http_config *config, const s
     TAILQ_INIT(&h->asked);
     TAILQ_INIT(&h->waiting);
     TAILQ_INIT(&h->streams);
+    TAILQ_INIT(&h->viewers.calls);
     int code = http_server_open(base, &server, &h->server);
     if (code) {
         mem_free(h);
@@ -75,6 +76,7 @@ void http_close(struct http *h)
     cut_all(&h->asked);
     cut_all(&h->waiting);
     cut_all(&h->streams);
+    cut_all(&h->viewers.calls);
     http_server_close(h->server);
     buf_done(&h->body);
     mem_free(h);

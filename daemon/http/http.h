@@ -7,6 +7,8 @@
  * Limits:    those of server.h. A request has no body. At most `max_watchers` requests wait or
  *            stream; another one gets 503. A client that leaves HTTP_UNREAD_MAX bytes of a stream
  *            unread is disconnected.
+ *            Viewers (streams of the overview) are counted apart: at most HTTP_VIEWERS_MAX, and
+ *            at most `max_watchers`. A slow viewer misses overviews.
  * Ownership: a call exists from http_ops.status or .members until http_answer(). */
 #ifndef RAFTD_HTTP_HTTP_H
 #define RAFTD_HTTP_HTTP_H
@@ -18,8 +20,12 @@ struct http_call; /* one request that is answered later */
 
 enum {
     HTTP_CONNECTIONS_SPARE = 256, /* in addition to max_watchers */
-    HTTP_IDLE_MS = 75000,         /* from an answer to the next whole request */
-    HTTP_WAIT_MAX_MS = 600000,    /* the longest ?wait= */
+    HTTP_VIEWERS_MAX = HTTP_CONNECTIONS_SPARE / 2,
+    HTTP_VIEW_MS = 1000,       /* between two overviews, if nothing changes */
+    HTTP_VIEW_MIN_MS = 50,     /* the same, if much changes */
+    HTTP_VIEW_BEAT_MS = 250,   /* the page relies on it to notice a node that hangs */
+    HTTP_IDLE_MS = 75000,      /* from an answer to the next whole request */
+    HTTP_WAIT_MAX_MS = 600000, /* the longest ?wait= */
 };
 
 struct http_state { /* what this node knows of the leader now */
@@ -40,6 +46,9 @@ struct http_ops {
     /* One line that says what this node is. `claim`: with its claim to lead, if it has one. */
     void (*put_health)(void *server, bool claim, struct buf *out);
     void (*put_metrics)(void *server, struct buf *out);
+    void (*put_overview)(void *server, struct buf *out);
+    void (*put_history)(void *server, struct buf *out);
+    uint64_t (*overview_mark)(void *server); /* changes with leader, verdict and links */
     /* http_answer() answers it, once, now or later. */
     void (*status)(void *server, struct http_call *call);
     void (*members)(void *server, struct http_call *call);

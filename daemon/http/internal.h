@@ -15,7 +15,8 @@ struct http_call {
     struct http *http;
     struct http_request *request;
     bool is_watcher; /* waits or streams, and counts for max_watchers */
-    bool is_gone;    /* a watcher that the next turn frees */
+    bool is_viewer;  /* streams the overview */
+    bool is_gone;    /* a watcher or viewer that the next turn frees */
     bool is_ndjson;  /* a stream: lines instead of events */
     uint64_t etag;   /* waiting: the client has this state; streams: the last one sent */
     mono_ms until;   /* when waiting ends */
@@ -31,6 +32,13 @@ struct http {
     struct http_calls asked;   /* http_answer() will answer them */
     struct http_calls waiting; /* waiting for a change of the state */
     struct http_calls streams;
+    struct {
+        struct http_calls calls;
+        uint32_t count;
+        uint64_t mark;   /* as of the last overview */
+        mono_ms look_at; /* the mark is not compared before this time */
+        mono_ms beat_at, overview_at;
+    } viewers;
     uint32_t watchers;
     uint32_t gone; /* number of calls with is_gone */
     mono_ms beat_at;
@@ -59,6 +67,7 @@ void call_gone(struct http_call *call);
 /* watchers.c: requests that wait for a change, and streams. These functions take over the call. */
 void watchers_wait(struct http_call *call, uint64_t etag, uint64_t wait_ms);
 void watchers_stream(struct http_call *call, bool is_ndjson, const struct http_state *state);
+void watchers_view(struct http_call *call, bool is_ndjson);
 void watchers_turn(struct http *h);
 mono_ms watchers_due(const struct http *h);
 

@@ -9,6 +9,7 @@
 static void call_free(struct http_call *call)
 {
     call->http->watchers -= call->is_watcher;
+    call->http->viewers.count -= call->is_viewer;
     mem_free(call);
 }
 

@@ -2,8 +2,6 @@
 #include "base/units.h"
 #include "http/internal.h"
 
-#include <event2/http.h>
-#include <event2/keyvalq_struct.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,59 +16,6 @@ struct http_route {
     void (*run)(struct http_call *call, const struct http_state *state);
     const char *help; /* sentences for the manual */
 };
-
-/* ---- Requests: headers, and the query after the '?' ---- */
-
-/* Does the Accept header list this media type, and not with q=0? */
-static bool accepts(const struct http_call *call, const char *type)
-{
-    const char *accept = http_header(call->request, "Accept");
-    size_t size = strlen(type);
-
-    for (const char *p = accept ? accept : ""; *p; p += strcspn(p, ","), p += *p == ',') {
-        p += strspn(p, " \t");
-        if (strncasecmp(p, type, size) == 0 && strchr(",; \t", p[size])) {
-            size_t length = strcspn(p, ",");
-            return !(length >= 4 && memcmp(p + length - 4, ";q=0", 4) == 0);
-        }
-    }
-    return false;
-}
-
-struct query {
-    struct evkeyvalq pairs;
-};
-
-static bool query_open(const struct http_call *call, struct query *q)
-{
-    TAILQ_INIT(&q->pairs);
-    return evhttp_parse_query_str(http_query(call->request), &q->pairs) == 0;
-}
-
-static const char *query_get(const struct query *q, const char *name)
-{
-    return evhttp_find_header(&q->pairs, name);
-}
-
-static void query_close(struct query *q)
-{
-    evhttp_clear_headers(&q->pairs);
-}
-
-/* Does the query have this word without a value? libevent's parser does not accept that. */
-static bool has_word(const char *query, const char *word)
-{
-    size_t size = strlen(word);
-
-    while (*query) {
-        size_t length = strcspn(query, "&");
-        if (length == size && memcmp(query, word, size) == 0) {
-            return true;
-        }
-        query += length + (query[length] == '&');
-    }
-    return false;
-}
 
 /* ---- Answers ---- */
 
@@ -109,7 +54,7 @@ static void run_livez(struct http_call *call, const struct http_state *state)
 static void run_readyz(struct http_call *call, const struct http_state *state)
 {
     struct http *h = call->http;
-    bool verbose = has_word(http_query(call->request), "verbose");
+    bool verbose = http_query_has(call->request, "verbose");
 
     h->body.size = 0;
     h->ops.put_ready(h->ops.server, verbose, &h->body);
@@ -179,25 +124,35 @@ struct wish {      /* of a request to /v1/leader */
     uint64_t wait_ms;
 };
 
-/* NULL, or what is wrong with the request. */
+/* These two return NULL, or what is wrong with the request. */
+static const char *parse_wait(const char *text, uint64_t *ms)
+{
+    if (units_parse_duration(text, ms)) {
+        return "wait: a time with a unit, as in wait=30s or wait=500ms";
+    }
+    return *ms > HTTP_WAIT_MAX_MS ? "wait: at most 10m; then ask again" : NULL;
+}
+
 static const char *parse_wish(const struct http_call *call, uint64_t etag, struct wish *out)
 {
-    struct query q;
+    const char *tags = http_header(call->request, "If-None-Match");
+    const char *rest = http_query(call->request);
     const char *wrong = NULL;
+    struct buf name = BUF_INIT;
+    struct buf value = BUF_INIT;
 
-    if (!query_open(call, &q)) {
-        return "the query is invalid: write name=value, with & between them";
+    out->is_known = tags && has_etag(tags, etag);
+    for (const char *pair = rest; !wrong && http_query_next(&rest, &name, &value); pair = rest) {
+        if (name.size == 0 || !memchr(pair, '=', (size_t)(rest - pair))) {
+            wrong = "the query is invalid: write name=value, with & between them";
+        } else if (strcasecmp(buf_str(&name), "after") == 0) {
+            out->is_known = has_etag(buf_str(&value), etag);
+        } else if (strcasecmp(buf_str(&name), "wait") == 0) {
+            wrong = parse_wait(buf_str(&value), &out->wait_ms);
+        }
     }
-    const char *after = query_get(&q, "after");
-    after = after ? after : http_header(call->request, "If-None-Match");
-    const char *wait = query_get(&q, "wait");
-    out->is_known = after && has_etag(after, etag);
-    if (wait && units_parse_duration(wait, &out->wait_ms)) {
-        wrong = "wait: a time with a unit, as in wait=30s or wait=500ms";
-    } else if (out->wait_ms > HTTP_WAIT_MAX_MS) {
-        wrong = "wait: at most 10m; then ask again";
-    }
-    query_close(&q);
+    buf_done(&name);
+    buf_done(&value);
     return wrong;
 }
 
@@ -219,7 +174,35 @@ static void run_leader(struct http_call *call, const struct http_state *state)
 
 static void run_watch(struct http_call *call, const struct http_state *state)
 {
-    watchers_stream(call, accepts(call, HTTP_TYPE_NDJSON), state);
+    bool is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
+
+    if (http_query_has(call->request, "overview")) {
+        watchers_view(call, is_ndjson);
+    } else {
+        watchers_stream(call, is_ndjson, state);
+    }
+}
+
+static void answer_json(struct http_call *call, void (*put)(void *server, struct buf *out))
+{
+    struct http *h = call->http;
+
+    h->body.size = 0;
+    put(h->ops.server, &h->body);
+    buf_put_u8(&h->body, '\n');
+    reply_send(call, &(struct http_reply){.code = 200, .type = HTTP_TYPE_JSON, .body = &h->body});
+}
+
+static void run_overview(struct http_call *call, const struct http_state *state)
+{
+    (void)state;
+    answer_json(call, call->http->ops.put_overview);
+}
+
+static void run_history(struct http_call *call, const struct http_state *state)
+{
+    (void)state;
+    answer_json(call, call->http->ops.put_history);
 }
 
 static void ask(struct http_call *call, void (*op)(void *server, struct http_call *call))
@@ -290,11 +273,16 @@ static const struct http_route routes[] = {
      "until the state differs from that of ETAG, and answers 304 if the time ends first."},
     {"/v1/watch", run_watch,
      "The same now and at each change, as Server-Sent Events, with a heartbeat three times per "
-     "lease; lines of JSON with `Accept: application/x-ndjson`. 503 above max_watchers."},
+     "lease; lines of JSON with `Accept: application/x-ndjson`. 503 above max_watchers. With "
+     "`?overview` it sends /v1/overview instead, at least once a second."},
     {"/v1/status", run_status,
      "What `raftctl status --json` shows."},
     {"/v1/members", run_members,
      "What `raftctl members --json` shows."},
+    {"/v1/overview", run_overview,
+     "What the page and `raftctl top` show, as JSON. It never has a claim."},
+    {"/v1/history", run_history,
+     "The last changes of leadership that this node saw, with their reasons, as JSON."},
     {"/metrics", run_metrics,
      "Metrics as text for Prometheus, listed below."},
 };

@@ -1,4 +1,4 @@
-/* Clients that watch the state: requests that wait for a change, and streams. */
+/* Clients that watch the state: requests that wait for a change, streams, and viewers. */
 #include "http/internal.h"
 
 #include <inttypes.h>
@@ -101,23 +101,34 @@ static void put_beat(struct buf *out, bool is_ndjson)
     buf_put_str(out, is_ndjson ? "{\"event\":\"hb\"}\n" : "event: hb\ndata: {}\n\n");
 }
 
+/* False: the request was answered instead. */
+static bool stream_begin(struct http_call *call, bool is_ndjson, bool (*admits)(struct http_call *))
+{
+    const char *type = is_ndjson ? HTTP_TYPE_NDJSON : TYPE_EVENTS;
+
+    if (!http_wants_body(call->request)) {
+        reply_send(call, &(struct http_reply){.code = 200, .type = type});
+        return false;
+    }
+    if (!admits(call)) {
+        return false;
+    }
+    call->is_ndjson = is_ndjson;
+    http_buffer_little(call->request);
+    http_put_header(call->request, "X-Accel-Buffering", "no"); /* or nginx holds events back */
+    http_stream_begin(call->request, type);
+    return true;
+}
+
 void watchers_stream(struct http_call *call, bool is_ndjson, const struct http_state *state)
 {
     struct http *h = call->http;
 
-    if (!http_wants_body(call->request)) {
-        reply_send(call, &(struct http_reply){.code = 200,
-                                              .type = is_ndjson ? HTTP_TYPE_NDJSON : TYPE_EVENTS});
+    if (!stream_begin(call, is_ndjson, admit)) {
         return;
     }
-    if (!admit(call)) {
-        return;
-    }
-    call->is_ndjson = is_ndjson;
     call->etag = state->etag;
     join(call, &h->streams);
-    http_buffer_little(call->request);
-    http_stream_begin(call->request, is_ndjson ? HTTP_TYPE_NDJSON : TYPE_EVENTS);
     put_state(h, state, is_ndjson);
     stream_put(call, &h->body);
     if (h->beat_at == UINT64_MAX) {
@@ -161,6 +172,97 @@ static void streams_beat(struct http *h)
     h->beat_at = TAILQ_EMPTY(&h->streams) ? UINT64_MAX : h->now + h->config.beat_ms;
 }
 
+/* ---- Viewers ---- */
+
+static bool admit_viewer(struct http_call *call)
+{
+    struct http *h = call->http;
+
+    if (h->viewers.count < HTTP_VIEWERS_MAX && h->viewers.count < h->config.watchers_max) {
+        return true;
+    }
+    h->refused++;
+    reply_error(call, 503, "too_large",
+                "no more streams of the overview are allowed: poll /v1/overview");
+    return false;
+}
+
+static void put_overview(struct http *h, bool is_ndjson)
+{
+    h->body.size = 0;
+    buf_put_str(&h->body, is_ndjson ? "" : "event: overview\ndata: ");
+    h->ops.put_overview(h->ops.server, &h->body);
+    buf_put_str(&h->body, is_ndjson ? "\n" : "\n\n");
+}
+
+static void put_viewers_beat(struct http *h, bool is_ndjson)
+{
+    put_beat(&h->body, is_ndjson);
+}
+
+static void viewers_told(struct http *h)
+{
+    h->viewers.mark = h->ops.overview_mark(h->ops.server);
+    h->viewers.overview_at = h->now + HTTP_VIEW_MS;
+    h->viewers.beat_at = h->now + HTTP_VIEW_BEAT_MS;
+}
+
+void watchers_view(struct http_call *call, bool is_ndjson)
+{
+    struct http *h = call->http;
+
+    if (!stream_begin(call, is_ndjson, admit_viewer)) {
+        return;
+    }
+    call->is_viewer = true;
+    TAILQ_INSERT_TAIL(&h->viewers.calls, call, link);
+    put_overview(h, is_ndjson);
+    http_stream_put(call->request, &h->body);
+    if (h->viewers.count++ == 0) {
+        viewers_told(h);
+    }
+}
+
+/* Each overview replaces the one before, so they do not pile up for a slow client. */
+static void viewers_send(struct http *h, void (*put)(struct http *h, bool is_ndjson))
+{
+    struct http_call *call;
+
+    for (int is_ndjson = 0; is_ndjson <= 1; is_ndjson++) {
+        h->body.size = 0;
+        TAILQ_FOREACH (call, &h->viewers.calls, link) {
+            if (call->is_ndjson != is_ndjson || http_unsent(call->request) > HTTP_SMALL_MAX) {
+                continue;
+            }
+            if (h->body.size == 0) {
+                put(h, is_ndjson);
+            }
+            http_stream_put(call->request, &h->body);
+        }
+    }
+}
+
+static mono_ms viewers_due(const struct http *h)
+{
+    return h->viewers.count ? mono_earlier(h->viewers.beat_at, h->viewers.overview_at) : UINT64_MAX;
+}
+
+static void viewers_turn(struct http *h)
+{
+    if (h->viewers.count == 0 || h->now < mono_earlier(h->viewers.look_at, viewers_due(h))) {
+        return;
+    }
+    h->viewers.look_at = h->now + HTTP_VIEW_MIN_MS;
+    if (h->now >= h->viewers.overview_at ||
+        h->ops.overview_mark(h->ops.server) != h->viewers.mark) {
+        viewers_send(h, put_overview);
+        viewers_told(h);
+    } else if (h->now >= h->viewers.beat_at) {
+        viewers_send(h, put_viewers_beat);
+        h->viewers.beat_at = h->now + HTTP_VIEW_BEAT_MS;
+    }
+}
+
 /* ---- The turn ---- */
 
 static void waiting_turn(struct http *h, const struct http_state *state)
@@ -188,7 +290,9 @@ void watchers_turn(struct http *h)
     if (h->gone) {
         reap(h, &h->waiting);
         reap(h, &h->streams);
+        reap(h, &h->viewers.calls);
     }
+    viewers_turn(h);
     if (h->watchers == 0) {
         h->beat_at = UINT64_MAX;
         return;
@@ -208,7 +312,7 @@ void watchers_turn(struct http *h)
 mono_ms watchers_due(const struct http *h)
 {
     const struct http_call *call;
-    mono_ms due = h->gone ? h->now : h->beat_at;
+    mono_ms due = h->gone ? h->now : mono_earlier(h->beat_at, viewers_due(h));
 
     TAILQ_FOREACH (call, &h->waiting, link) {
         due = call->until < due ? call->until : due;

@@ -80,6 +80,7 @@ struct node {
     mono_ms now;
     mono_ms started;
     uint64_t wall_ms;
+    bool was_paused; /* before this turn */
     mono_ms wake_by; /* when the next turn is due; UINT64_MAX: never */
 
     struct known known;
@@ -103,12 +104,13 @@ struct node {
     struct trim trim;
     struct flush flush;
 
-    struct node_public seen; /* as of the last turn */
-    mono_ms led_at;          /* the last turn in which this node led; 0: none */
-    mono_ms led_since;       /* when it last became the leader */
-    uint64_t hello_mark;     /* hello_mark() as of the last turn */
-    uint64_t targets_mark;   /* targets_mark() as of the last turn */
-    struct raft_view found;  /* what the data directory held when this process began */
+    struct node_public seen;      /* as of the last turn */
+    mono_ms led_at;               /* the last turn in which this node led; 0: none */
+    mono_ms led_since;            /* when it last became the leader */
+    struct chronicle_offer offer; /* the last hand-over that a message showed */
+    uint64_t hello_mark;          /* hello_mark() as of the last turn */
+    uint64_t targets_mark;        /* targets_mark() as of the last turn */
+    struct raft_view found;       /* what the data directory held when this process began */
 };
 
 #endif

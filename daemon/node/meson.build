@@ -12,7 +12,7 @@ node_sources = files(
   # The state
   'incoming.c', 'flush.c', 'apply.c',
   # The turn, and what others see of the node
-  'view.c', 'node.c')
+  'chronicle.c', 'view.c', 'node.c')
 node_lib = static_library('node', node_sources, include_directories: inc, dependencies: libbsd_headers,
   c_args: warnings)
 node = declare_dependency(link_with: node_lib, include_directories: inc, dependencies: [base, raft, state])

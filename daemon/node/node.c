@@ -86,6 +86,15 @@ void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
 
 /* ---- Between the files ---- */
 
+static void note_offer(struct node *n, const struct raft_msg *m)
+{
+    if (m->type == RAFT_MSG_TIMEOUT_NOW && m->term >= n->offer.term) {
+        n->offer = (struct chronicle_offer){.term = m->term, .to = n->config.raft.id};
+    } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term > n->offer.term + 1) {
+        n->offer = (struct chronicle_offer){.term = m->term - 1, .to = m->from};
+    }
+}
+
 static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
 {
     switch (msg->type) {
@@ -93,6 +102,7 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
         if (msg->raft.from == from && !promises_is_late(n, from, msg)) {
             promises_note(n, &msg->raft);
             contact_heard(n, from);
+            note_offer(n, &msg->raft);
             core_step(n, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &msg->raft});
             for (uint32_t i = 0; i < msg->raft.entries_count; i++) {
                 level_note(n, &msg->raft.entries[i]);
@@ -191,6 +201,7 @@ bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms)
         core_step(n, &(struct raft_event){.type = RAFT_EV_PAUSED});
         hand_on(n);
     }
+    n->was_paused = paused;
     return paused;
 }
 
@@ -293,6 +304,16 @@ static bool leads(const struct node_public *p)
     return p->state == NODE_LEADER || p->state == NODE_HANDING_OVER;
 }
 
+static void note_own_offer(struct node *n)
+{
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    if (view.transfer_sent) {
+        n->offer = (struct chronicle_offer){.term = view.term, .to = view.transfer};
+    }
+}
+
 static void note_changes(struct node *n)
 {
     struct node_public now_public;
@@ -304,6 +325,9 @@ static void note_changes(struct node *n)
     node_public_get(n, n->now, &now_public);
     if (leads(&now_public) && !leads(&n->seen)) {
         n->led_since = n->now;
+    }
+    if (now_public.state == NODE_HANDING_OVER) {
+        note_own_offer(n);
     }
     n->out.changed = public_differs(&n->seen, &now_public);
     n->seen = now_public;

@@ -13,6 +13,7 @@
 #ifndef RAFTD_NODE_NODE_H
 #define RAFTD_NODE_NODE_H
 
+#include "node/chronicle.h"
 #include "node/types.h"
 #include "raft/raft.h"
 #include "state/answer.h"
@@ -370,6 +371,9 @@ struct node_public { /* what an application beside raftd needs */
     char reason[NODE_REASON_SIZE]; /* why the node is not healthy; "": it is */
 };
 void node_public_get(const struct node *n, mono_ms now, struct node_public *out);
+
+/* Tells the chronicle what the last turn has shown of the leadership. After each node_end(). */
+void node_witness(const struct node *n, struct chronicle *c);
 
 struct node_member_health {
     raft_id id;

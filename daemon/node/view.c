@@ -213,6 +213,50 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     reason_text(n, &view, out, now, out->reason, sizeof out->reason);
 }
 
+/* Entry 1 has the founders, and the first leader appends entry 2. */
+static bool is_formation(const struct node *n, const struct raft_view *view)
+{
+    return n->found.last == 0 && view->last >= 2 && raft_membership(n->raft)->index == 1 &&
+           self_member(n) && raft_term_at(n->raft, 2) == view->term;
+}
+
+/* The others have had no time to answer a leader that was just elected. */
+static bool lacks_quorum(const struct node *n, const struct raft_view *view)
+{
+    return !n->seen.leader && n->seen.role &&
+           (view->state != RAFT_LEADER || view->leader_committed) &&
+           node_voters_reachable(n, n->now) < membership_quorum(raft_membership(n->raft));
+}
+
+void node_witness(const struct node *n, struct chronicle *c)
+{
+    raft_id subject = chronicle_subject(c, n->now, n->seen.leader);
+    const struct node_peer *peer = known_find(n, subject);
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    const struct chronicle_facts facts = {
+        .now = n->now,
+        .wall_ms = n->wall_ms,
+        .timeout_ms = n->config.raft.election_timeout_ms,
+        .self = n->config.raft.id,
+        .leader = n->seen.leader,
+        .term = view.term,
+        .heard = view.leader_contact,
+        .offer = n->offer,
+        .was_paused = n->was_paused,
+        .is_stopping = n->handover.retiring,
+        .is_removed = n->seen.state == NODE_REMOVED,
+        .has_voted = view.vote && view.term > n->found.term,
+        .is_formation = !subject && is_formation(n, &view),
+        .has_expired = view.state == RAFT_LEADER && !n->seen.leader,
+        .lacks_quorum = lacks_quorum(n, &view),
+        .is_linked = subject == n->config.raft.id || (peer && peer->up),
+        .disk = contact_disk(n, subject),
+    };
+    chronicle_note(c, &facts);
+}
+
 void node_claim_told(struct node *n)
 {
     uint32_t remaining = raft_claim_remaining(n->raft, n->now);

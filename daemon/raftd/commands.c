@@ -2,11 +2,17 @@
 #include "raftd/internal.h"
 
 static const struct admin_command *const tables[] = {
-    server_status_commands,     server_claim_commands,
-    server_membership_commands, server_key_commands,
-    server_lease_commands,      server_lock_commands,
-    server_watch_commands,      server_backup_commands,
-    server_config_commands,     NULL,
+    server_status_commands,
+    server_claim_commands,
+    server_membership_commands,
+    server_key_commands,
+    server_lease_commands,
+    server_lock_commands,
+    server_watch_commands,
+    server_backup_commands,
+    server_config_commands,
+    server_overview_commands,
+    NULL,
 };
 
 static bool holds(void *server, uint64_t client)

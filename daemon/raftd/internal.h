@@ -14,11 +14,13 @@
 #include "http/http.h"
 #include "net/net.h"
 #include "node/node.h"
+#include "raftd/census.h"
 #include "raftd/holders.h"
 #include "raftd/metrics.h"
 #include "raftd/report.h"
 #include "raftd/server.h"
 #include "raftd/stall.h"
+#include "store/memo.h"
 #include "store/store.h"
 
 enum {
@@ -126,7 +128,20 @@ struct slot {                 /* one open request of a client */
 /* Rendered once for all clients that are answered at the same time. Empty in between. */
 struct server_shown {
     struct buf status, members;
-    struct node_public public; /* as `status` has it */
+    struct buf overview, history; /* the overview of clients without rights */
+    struct node_public public;    /* as `status` has it */
+};
+
+struct server_history {
+    struct chronicle chronicle;
+    struct store_memo *file; /* may be NULL */
+    uint64_t saved;          /* chronicle.edits as of the last write */
+};
+
+struct server_census {
+    struct buf json;
+    raft_index index; /* of the state that it shows */
+    mono_ms until;    /* it is reused until then, even if the state changes */
 };
 
 struct server_silence { /* a member does not answer */
@@ -235,6 +250,8 @@ struct server {
     struct buf txn;  /* the transaction being written */
     struct buf json; /* the reply being written */
     struct server_shown shown;
+    struct server_history history;
+    struct server_census censuses[CENSUS_ACCESSES];
 };
 
 /* turn.c: gives the links their first hello and targets, and systemd and the log the node's
@@ -265,6 +282,7 @@ int server_progress(void *server, const struct store_step *step);
 
 /* The commands of the admin socket; each table is in the file that runs it. */
 extern const struct admin_command server_status_commands[];        /* status.c */
+extern const struct admin_command server_overview_commands[];      /* overview.c */
 extern const struct admin_command server_claim_commands[];         /* claims.c */
 extern const struct admin_command server_membership_commands[];    /* membership.c */
 extern const struct admin_command server_key_commands[];           /* keys.c */
@@ -326,10 +344,21 @@ bool server_key_watches_have_work(struct server *s);
  * begins with the flushed revision, so a client can resume only if it knows that one. */
 void server_key_watches_tell(struct server *s);
 
-/* status.c: the node has changed, so `status` and `members` are rendered again. */
+/* status.c: the node has changed, so all of `shown` is rendered again. */
 void server_status_forget(struct server *s);
 void server_web_status(void *server, struct http_call *call);
 void server_web_members(void *server, struct http_call *call);
+
+/* overview.c: as struct http_ops describes them */
+void server_overview_put(void *server, struct buf *out);
+void server_overview_put_history(void *server, struct buf *out);
+uint64_t server_overview_mark(void *server);
+void server_overview_free(struct server *s);
+
+/* history.c: while the store is open */
+void server_history_open(struct server *s);
+void server_history_turn(struct server *s); /* after server_notes_turn() */
+void server_history_close(struct server *s);
 
 /* view.c: plain data for report.h. Strings are borrowed until the node's next turn. */
 void server_view_leader(const struct server *s, const struct node_public *p,
@@ -347,7 +376,7 @@ void server_view_members(const struct server *s, const struct raft_membership *m
 void server_view_steady(struct node_public *p);
 /* Call this with every state that leaves the process: a claim in it counts as told. */
 void server_view_told(struct server *s, const struct node_public *p);
-void server_view_status(struct server *s, struct report_status *out); /* counts its claim as told */
+void server_view_status(struct server *s, struct report_status *out);
 
 /* health.c: logs once when a member stops answering or the quorum is lost, and once when that is
  * over. After each turn. */

@@ -447,6 +447,7 @@ int server_open(struct config *config, const struct server_source *source, struc
         return code;
     }
     s->ran = true;
+    server_history_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     server_introduce(s);
     server_address_review(s);
@@ -505,11 +506,13 @@ void server_close(struct server *s)
             /* the store, which snapshots are read from, is about to be closed */
             node_close_source(s->node);
             server_flush_last(s);
+            server_history_close(s);
         }
         store_close(s->store); /* before the node, because it may be reading the node's batch */
     }
     server_inbox_free(s);
     server_answers_free(s);
+    server_overview_free(s);
     if (s->node) {
         node_free(s->node);
     }

@@ -248,6 +248,62 @@ void report_members(struct buf *out, const struct report_members *m)
     jw_object_end(&j);
 }
 
+/* ---- overview, history ---- */
+
+static void put_changes(struct jw *j, const char *key, const struct chronicle *c, uint32_t most)
+{
+    struct buf reason = BUF_INIT;
+
+    jw_array(j, key);
+    for (uint32_t i = c->count > most ? c->count - most : 0; i < c->count; i++) {
+        const struct chronicle_change *change = chronicle_get(c, i);
+
+        reason.size = 0;
+        chronicle_put_reason(change, &reason);
+        jw_object(j, NULL);
+        jw_u64(j, "at_ms", change->at_ms);
+        jw_u64(j, "term", change->term);
+        put_known(j, "leader", change->leader ? change->leader : REPORT_UNKNOWN);
+        put_known(j, "previous", change->previous ? change->previous : REPORT_UNKNOWN);
+        jw_str(j, "cause", chronicle_word(change));
+        jw_str(j, "reason", buf_str(&reason));
+        put_known(j, "gap_ms", change->gap_ms);
+        jw_object_end(j);
+    }
+    jw_array_end(j);
+    buf_done(&reason);
+}
+
+void report_history(struct buf *out, const struct chronicle *c, uint64_t now_ms)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_u64(&j, "now_ms", now_ms);
+    jw_u64(&j, "since_ms", c->count ? chronicle_get(c, 0)->at_ms : now_ms);
+    put_changes(&j, "changes", c, CHRONICLE_MAX);
+    jw_object_end(&j);
+}
+
+void report_overview(struct buf *out, const struct report_overview *o)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_u64(&j, "now_ms", o->now_ms);
+    buf_put_str(out, ",\"status\":");
+    report_status(out, o->status);
+    put_known(&j, "lease_ms", o->lease_ms);
+    jw_object(&j, "counts");
+    jw_u64(&j, "writes", o->status->revision);
+    jw_u64(&j, "reads", o->reads);
+    jw_object_end(&j);
+    buf_put_u8(out, ',');
+    buf_put(out, o->census->data, o->census->size);
+    put_changes(&j, "history", o->chronicle, REPORT_RECENT_CHANGES);
+    jw_object_end(&j);
+}
+
 /* ---- The leader ---- */
 
 void report_leader(struct buf *out, const struct node_public *p, const struct report_leader *l)

@@ -116,6 +116,19 @@ void report_hold(struct buf *out, const struct node_public *p, raft_id self,
                  const struct uuid *cluster);
 void report_watch(struct buf *out, const struct node_public *p, const struct report_leader *l);
 
+enum { REPORT_RECENT_CHANGES = 20 }; /* of leadership, in the overview */
+
+struct report_overview {
+    const struct report_status *status;
+    uint64_t now_ms;   /* wall clock */
+    uint64_t lease_ms; /* or REPORT_UNKNOWN */
+    uint64_t reads;
+    const struct buf *census; /* census_put() */
+    const struct chronicle *chronicle;
+};
+void report_overview(struct buf *out, const struct report_overview *o);
+void report_history(struct buf *out, const struct chronicle *c, uint64_t now_ms);
+
 struct report_web { /* what /v1/leader has besides */
     struct uuid cluster;
     raft_id self;

@@ -7,14 +7,13 @@ static void answer_status(struct server *s, struct slot *slot, const struct node
     struct server_shown *shown = &s->shown;
 
     (void)answer;
-    if (shown->status.size) {
-        server_view_told(s, &shown->public); /* each client that gets the status gets its claim */
-    } else {
+    if (shown->status.size == 0) {
         struct report_status status;
         server_view_status(s, &status);
         report_status(&shown->status, &status);
         shown->public = status.public;
     }
+    server_view_told(s, &shown->public); /* each client that gets the status gets its claim */
     server_reply(s, slot, &shown->status);
 }
 
@@ -35,6 +34,8 @@ void server_status_forget(struct server *s)
 {
     server_text_reset(&s->shown.status);
     server_text_reset(&s->shown.members);
+    server_text_reset(&s->shown.overview);
+    server_text_reset(&s->shown.history);
 }
 
 /* ---- Admin socket ---- */

@@ -102,6 +102,7 @@ static int take_output(struct server *s, const struct node_out *out)
     server_answer(s, out->answers, out->answers_count);
     server_status_forget(s); /* it is rendered once for all of these answers */
     server_notes_turn(s, out);
+    server_history_turn(s);
     if (out->hello_changed) {
         update_hello(s);
     }

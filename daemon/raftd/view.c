@@ -316,7 +316,6 @@ void server_view_status(struct server *s, struct report_status *out)
         out->http[i] = s->config->http_listen.items[i];
     }
     node_public_get(s->node, s->now, &out->public);
-    server_view_told(s, &out->public);
     server_view_leader(s, &out->public, &out->leader);
     view_raft(s, out);
     view_disk(s, out);

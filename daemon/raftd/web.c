@@ -232,6 +232,7 @@ static void put_metrics(void *server, struct buf *out)
     struct rusage used;
 
     server_view_status(s, &status);
+    server_view_told(s, &status.public);
     (void)getrusage(RUSAGE_SELF, &used);
     struct metrics_view view = {
         .status = &status,
@@ -257,6 +258,9 @@ int server_web_open(struct server *s)
                                  .put_ready = put_ready,
                                  .put_health = put_health,
                                  .put_metrics = put_metrics,
+                                 .put_overview = server_overview_put,
+                                 .put_history = server_overview_put_history,
+                                 .overview_mark = server_overview_mark,
                                  .status = server_web_status,
                                  .members = server_web_members};
     struct http_config config = {.listen_count = c->http_listen.count,

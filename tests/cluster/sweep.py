@@ -37,6 +37,7 @@ KEYS_MAX = 2500
 CLIENTS = 8
 TAIL_ENTRIES = 4
 MAY_FAIL = ("/LOCK", "fallocate(")  # for people to read only, and space that is allocated ahead
+HISTORY = "/log/leaders"  # no reply depends on it; test_overview.py has its faults
 TRIES = 3
 UNMET_SHARE = 0.5  # of the calls of a phase: if more are not reached, the sweep proves too little
 FEW_UNMET = 2  # of a sample, which is too small for a share: a flush may have come before the stop
@@ -554,7 +555,7 @@ class Sweep:
         counts = collections.Counter()
         for thread, kind, words in calls_on(self.bench.output, data):
             lane = lane_of(words, phase.attached)
-            if phase.commits or lane != "log":
+            if (phase.commits or lane != "log") and HISTORY not in words:
                 counts[thread, lane, kind] += 1
                 self.paths.setdefault((name, lane), set()).update(paths_in(words, str(data)))
         self.calm()

@@ -38,6 +38,12 @@ static void op_put(void *server, struct buf *out)
     buf_put_str(out, "{}");
 }
 
+static uint64_t op_mark(void *server)
+{
+    (void)server;
+    return room.etag;
+}
+
 static void op_put_ready(void *server, bool verbose, struct buf *out)
 {
     (void)verbose;
@@ -60,6 +66,9 @@ static void open_room(void)
                                  .put_ready = op_put_ready,
                                  .put_health = op_put_ready,
                                  .put_metrics = op_put,
+                                 .put_overview = op_put,
+                                 .put_history = op_put,
+                                 .overview_mark = op_mark,
                                  .status = op_ask,
                                  .members = op_ask};
 

@@ -53,6 +53,7 @@ static void table_has_the_released_keys(void **state)
                                 "http.listen=127.0.0.1:7480 repeatable\n"
                                 "http.max_watchers=1024\n"
                                 "http.https=no\n"
+                                "http.show_locks=\n"
                                 "api.listen= repeatable\n"
                                 "api.advertise=\n"
                                 "api.https=no\n"

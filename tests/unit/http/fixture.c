@@ -64,6 +64,20 @@ static void op_put_metrics(void *server, struct buf *out)
     buf_put_str(out, "metric 1\n");
 }
 
+static void op_put_overview(void *server, struct buf *out)
+{
+    struct fixture *f = server;
+
+    buf_printf(out, "%*s[%u]", (int)f->leader_size, "", ++f->overviews);
+}
+
+static uint64_t op_mark(void *server)
+{
+    const struct fixture *f = server;
+
+    return f->state.etag;
+}
+
 static void op_ask(void *server, struct http_call *call)
 {
     struct fixture *f = server;
@@ -150,6 +164,9 @@ int fixture_setup(void **state)
                                .put_ready = op_put_ready,
                                .put_health = op_put_health,
                                .put_metrics = op_put_metrics,
+                               .put_overview = op_put_overview,
+                               .put_history = op_put_overview,
+                               .overview_mark = op_mark,
                                .status = op_ask,
                                .members = op_ask};
     fixture_open(f);

@@ -30,7 +30,8 @@ struct fixture {
     struct http_config config;
     struct http_ops ops;
     struct http_state state;            /* what the daemon answers */
-    size_t leader_size;                 /* spaces before LEADER_JSON */
+    size_t leader_size;                 /* spaces before LEADER_JSON and overviews */
+    uint32_t overviews;                 /* number of those that were rendered */
     uint32_t claims;                    /* number of claims that were sent */
     struct http_call *asked[ASKED_MAX]; /* calls for status and members without an answer yet */
     uint32_t asked_count;

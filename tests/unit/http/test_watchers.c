@@ -7,6 +7,7 @@
 #define POLL "GET /v1/leader?after=000000000000abcd&wait=5s HTTP/1.1\r\n\r\n"
 #define WATCH "GET /v1/watch HTTP/1.1\r\n\r\n"
 #define WATCH_LINES "GET /v1/watch HTTP/1.1\r\nAccept: application/x-ndjson\r\n\r\n"
+#define VIEW "GET /v1/watch?overview HTTP/1.1\r\n\r\n"
 #define BEAT "event: hb\ndata: {}\n\n"
 
 static void change(struct fixture *f)
@@ -272,6 +273,66 @@ static void test_a_client_that_has_closed_its_side_has_left(void **state)
     }
 }
 
+static void test_viewers_share_each_overview(void **state)
+{
+    struct fixture *f = *state;
+    struct client a = watcher(f, VIEW);
+    struct client b = watcher(f, VIEW);
+
+    client_until(&a, "event: overview\ndata: [1]\n\n");
+    assert_true(http_due(f->http) <= f->now + HTTP_VIEW_BEAT_MS);
+    f->now += HTTP_VIEW_BEAT_MS;
+    client_until(&a, BEAT);
+    change(f);
+    f->now += HTTP_VIEW_MIN_MS;
+    client_until(&a, "data: [3]\n\n");
+    client_until(&b, "data: [3]\n\n");
+    f->now += HTTP_VIEW_MS;
+    client_until(&b, "data: [4]\n\n");
+    assert_int_equal(f->overviews, 4);
+    assert_int_equal(f->claims, 0);
+    client_close(&a);
+    client_close(&b);
+}
+
+static void test_viewers_have_their_own_limit(void **state)
+{
+    struct fixture *f = *state;
+    struct client viewers[WATCHERS_MAX + 1];
+
+    for (int i = 0; i <= WATCHERS_MAX; i++) {
+        viewers[i] = watcher(f, VIEW);
+        client_until(&viewers[i], i < WATCHERS_MAX ? "event: overview" : "poll /v1/overview");
+    }
+    struct client c = watcher(f, WATCH);
+    client_until(&c, "event: state");
+    client_close(&c);
+    for (int i = 0; i <= WATCHERS_MAX; i++) {
+        client_close(&viewers[i]);
+    }
+    while (f->http->viewers.count > 0) {
+        fixture_turn(f);
+    }
+    c = watcher(f, "GET /v1/watch?overview HTTP/1.1\r\nAccept: application/x-ndjson\r\n\r\n");
+    client_until(&c, "\r\n[5]\n\r\n");
+    client_close(&c);
+}
+
+static void test_a_slow_viewer_misses_overviews(void **state)
+{
+    struct fixture *f = *state;
+    struct client c = watcher(f, VIEW);
+
+    f->leader_size = 1 << 20;
+    for (int i = 0; i < 100; i++) {
+        change(f);
+        f->now += HTTP_VIEW_MIN_MS;
+        fixture_turn(f);
+    }
+    assert_in_range(f->overviews, 2, 20);
+    client_close(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +351,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_stalled_reader, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_client_that_has_closed_its_side_has_left,
                                         fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_viewers_share_each_overview, fixture_setup,
+                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_viewers_have_their_own_limit, fixture_setup,
+                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_a_slow_viewer_misses_overviews, fixture_setup,
+                                        fixture_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -232,8 +232,9 @@ static void test_each_command_checks_its_request(void **state)
          "error invalid: unknown command 'no-such': this raftd knows status, members, leader, "
          "is-leader, hold, release, watch, bootstrap, add-server, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
-         "get, del, list, leases, add-lease, renew-lease, remove-lease, watch-key, backup, "
-         "log-level, reload"},
+         "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
+         "holder, enter-lock, hold-lock, watch-key, watch-holder, backup, "
+         "log-level, reload, overview, history"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
@@ -276,8 +277,8 @@ static void connect_as_another_user(struct process *p)
 
 static bool is_for_every_user(const char *command)
 {
-    static const char *const names[] = {"status", "members", "leader", "is-leader",
-                                        "hold",   "release", "watch"};
+    static const char *const names[] = {"status",    "members", "overview", "history", "leader",
+                                        "is-leader", "hold",    "release",  "watch"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(names[i], command) == 0) {
@@ -312,7 +313,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 29);
+    assert_int_equal(count, 37);
 }
 
 static void test_a_member_is_named(void **state)

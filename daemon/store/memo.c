@@ -1,0 +1,128 @@
+#include "store/memo.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "base/err.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "store/files.h"
+#include "store/worker.h"
+
+#define FILE_FLAGS (O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+
+struct store_memo {
+    struct store_worker worker;
+    struct buf path, content;
+    bool is_writing, hangs;
+    int code; /* of the last write */
+};
+
+static void read_file(const char *path, struct buf *out)
+{
+    int fd = open(path, O_RDONLY | FILE_FLAGS);
+
+    if (fd >= 0) {
+        buf_reserve(out, STORE_MEMO_MAX);
+        ssize_t size = read(fd, out->data + out->size, STORE_MEMO_MAX);
+        out->size += size > 0 ? (size_t)size : 0;
+        (void)close(fd);
+    }
+}
+
+/* Space is allocated first, so that a full disk leaves the old content whole. */
+static int write_file(void *memo, const void *job)
+{
+    const struct store_memo *m = memo;
+    const struct buf *content = job;
+    int fd = open(m->worker.path, O_RDWR | O_CREAT | FILE_FLAGS, 0600);
+
+    if (fd < 0) {
+        return -errno;
+    }
+    int code = -posix_fallocate(fd, 0, STORE_MEMO_MAX);
+    if (code == 0) {
+        ssize_t size = write(fd, content->data, content->size);
+        code = size < 0 ? -errno : (size_t)size < content->size ? -ENOSPC : 0;
+    }
+    (void)close(fd);
+    return code;
+}
+
+static void note_result(struct store_memo *m, int code)
+{
+    if (code && code != m->code) {
+        log_warning("store", "a file cannot be written; raftd continues without it",
+                    LOG_STR("path", (const char *)m->path.data), LOG_ERR(code));
+    }
+    m->code = code;
+}
+
+static void memo_free(struct store_memo *m)
+{
+    buf_done(&m->path);
+    buf_done(&m->content);
+    mem_free(m);
+}
+
+struct store_memo *store_memo_open(const char *data_dir, const char *name, struct buf *found)
+{
+    struct store_memo *m = mem_zalloc(sizeof *m);
+
+    buf_printf(&m->path, "%s/" STORE_ENV_LOG "/%s", data_dir, name);
+    read_file(buf_str(&m->path), found);
+    int code = store_worker_init(&m->worker, "raftd-memo", buf_str(&m->path), write_file, NULL, m);
+    if (code == 0) {
+        code = store_worker_start(&m->worker);
+        if (code == 0) {
+            return m;
+        }
+        store_worker_done(&m->worker);
+    }
+    note_result(m, code);
+    memo_free(m);
+    return NULL;
+}
+
+bool store_memo_is_ready(struct store_memo *m)
+{
+    uint64_t took_us;
+    int code;
+
+    if (m->is_writing && store_worker_take(&m->worker, &code, &took_us)) {
+        m->is_writing = false;
+        note_result(m, code);
+    }
+    return !m->is_writing;
+}
+
+void store_memo_write(struct store_memo *m, const struct buf *content)
+{
+    store_worker_check_free(&m->worker);
+    m->content.size = 0;
+    buf_put(&m->content, content->data, content->size);
+    m->is_writing = true;
+    store_worker_submit(&m->worker, &m->content);
+}
+
+bool store_memo_wait(struct store_memo *m)
+{
+    struct pollfd done = {.fd = m->worker.event_fd, .events = POLLIN};
+
+    if (m->is_writing && !m->hangs) {
+        m->hangs = poll(&done, 1, STORE_MEMO_WAIT_MS) == 0;
+    }
+    return store_memo_is_ready(m);
+}
+
+void store_memo_close(struct store_memo *m)
+{
+    if (!store_memo_wait(m)) {
+        note_result(m, -ETIMEDOUT); /* the thread keeps the memory until the process ends */
+        return;
+    }
+    store_worker_done(&m->worker);
+    memo_free(m);
+}

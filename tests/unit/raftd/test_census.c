@@ -1,0 +1,166 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/mem.h"
+#include "raftd/census.h"
+#include "state/txn.h"
+
+static struct state *s;
+static struct buf json;
+
+static int setup(void **state)
+{
+    (void)state;
+    s = state_new();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    state_free(s);
+    buf_done(&json);
+    return 0;
+}
+
+static void apply(struct state_op op)
+{
+    struct blob *txn = state_txn_of(NULL, &op);
+    struct buf entry = BUF_INIT;
+    struct state_result result;
+
+    state_command_encode(
+        &(struct state_command){.quota = 1 << 30, .txn = txn->data, .txn_size = txn->size}, &entry);
+    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
+    assert_int_equal(result.code, 0);
+    buf_done(&entry);
+    blob_unref(txn);
+}
+
+/* Puts the key, with the lease in hex after it if it ends with a slash. */
+static void put(const char *name, uint64_t lease, const char *value)
+{
+    struct buf key = BUF_INIT;
+
+    buf_put_str(&key, name);
+    if (key.data[key.size - 1] == '/') {
+        buf_printf(&key, "%llx", (unsigned long long)lease);
+    }
+    if (lease && !state_lease(s, lease)) {
+        apply((struct state_op){.type = STATE_OP_GRANT, .lease = lease, .ttl_s = 9});
+    }
+    apply((struct state_op){.type = STATE_OP_PUT,
+                            .key = key.data,
+                            .key_size = (uint16_t)key.size,
+                            .value = (const uint8_t *)value,
+                            .value_size = (uint32_t)strlen(value),
+                            .lease = lease});
+    buf_done(&key);
+}
+
+/* With ' for ". */
+static const char *census(enum census_access access)
+{
+    json.size = 0;
+    assert_true(census_put(&json, s, access) <= 3 * (CENSUS_STEPS_MAX + 2 * CENSUS_ROWS_MAX));
+    for (size_t i = 0; i < json.size; i++) {
+        json.data[i] = json.data[i] == '"' ? '\'' : json.data[i];
+    }
+    return buf_str(&json);
+}
+
+static void test_each_access(void **state)
+{
+    (void)state;
+    put("db/", 0xb0, "first");
+    put("db/", 0xa, "second");
+    assert_string_equal(
+        census(CENSUS_ALL),
+        "'locks':[{'name':'db','value':'first','fence':2,'lease':'b0','ttl_ms':9000,"
+        "'waiting':1}],'locks_count':1,'locks_partial':false,'leases':["
+        "{'lease':'a','ttl_ms':9000,'keys':1},{'lease':'b0','ttl_ms':9000,'keys':1}],"
+        "'leases_count':2");
+    assert_string_equal(
+        census(CENSUS_LOCKS),
+        "'locks':[{'name':'db','value':'first','fence':2,'ttl_ms':9000,'waiting':1}],"
+        "'locks_count':1,'locks_partial':false,'leases':null,'leases_count':2");
+    assert_string_equal(census(CENSUS_NOTHING),
+                        "'locks':null,'locks_count':null,"
+                        "'locks_partial':false,'leases':null,'leases_count':2");
+}
+
+static void test_other_keys_are_never_shown(void **state)
+{
+    (void)state;
+    put("db/secret", 0, "secret");
+    put("secret/0", 0, "secret");
+    put("secret/b", 0xa, "secret");
+    put("secret/0a", 0xa, "secret");
+    put("secret/a", 0x1a, "secret");
+    put("a", 0xa, "secret");
+    put("db/", 0xa, "blocked");
+    assert_null(strstr(census(CENSUS_ALL), "secret"));
+    assert_non_null(strstr(census(CENSUS_LOCKS),
+                           "[{'name':'db','value':null,'fence':null,'ttl_ms':null,'waiting':1}]"));
+}
+
+static void test_a_value_is_cut_between_characters(void **state)
+{
+    char value[200];
+
+    (void)state;
+    (void)snprintf(value, sizeof value, "%*s\xe2\x82\xac", CENSUS_VALUE_MAX - 2, "end");
+    put("db/", 1, value);
+    assert_non_null(strstr(census(CENSUS_LOCKS), " end','fence'"));
+}
+
+static void test_100000_leases(void **state)
+{
+    char name[32];
+
+    (void)state;
+    for (unsigned lease = 1; lease <= 100000; lease++) {
+        (void)snprintf(name, sizeof name, "%u/", lease % 2 * lease);
+        put(name, lease, "v");
+    }
+    assert_non_null(strstr(census(CENSUS_ALL), "'locks_partial':true"));
+    assert_non_null(strstr(census(CENSUS_LOCKS),
+                           "[{'name':'0','value':null,'fence':null,"
+                           "'ttl_ms':null,'waiting':null},{'name':'1','value':'v'"));
+    assert_true(json.size < CENSUS_BYTES_MAX);
+}
+
+static void test_one_lease_with_many_long_names(void **state)
+{
+    char name[STATE_KEY_MAX];
+
+    (void)state;
+    for (unsigned i = 0; i <= CENSUS_KEYS_MAX; i++) {
+        (void)snprintf(name, sizeof name, "z%400u/", i);
+        put(name, 1, "");
+    }
+    put("db/", 2, "v");
+    assert_non_null(
+        strstr(census(CENSUS_ALL),
+               "'locks_partial':true,'leases':[{'lease':'1','ttl_ms':9000,'keys':null}"));
+    assert_non_null(strstr(census(CENSUS_LOCKS), "[{'name':'db','value':'v'"));
+    assert_true(json.size < CENSUS_BYTES_MAX + 1000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_each_access, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_other_keys_are_never_shown, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_value_is_cut_between_characters, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_100000_leases, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_one_lease_with_many_long_names, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
