@@ -1,8 +1,10 @@
 #include "raftctl/client/answer.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/base64.h"
+#include "base/human.h"
 
 bool answer_bytes(const json_t *object, const char *key, struct buf *out)
 {
@@ -29,4 +31,30 @@ uint64_t answer_number(const json_t *object, const char *key, uint64_t absent)
     const json_t *v = json_object_get(object, key);
 
     return json_is_integer(v) ? (uint64_t)json_integer_value(v) : absent;
+}
+
+const char *answer_or_dash(const json_t *object, const char *key)
+{
+    const char *text = answer_text(object, key);
+
+    return text && text[0] ? text : "-";
+}
+
+void answer_number_cell(struct table *t, const json_t *object, const char *key)
+{
+    uint64_t v = answer_number(object, key, UINT64_MAX);
+
+    if (v == UINT64_MAX) {
+        table_cell(t, "-");
+    } else {
+        table_cell(t, "%" PRIu64, v);
+    }
+}
+
+void answer_duration_cell(struct table *t, const json_t *object, const char *key)
+{
+    uint64_t ms = answer_number(object, key, UINT64_MAX);
+    struct human_text duration = human_duration_text(ms);
+
+    table_cell(t, "%s", ms == UINT64_MAX ? "-" : duration.text);
 }

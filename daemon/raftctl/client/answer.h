@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "raftctl/client/terminal.h"
 
 /* The text of a field. NULL: there is none. */
 const char *answer_text(const json_t *object, const char *key);
@@ -16,5 +17,10 @@ uint64_t answer_number(const json_t *object, const char *key, uint64_t absent);
 
 /* Append the bytes of the field `key`, or those of `key`_base64. false: there is neither. */
 bool answer_bytes(const json_t *object, const char *key, struct buf *out);
+
+/* A field for people, as a text or as the next cell of a table. "-": it is absent or empty. */
+const char *answer_or_dash(const json_t *object, const char *key);
+void answer_number_cell(struct table *t, const json_t *object, const char *key);
+void answer_duration_cell(struct table *t, const json_t *object, const char *key);
 
 #endif

@@ -13,24 +13,6 @@
 
 #define NONE UINT64_MAX
 
-static const char *text_or_dash(const json_t *object, const char *key)
-{
-    const char *text = answer_text(object, key);
-
-    return text && text[0] ? text : "-";
-}
-
-static void number_cell(struct table *t, const json_t *object, const char *key)
-{
-    uint64_t v = answer_number(object, key, NONE);
-
-    if (v == NONE) {
-        table_cell(t, "-");
-    } else {
-        table_cell(t, "%" PRIu64, v);
-    }
-}
-
 /* Append the name of a state or role. "_" becomes a blank. */
 static void put_words(struct buf *out, const char *name)
 {
@@ -98,23 +80,23 @@ static void put_bound(const json_t *node, struct buf *out)
     const char *bound = answer_text(node, "listen");
     bool only_local = json_is_true(json_object_get(node, "only_local"));
 
-    if (bound && (only_local || strcmp(bound, text_or_dash(node, "address")) != 0)) {
+    if (bound && (only_local || strcmp(bound, answer_or_dash(node, "address")) != 0)) {
         buf_put_str(out, "; listens on ");
         terminal_safe(out, bound);
         buf_put_str(out, only_local ? ": no other host reaches it" : "");
     }
 }
 
-static void put_node(const json_t *status, struct buf *out)
+void status_put_node(const json_t *status, struct buf *out)
 {
     const json_t *node = json_object_get(status, "node");
     const char *role = answer_text(status, "role");
-    const char *state = text_or_dash(status, "state");
+    const char *state = answer_or_dash(status, "state");
 
     buf_printf(out, "node      %" PRIu64 " ", answer_number(node, "id", 0));
-    terminal_safe(out, text_or_dash(node, "name"));
+    terminal_safe(out, answer_or_dash(node, "name"));
     buf_put_str(out, "  ");
-    terminal_safe(out, text_or_dash(node, "address"));
+    terminal_safe(out, answer_or_dash(node, "address"));
     buf_put_str(out, "  ");
     put_words(out, state);
     if (role && strcmp(role, state) != 0) {
@@ -130,7 +112,7 @@ static void put_node(const json_t *status, struct buf *out)
     buf_put_u8(out, '\n');
 }
 
-static void put_leader(const json_t *status, struct buf *out)
+void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
 {
     const json_t *leader = json_object_get(status, "leader");
 
@@ -139,11 +121,11 @@ static void put_leader(const json_t *status, struct buf *out)
         return;
     }
     buf_printf(out, "leader    %" PRIu64 "  ", answer_number(leader, "id", 0));
-    terminal_safe(out, text_or_dash(leader, "address"));
+    terminal_safe(out, answer_or_dash(leader, "address"));
     buf_printf(out, "  term %" PRIu64, answer_number(status, "term", 0));
-    if (json_is_true(json_object_get(status, "is_leader"))) {
+    if (lease_ms) {
         buf_put_str(out, ", lease ");
-        human_duration(out, answer_number(status, "lease_remaining_ms", 0));
+        human_duration(out, lease_ms);
     } else if (!leads_itself(status, leader) &&
                answer_number(status, "leader_contact_ms", NONE) != NONE) {
         buf_put_str(out, ", heard ");
@@ -207,6 +189,18 @@ static void put_keys(const json_t *status, struct buf *out)
     }
 }
 
+void status_put_disk(const json_t *disk, struct buf *out)
+{
+    buf_put_str(out, "disk      ");
+    terminal_safe(out, answer_or_dash(disk, "state"));
+    put_latency(disk, "log_commit_p50_us", ", commit p50 ", out);
+    put_latency(disk, "log_commit_p99_us", ", p99 ", out);
+    put_bytes(disk, "free_bytes", ", free ", out);
+    put_bytes(disk, "reserve_bytes", ", reserved ", out);
+    buf_put_u8(out, '\n');
+    put_sizes(disk, out);
+}
+
 static void put_log(const json_t *status, struct buf *out)
 {
     const json_t *disk = json_object_get(status, "disk");
@@ -217,18 +211,10 @@ static void put_log(const json_t *status, struct buf *out)
                answer_number(status, "commit_index", 0), answer_number(status, "applied_index", 0),
                answer_number(status, "first_index", 0), answer_number(status, "last_index", 0),
                answer_number(status, "revision", 0));
-    if (!json_is_object(disk)) {
-        return;
+    if (json_is_object(disk)) {
+        status_put_disk(disk, out);
+        put_keys(status, out);
     }
-    buf_put_str(out, "disk      ");
-    terminal_safe(out, text_or_dash(disk, "state"));
-    put_latency(disk, "log_commit_p50_us", ", commit p50 ", out);
-    put_latency(disk, "log_commit_p99_us", ", p99 ", out);
-    put_bytes(disk, "free_bytes", ", free ", out);
-    put_bytes(disk, "reserve_bytes", ", reserved ", out);
-    buf_put_u8(out, '\n');
-    put_sizes(disk, out);
-    put_keys(status, out);
 }
 
 static void put_days(const json_t *tls, const char *key, const char *what, struct buf *out)
@@ -276,20 +262,6 @@ static void put_http(const json_t *status, struct buf *out)
     }
 }
 
-static void contact_cell(struct table *t, const json_t *member)
-{
-    struct buf text = BUF_INIT;
-    uint64_t ms = answer_number(member, "contact_ms", NONE);
-
-    if (ms == NONE) {
-        buf_put_u8(&text, '-');
-    } else {
-        human_duration(&text, ms);
-    }
-    table_cell(t, "%s", buf_str(&text));
-    buf_done(&text);
-}
-
 /* "yes", or for how long the member has not answered. */
 static void answers_cell(struct table *t, const json_t *member)
 {
@@ -311,7 +283,7 @@ static void answers_cell(struct table *t, const json_t *member)
 /* "learner (joins)" gets a vote when it has caught up. Other learners stay learners. */
 static const char *role_of(const json_t *member)
 {
-    const char *role = text_or_dash(member, "role");
+    const char *role = answer_or_dash(member, "role");
     bool joins = json_is_true(json_object_get(member, "auto_promote"));
 
     return joins && strcmp(role, "learner") == 0 ? "learner (joins)" : role;
@@ -329,46 +301,39 @@ static void version_cell(struct table *t, const json_t *member, uint64_t ours)
     uint64_t protocol = answer_number(member, "protocol", NONE);
 
     if (protocol < ours) {
-        table_cell(t, "%s (protocol %" PRIu64 ")", text_or_dash(member, "version"), protocol);
+        table_cell(t, "%s (protocol %" PRIu64 ")", answer_or_dash(member, "version"), protocol);
     } else {
-        table_cell(t, "%s", text_or_dash(member, "version"));
+        table_cell(t, "%s", answer_or_dash(member, "version"));
     }
 }
 
-static void put_members_table(const json_t *status, const json_t *members, struct buf *out)
+void status_members(const json_t *status, const json_t *members, struct table *t)
 {
-    static const char *const heads[] = {"",    "ID",      "NAME",    "ROLE", "ADDRESS",
-                                        "LAG", "CONTACT", "ANSWERS", "DISK", "VERSION"};
-    enum { ID = 1, LAG = 5, CONTACT = 6, VERSION = 9 };
-    struct table t = {
-        .columns = 10, .width_max = terminal_columns(), .spare = {CONTACT, VERSION, LAG}};
+    static const char *const heads[] = {"",        "ID",      "NAME", "ROLE",    "ADDRESS", "LAG",
+                                        "CONTACT", "ANSWERS", "DISK", "VERSION", NULL};
     const json_t *node = json_object_get(status, "node");
     uint64_t self = answer_number(node, "id", 0);
     uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
 
-    t.right[ID] = t.right[LAG] = t.right[CONTACT] = true;
-    for (uint32_t i = 0; i < t.columns; i++) {
-        table_cell(&t, "%s", heads[i]);
-    }
+    t->right[MEMBER_ID] = t->right[MEMBER_LAG] = t->right[MEMBER_CONTACT] = true;
+    table_heads(t, heads);
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *m = json_array_get(members, i);
         bool is_self = answer_number(m, "id", 0) == self;
-        table_cell(&t, "%s", is_self ? "*" : "");
-        number_cell(&t, m, "id");
-        table_cell(&t, "%s", text_or_dash(m, "name"));
-        table_cell(&t, "%s", standing_of(m, leader));
-        table_cell(&t, "%s", text_or_dash(m, "address"));
-        number_cell(&t, m, "lag");
-        contact_cell(&t, m);
-        answers_cell(&t, m);
-        table_cell(&t, "%s", text_or_dash(m, "disk"));
-        version_cell(&t, m, answer_number(json_object_get(node, "protocol"), "max", 0));
+        table_cell(t, "%s", is_self ? "*" : "");
+        answer_number_cell(t, m, "id");
+        table_cell(t, "%s", answer_or_dash(m, "name"));
+        table_cell(t, "%s", standing_of(m, leader));
+        table_cell(t, "%s", answer_or_dash(m, "address"));
+        answer_number_cell(t, m, "lag");
+        answer_duration_cell(t, m, "contact_ms");
+        answers_cell(t, m);
+        table_cell(t, "%s", answer_or_dash(m, "disk"));
+        version_cell(t, m, answer_number(json_object_get(node, "protocol"), "max", 0));
     }
-    table_end(&t, out);
 }
 
-/* Why members are not connected. These sentences are too long for the table. */
-static void put_troubles(const json_t *members, struct buf *out)
+void status_put_troubles(const json_t *members, struct buf *out)
 {
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *m = json_array_get(members, i);
@@ -384,7 +349,7 @@ static void put_troubles(const json_t *members, struct buf *out)
 void render_status(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
                    struct buf *out)
 {
-    enum { SENTENCES = 10 }; /* the column in which the texts begin */
+    bool leads = json_is_true(json_object_get(answer, "is_leader"));
     const json_t *members = json_object_get(answer, "members");
     size_t begin = out->size;
 
@@ -392,20 +357,23 @@ void render_status(const struct ctl *ctl, const struct invocation *inv, const js
     (void)inv;
     put_cluster(answer, out);
     put_health(answer, out);
-    put_node(answer, out);
-    put_leader(answer, out);
+    status_put_node(answer, out);
+    status_put_leader(answer, leads ? answer_number(answer, "lease_remaining_ms", 0) : 0, out);
     put_log(answer, out);
     put_tls(answer, out);
     put_http(answer, out);
     if (json_is_true(json_object_get(json_object_get(answer, "membership"), "pending"))) {
         buf_put_str(out, "change    a membership change is not committed yet\n");
     }
-    terminal_wrap(out, begin, SENTENCES, terminal_columns());
+    terminal_wrap(out, begin, STATUS_INDENT, terminal_columns());
     if (json_array_size(members)) {
         buf_put_u8(out, '\n');
-        put_members_table(answer, members, out);
+        struct table t = {.width_max = terminal_columns(),
+                          .spare = {MEMBER_CONTACT, MEMBER_VERSION, MEMBER_LAG}};
+        status_members(answer, members, &t);
+        table_end(&t, out);
         begin = out->size;
-        put_troubles(members, out);
+        status_put_troubles(members, out);
         terminal_wrap(out, begin, 2, terminal_columns());
     }
 }
@@ -416,7 +384,9 @@ void render_members(const struct ctl *ctl, const struct invocation *inv, const j
                     struct buf *out)
 {
     const json_t *members = json_object_get(answer, "members");
-    struct table t = {.columns = 7, .width_max = terminal_columns()};
+    static const char *const heads[] = {"ID",  "NAME",    "ROLE", "ADDRESS",
+                                        "URI", "ANSWERS", "DISK", NULL};
+    struct table t = {.width_max = terminal_columns()};
 
     (void)inv;
     if (json_array_size(members) == 0) {
@@ -424,22 +394,16 @@ void render_members(const struct ctl *ctl, const struct invocation *inv, const j
         return;
     }
     t.right[0] = true;
-    table_cell(&t, "ID");
-    table_cell(&t, "NAME");
-    table_cell(&t, "ROLE");
-    table_cell(&t, "ADDRESS");
-    table_cell(&t, "URI");
-    table_cell(&t, "ANSWERS");
-    table_cell(&t, "DISK");
+    table_heads(&t, heads);
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *m = json_array_get(members, i);
-        number_cell(&t, m, "id");
-        table_cell(&t, "%s", text_or_dash(m, "name"));
+        answer_number_cell(&t, m, "id");
+        table_cell(&t, "%s", answer_or_dash(m, "name"));
         table_cell(&t, "%s", role_of(m));
-        table_cell(&t, "%s", text_or_dash(m, "address"));
-        table_cell(&t, "%s", text_or_dash(m, "uri"));
+        table_cell(&t, "%s", answer_or_dash(m, "address"));
+        table_cell(&t, "%s", answer_or_dash(m, "uri"));
         answers_cell(&t, m);
-        table_cell(&t, "%s", text_or_dash(m, "disk"));
+        table_cell(&t, "%s", answer_or_dash(m, "disk"));
     }
     table_end(&t, out);
     if (json_is_true(json_object_get(answer, "pending"))) {
@@ -459,7 +423,7 @@ static void put_leader_words(const json_t *answer, struct buf *out)
         return;
     }
     buf_printf(out, "leader %" PRIu64 "  ", answer_number(leader, "id", 0));
-    terminal_safe(out, text_or_dash(leader, "address"));
+    terminal_safe(out, answer_or_dash(leader, "address"));
     if (uri && uri[0]) {
         buf_put_str(out, "  ");
         terminal_safe(out, uri);
@@ -496,7 +460,7 @@ void render_watch(const json_t *answer, struct buf *out)
     buf_printf(out, "term %" PRIu64 "  ", answer_number(answer, "term", 0));
     put_leader_words(answer, out);
     buf_put_str(out, "  this node: ");
-    put_words(out, text_or_dash(answer, "state"));
+    put_words(out, answer_or_dash(answer, "state"));
     if (lease) {
         buf_put_str(out, ", lease ");
         human_duration(out, lease);
@@ -509,13 +473,13 @@ void render_where(const json_t *answer, struct buf *out)
     const json_t *leader = json_object_get(answer, "leader");
 
     buf_put_str(out, "this node is ");
-    put_words(out, text_or_dash(answer, "state"));
+    put_words(out, answer_or_dash(answer, "state"));
     buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));
     if (json_is_object(leader)) {
         buf_printf(out, "node %" PRIu64 " leads", answer_number(leader, "id", 0));
     } else {
         buf_put_str(out, "no leader is known");
-        if (is_outside(text_or_dash(
+        if (is_outside(answer_or_dash(
                 answer, "state"))) { /* other reasons contain times, which are out of date here */
             put_reason(out, ": ", answer_text(answer, "reason"));
         }

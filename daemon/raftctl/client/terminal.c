@@ -1,5 +1,6 @@
 #include "raftctl/client/terminal.h"
 
+#include <locale.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,13 +10,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 
-void terminal_safe(struct buf *out, const char *text)
-{
-    for (const char *p = text; *p; p++) {
-        unsigned char c = (unsigned char)*p;
-        buf_put_u8(out, c < 0x20 || c == 0x7f ? '?' : c);
-    }
-}
+/* ---- Characters ---- */
 
 /* The number of bytes in the UTF-8 sequence at p; 0: there is none. */
 static size_t utf8_size(const uint8_t *p, size_t left)
@@ -28,6 +23,103 @@ static size_t utf8_size(const uint8_t *p, size_t left)
     return 0;
 }
 
+/* The character in a valid sequence. */
+static wchar_t utf8_decode(const uint8_t *p, size_t size)
+{
+    wchar_t c = size == 1 ? *p : *p & (0x7f >> size);
+
+    for (size_t i = 1; i < size; i++) {
+        c = c << 6 | (p[i] & 0x3f);
+    }
+    return c;
+}
+
+/* Includes the 8-bit controls, and those that change the direction of the rest of the line. */
+static bool is_control(wchar_t c)
+{
+    return c < 0x20 || (c >= 0x7f && c < 0xa0) || (c >= 0x202a && c <= 0x202e) ||
+           (c >= 0x2066 && c <= 0x2069);
+}
+
+/* Read one character. A byte that is not UTF-8 counts as a control character. */
+static wchar_t take_char(const char **text)
+{
+    const uint8_t *p = (const uint8_t *)*text;
+    size_t size = *p < 0x80 ? 1 : utf8_size(p, strnlen(*text, 4));
+
+    *text += size ? size : 1;
+    return size ? utf8_decode(p, size) : 0x7f;
+}
+
+void terminal_use_locale(void)
+{
+    /* ssh passes on the name of a locale that this host may not have. */
+    if (!setlocale(LC_CTYPE, "")) {           /* NOLINT(concurrency-mt-unsafe): one thread */
+        (void)setlocale(LC_CTYPE, "C.UTF-8"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+}
+
+wchar_t terminal_take(const char **text)
+{
+    wchar_t c = take_char(text);
+
+    return wcwidth(c) < 0 ? L'?' : c;
+}
+
+static size_t take_width(const char **text)
+{
+    return (size_t)wcwidth(terminal_take(text));
+}
+
+size_t terminal_width(const char *text)
+{
+    size_t width = 0;
+
+    while (*text) {
+        width += take_width(&text);
+    }
+    return width;
+}
+
+void terminal_fill(struct buf *out, char c, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        buf_put_u8(out, (uint8_t)c);
+    }
+}
+
+void terminal_cut(struct buf *out, const char *text, size_t columns)
+{
+    enum { DOTS = 2 };
+    const char *end = text;
+    const char *next = text;
+    size_t width = 0;
+
+    if (terminal_width(text) <= columns) {
+        buf_put_str(out, text);
+        return;
+    }
+    for (size_t more = take_width(&next); width + more + DOTS <= columns;
+         more = take_width(&next)) {
+        width += more;
+        end = next;
+    }
+    buf_put(out, text, (size_t)(end - text));
+    terminal_fill(out, '.', columns - width);
+}
+
+void terminal_safe(struct buf *out, const char *text)
+{
+    while (*text) {
+        const char *begin = text;
+        if (is_control(take_char(&text))) {
+            buf_put_u8(out, '?');
+        } else {
+            buf_put(out, begin, (size_t)(text - begin));
+        }
+    }
+}
+
 void terminal_escaped(struct buf *out, const void *data, size_t size)
 {
     const uint8_t *p = data;
@@ -36,12 +128,12 @@ void terminal_escaped(struct buf *out, const void *data, size_t size)
         size_t n = utf8_size(p, size);
         if (*p == '\n' || *p == '\t' || *p == '\\') {
             buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : '\\');
-        } else if (n == 0 || *p < 0x20 || *p == 0x7f) {
+        } else if (n == 0 || is_control(utf8_decode(p, n))) {
             buf_printf(out, "\\x%02x", *p);
+            n = 1;
         } else {
             buf_put(out, p, n);
         }
-        n = n ? n : 1;
         p += n;
         size -= n;
     }
@@ -62,26 +154,8 @@ void table_cell(struct table *t, const char *format, ...)
     buf_done(&text);
 }
 
-/* The width of a text: one column for each character. */
-static size_t width_of(const char *text)
-{
-    size_t width = 0;
-
-    for (; *text; text++) {
-        width += ((unsigned char)*text & 0xc0) != 0x80;
-    }
-    return width;
-}
-
-static void put_blanks(struct buf *out, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        buf_put_u8(out, ' ');
-    }
-}
-
 /* Marks the columns to leave out. Returns the gap between the others. */
-static size_t table_fit(const struct table *t, const size_t *widths, bool *hidden)
+static size_t table_hide(const struct table *t, const size_t *widths, bool *hidden)
 {
     size_t gaps = t->columns - 1;
     size_t width = gaps;
@@ -99,6 +173,50 @@ static size_t table_fit(const struct table *t, const size_t *widths, bool *hidde
     return 1;
 }
 
+/* The same, and narrows the columns that may be cut. They share the free space equally. */
+static size_t table_fit(const struct table *t, size_t *widths, bool *hidden)
+{
+    size_t missing[TABLE_COLUMNS_MAX] = {0};
+    size_t used = 0; /* with a gap behind the last column */
+
+    for (uint32_t i = 0; t->width_max && i < t->columns; i++) {
+        missing[i] = t->cut_to[i] && widths[i] > t->cut_to[i] ? widths[i] - t->cut_to[i] : 0;
+        widths[i] -= missing[i];
+    }
+    size_t gap = table_hide(t, widths, hidden);
+    for (uint32_t i = 0; i < t->columns; i++) {
+        used += hidden[i] ? 0 : widths[i] + gap;
+    }
+    for (size_t round = 0; round < t->width_max; round++) {
+        for (uint32_t i = 0; i < t->columns && used < t->width_max + gap; i++) {
+            bool grows = !hidden[i] && round < missing[i];
+            widths[i] += grows;
+            used += grows;
+        }
+    }
+    return gap;
+}
+
+static void put_cell(const struct table *t, const char *text, size_t columns, struct buf *out)
+{
+    size_t rest = terminal_width(text);
+    size_t kept = t->keeps_ends && rest > columns ? columns / 2 : 0;
+    const char *end = text;
+
+    while (rest > kept) {
+        rest -= take_width(&end);
+    }
+    terminal_cut(out, text, columns - rest);
+    buf_put_str(out, rest ? end : "");
+}
+
+void table_heads(struct table *t, const char *const *heads)
+{
+    for (t->columns = 0; heads[t->columns]; t->columns++) {
+        table_cell(t, "%s", heads[t->columns]);
+    }
+}
+
 void table_end(struct table *t, struct buf *out)
 {
     size_t widths[TABLE_COLUMNS_MAX] = {0};
@@ -106,7 +224,7 @@ void table_end(struct table *t, struct buf *out)
     uint32_t column = 0;
 
     for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
-        size_t width = width_of(cells + at);
+        size_t width = terminal_width(cells + at);
         widths[column] = width > widths[column] ? width : widths[column];
         column = (column + 1) % t->columns;
     }
@@ -114,14 +232,15 @@ void table_end(struct table *t, struct buf *out)
     size_t gap = table_fit(t, widths, hidden);
     size_t owed = 0; /* blanks that are written only if text follows */
     for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
-        size_t pad = widths[column] - width_of(cells + at);
+        size_t width = terminal_width(cells + at);
+        size_t pad = widths[column] > width ? widths[column] - width : 0;
         if (t->right[column] && !hidden[column]) {
             owed += pad;
             pad = 0;
         }
         if (cells[at] && !hidden[column]) {
-            put_blanks(out, owed);
-            buf_put_str(out, cells + at);
+            terminal_fill(out, ' ', owed);
+            put_cell(t, cells + at, widths[column], out);
             owed = 0;
         }
         owed += hidden[column] ? 0 : pad + gap;
@@ -162,16 +281,16 @@ static const char *find_break(const char *line, size_t from, size_t columns)
     const char *found = NULL;
     size_t column = 0;
 
-    for (const char *at = line; *at && *at != '\n'; at++) {
+    for (const char *at = line; *at && *at != '\n';) {
         if (*at == '\x1b') {
-            at += strcspn(at, "m");
+            at += strcspn(at, "m") + 1;
             continue;
         }
         found = *at == ' ' && column > from ? at : found;
-        if (column >= columns && found) {
+        column += take_width(&at);
+        if (column > columns && found) {
             return found;
         }
-        column += ((unsigned char)*at & 0xc0) != 0x80;
     }
     return NULL;
 }
@@ -189,7 +308,7 @@ void terminal_wrap(struct buf *out, size_t begin, size_t indent, size_t columns)
         buf_put(out, line, (size_t)(end - line));
         buf_put_u8(out, '\n');
         column = place ? indent : 0;
-        put_blanks(out, column);
+        terminal_fill(out, ' ', column);
         line = *end ? end + 1 : end;
     }
     mem_free(text);

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <wchar.h>
 
 #include "base/buf.h"
 
@@ -13,6 +14,21 @@ void terminal_safe(struct buf *out, const char *text);
 
 /* Append any bytes on one line, so that they can be read back: \n, \t, \\ and \xHH. */
 void terminal_escaped(struct buf *out, const void *data, size_t size);
+
+/* Take the widths of characters from the user's locale. Before that, each takes one column. Call it
+ * only while the process has one thread. */
+void terminal_use_locale(void);
+
+/* Read the next character of a UTF-8 text. '?': the locale cannot show it. */
+wchar_t terminal_take(const char **text);
+
+/* The number of columns that a text takes. */
+size_t terminal_width(const char *text);
+
+/* Append a text. If it is wider than `columns`, it ends with dots in that column. */
+void terminal_cut(struct buf *out, const char *text, size_t columns);
+
+void terminal_fill(struct buf *out, char c, size_t count);
 
 /* Is standard output a terminal with colours, and is NO_COLOR unset? */
 bool terminal_has_colour(void);
@@ -32,9 +48,13 @@ struct table {
     bool right[TABLE_COLUMNS_MAX]; /* aligned right, for numbers */
     /* 0: any width. A wider table gets narrow gaps, and then loses the columns in `spare`. */
     size_t width_max;
-    uint8_t spare[TABLE_COLUMNS_MAX]; /* in this order; 0 ends the list */
-    struct buf cells;                 /* row by row, each ends with a NUL */
+    uint8_t spare[TABLE_COLUMNS_MAX];  /* in this order; 0 ends the list */
+    uint8_t cut_to[TABLE_COLUMNS_MAX]; /* before that, cells are cut down to this; 0: never */
+    bool keeps_ends;  /* cells are cut in the middle, because paths differ at their ends */
+    struct buf cells; /* row by row, each ends with a NUL */
 };
+/* Add the first row, which sets the number of columns. `heads` ends with NULL. */
+void table_heads(struct table *t, const char *const *heads);
 /* Add the next cell. Its text is made safe for a terminal. */
 void table_cell(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Append the table to `out` and free it. */
