@@ -36,6 +36,7 @@ libbsd = dependency('libbsd')
 libmd = dependency('libmd')
 openssl = dependency('openssl', version: '>=3.0')
 jansson = dependency('jansson')
+ncurses = dependency('ncursesw')
 threads = dependency('threads')
 
 subdir('proto')

@@ -22,6 +22,7 @@
 #include "raftctl/help.h"
 #include "raftctl/sidecar/exec.h"
 #include "raftctl/sidecar/follow.h"
+#include "raftctl/top/top.h"
 
 /* What to do if no answer came. */
 #define CHECK_FIRST "It may or may not have been applied: check before you repeat it"
@@ -84,6 +85,40 @@ const struct command command_table[] = {
      .examples = "  raftctl health || mail -s \"raftd: $(raftctl health)\" root\n"
                  "  raftctl health --tolerates 0 --timeout 2s\n",
      .run = health_run},
+    {.name = "top",
+     .group = GROUP_STATE,
+     .args = "",
+     .options = OPTIONS(OPT_END),
+     .required = OPT_END,
+     .help = "the cluster live: members, locks, leases, changes of leader",
+     .details =
+         "Shows what this node knows, twice a second, also without a quorum. If raftd stops or "
+         "hangs, top marks its data as old and keeps trying. Keys: q quits, ? shows help, s "
+         "sorts, Tab shows one list at a time, and the arrows scroll. NO_COLOR turns colours "
+         "off.\n\nWithout a terminal, or with --json, top prints one picture and ends.",
+     .examples = "  ssh -t db1 raftctl top\n",
+     .run = top_run},
+    {.name = "history",
+     .group = GROUP_STATE,
+     .args = "",
+     .options = OPTIONS(OPT_END),
+     .required = OPT_END,
+     .in_batch = true,
+     .help = "the last changes of leader, with their reasons",
+     .details = "The changes that this node has seen, oldest first, in local time. GAP is the "
+                "time for which this node knew no leader. Works without a quorum.",
+     .render = render_history},
+    {.name = "locks",
+     .group = GROUP_STATE,
+     .args = "",
+     .options = OPTIONS(OPT_END),
+     .required = OPT_END,
+     .help = "the locks and their holders",
+     .details =
+         "HOLDER is the start of the holder's value. The list is this node's copy, which "
+         "may be out of date. A note says if the list is cut, or if this node has no leader.",
+     .call = locks_list,
+     .render = render_locks},
     {.name = "members",
      .group = GROUP_STATE,
      .args = "",

@@ -11,12 +11,15 @@ raftctl_sources = files(
   'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',
   'sidecar/hook_list.c', 'sidecar/job.c', 'sidecar/lease.c', 'sidecar/relay.c', 'sidecar/round.c', 'sidecar/spawn.c',
   'sidecar/leadership.c', 'sidecar/lock.c', 'sidecar/stream.c',
+  # top, locks and history
+  'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/picture.c', 'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
   # backups and data directories
   'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/look.c', 'data/recover.c',
   'data/reset.c', 'data/restore.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, health, raft, state, wire, store, jansson, libmd], c_args: warnings)
+  include_directories: inc, dependencies: [base, health, raft, state, wire, store, jansson, libmd, ncurses],
+  c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
   dependencies: [base, health, raft, state, wire, store, jansson])
 raftctl_exe = executable('raftctl', 'main.c', dependencies: raftctl, c_args: warnings, install: true)

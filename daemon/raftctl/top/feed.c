@@ -1,0 +1,86 @@
+#include "raftctl/top/feed.h"
+
+#include "raftctl/client/call.h"
+#include "raftctl/client/client.h"
+
+enum { SILENCE_MS = 1000 };
+
+/* One request is open at a time, so the socket always has space for it. */
+static int ask(struct feed *f, uint64_t now, struct ctl_error *e)
+{
+    struct ctl *ctl = f->ctl;
+    uint64_t id = 0;
+    int code = ctl->client ? 0 : client_open(ctl->socket, 0, &ctl->client, e);
+
+    f->waits = true;
+    f->asked = now;
+    return code ? code : client_send_name(ctl->client, "overview", ctl->timeout_ms, 0, &id, e);
+}
+
+static int take(struct feed *f, const struct admin_reply *reply, uint64_t now, struct ctl_error *e)
+{
+    if (reply->code) {
+        return command_refused(f->command, reply, e);
+    }
+    json_t *overview = client_json(reply);
+    if (!overview) {
+        return command_unreadable(f->ctl, e);
+    }
+    json_decref(f->overview);
+    f->overview = overview;
+    f->answered = now;
+    f->waits = false;
+    f->trouble.code = 0;
+    rates_take(&f->rates, overview);
+    return 1;
+}
+
+/* 1: an overview has come; 0: nothing has come; else a negative code. */
+static int receive(struct feed *f, uint64_t now, struct ctl_error *e)
+{
+    struct admin_reply reply;
+    int code = client_receive(f->ctl->client, 0, &reply, e);
+
+    if (code) {
+        return code == -RD_ETIMEOUT ? 0 : code;
+    }
+    code = take(f, &reply, now, e);
+    admin_reply_done(&reply);
+    return code;
+}
+
+static void disconnect(struct feed *f, const struct ctl_error *why)
+{
+    client_close(f->ctl->client);
+    f->ctl->client = NULL;
+    f->waits = false;
+    f->trouble = *why;
+    f->rates = (struct rates){0}; /* the next process has other counters */
+}
+
+bool feed_step(struct feed *f, uint64_t now)
+{
+    struct ctl_error e = {0};
+    int code = 0;
+
+    if (now >= f->due) {
+        f->due = now + FEED_EVERY_MS;
+        code = f->waits ? 0 : ask(f, now, &e);
+    }
+    if (code == 0 && f->ctl->client) {
+        code = receive(f, now, &e);
+    }
+    if (code < 0) {
+        disconnect(f, &e);
+    } else if (f->waits && now >= f->asked + SILENCE_MS) {
+        code = ctl_fail(&f->trouble, -RD_EDAEMON,
+                        "raftd at %s does not answer: it is starting, is overloaded or hangs",
+                        f->ctl->socket);
+    }
+    return code != 0;
+}
+
+int feed_fd(const struct feed *f)
+{
+    return f->ctl->client ? client_fd(f->ctl->client) : -1;
+}

@@ -1,0 +1,27 @@
+/* feed.h - asks raftd for its overview at intervals, and reconnects if the connection is lost.
+ *
+ * No function blocks. Times are on mono_now_ms()'s clock. Threads: one. */
+#ifndef RAFTD_RAFTCTL_TOP_FEED_H
+#define RAFTD_RAFTCTL_TOP_FEED_H
+
+#include "raftctl/client/command.h"
+#include "raftctl/top/rates.h"
+
+enum { FEED_EVERY_MS = 500 };
+
+struct feed {
+    struct ctl *ctl; /* borrowed; ctl->client is the connection */
+    const struct command *command;
+    json_t *overview; /* the newest, which the caller frees at the end; NULL: none has come yet */
+    struct rates rates;
+    struct ctl_error trouble; /* if its code is not 0: why the overview is old */
+    bool waits;               /* for an answer */
+    uint64_t asked, answered;
+    uint64_t due;
+};
+
+/* Call it when feed_fd() (-1: none) is readable, and at `due`. true: there is news to show. */
+bool feed_step(struct feed *f, uint64_t now);
+int feed_fd(const struct feed *f);
+
+#endif

@@ -1,0 +1,350 @@
+#include "raftctl/top/layout.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/human.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/status.h"
+#include "raftctl/client/verdict.h"
+#include "raftctl/top/lists.h"
+
+enum {
+    ROWS_FOR_BARS = 6,     /* a lower window begins with the verdict */
+    ROWS_FOR_DETAILS = 32, /* from this height on: the disk, and a blank line above each list */
+};
+
+static uint32_t lesser(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
+}
+
+static bool is_tall(const struct scene *scene)
+{
+    return scene->rows == 0 || scene->rows >= ROWS_FOR_DETAILS;
+}
+
+/* ---- The first and the last line ---- */
+
+/* Frees `left`. `right` is left out if it does not fit. */
+static void add_bar(struct picture *p, struct buf *left, const char *right)
+{
+    size_t width = terminal_width(buf_str(left)) + terminal_width(right);
+
+    if (p->columns == 0 || width + 2 <= p->columns) {
+        terminal_fill(left, ' ', p->columns ? p->columns - width : 2);
+        buf_put_str(left, right);
+    }
+    picture_take(p, STYLE_BAR, left);
+}
+
+static void add_title(struct picture *p, const struct scene *scene)
+{
+    const json_t *cluster = json_object_get(json_object_get(scene->overview, "status"), "cluster");
+    const char *name = answer_text(cluster, "name");
+    uint64_t now_ms = answer_number(scene->overview, "now_ms", 0);
+    struct list_time now = list_time(now_ms, scene->rows ? now_ms : 0);
+    struct buf text = BUF_INIT;
+
+    buf_put_str(&text, "cluster   ");
+    terminal_safe(&text, name && name[0] ? name : answer_or_dash(cluster, "id"));
+    add_bar(p, &text, now_ms ? now.text : "");
+}
+
+static void add_keys(struct picture *p, const struct view *view)
+{
+    struct buf keys = BUF_INIT;
+    struct buf pages = BUF_INIT;
+
+    buf_put_str(&keys, view->help ? "q quit  ? close help" : "q quit  ? help  s sort");
+    for (uint32_t i = 0; i <= LIST_COUNT; i++) {
+        buf_printf(&pages, i == view->page ? "[%u %s]" : " %u %s ", i,
+                   i ? lists[i - 1].field : "all");
+    }
+    add_bar(p, &keys, buf_str(&pages));
+    buf_done(&pages);
+}
+
+/* ---- The summary ---- */
+
+/* Frees `text`. A long verdict must not push the members out of the window. */
+static void add_message(struct picture *p, const struct scene *scene, enum style style,
+                        struct buf *text)
+{
+    uint32_t end = p->count + 1 + scene->rows / 8;
+
+    picture_wrap(p, style, text, STATUS_INDENT);
+    if (scene->rows && scene->overview && p->count > end) {
+        buf_printf(text, "%s ..", p->lines[end - 1].text);
+        picture_resize(p, end - 1);
+        picture_take(p, style, text);
+    }
+}
+
+static void add_trouble(struct picture *p, const struct scene *scene)
+{
+    struct buf text = BUF_INIT;
+
+    if (scene->overview) {
+        buf_printf(&text, "OLD DATA  from %s ago; ", human_duration_text(scene->age_ms).text);
+    } else {
+        buf_put_str(&text, "NO DATA   ");
+    }
+    terminal_safe(&text, scene->trouble);
+    add_message(p, scene, STYLE_ALARM, &text);
+}
+
+static void add_verdict(struct picture *p, const struct scene *scene)
+{
+    static const enum style styles[HEALTH_STATUS_COUNT] = {
+        [HEALTH_HEALTHY] = STYLE_GOOD,     [HEALTH_FRAGILE] = STYLE_WARNING,
+        [HEALTH_DEGRADED] = STYLE_WARNING, [HEALTH_NO_LEADER] = STYLE_ALARM,
+        [HEALTH_NO_QUORUM] = STYLE_ALARM,  [HEALTH_NOT_MEMBER] = STYLE_WARNING};
+    struct buf sentence = BUF_INIT;
+    struct buf text = BUF_INIT;
+    struct health verdict = verdict_of(json_object_get(scene->overview, "status"), &sentence);
+
+    buf_put_str(&text, "health    ");
+    terminal_safe(&text, buf_str(&sentence));
+    add_message(p, scene, styles[verdict.status], &text);
+    buf_done(&sentence);
+}
+
+static void put_rate(const struct rates *rates, double rate, const char *what, struct buf *out)
+{
+    if (rates->count > 1) {
+        buf_printf(out, "%.*f %s", rate > 0 && rate < 10, rate, what);
+    } else {
+        buf_printf(out, "- %s", what);
+    }
+}
+
+static void add_facts(struct picture *p, const struct scene *scene)
+{
+    const json_t *status = json_object_get(scene->overview, "status");
+    struct buf text = BUF_INIT;
+
+    status_put_leader(status, answer_number(scene->overview, "lease_ms", 0), &text);
+    status_put_node(status, &text);
+    buf_put_str(&text, "load      ");
+    put_rate(&scene->rates, scene->rates.writes, "writes/s, ", &text);
+    put_rate(&scene->rates, scene->rates.reads, "reads/s on this node; ", &text);
+    buf_printf(&text, "keys %" PRIu64 ", leases %" PRIu64 "\n", answer_number(status, "keys", 0),
+               answer_number(scene->overview, "leases_count", 0));
+    if (is_tall(scene)) {
+        status_put_disk(json_object_get(status, "disk"), &text);
+    }
+    picture_take(p, STYLE_PLAIN, &text);
+}
+
+/* ---- The lists ---- */
+
+struct section {
+    const struct list *list; /* NULL: not on this page */
+    struct picture table;    /* the heads, the rows, then notes; empty if there is no row */
+    uint32_t rows;
+    uint32_t length; /* rows and notes */
+    bool placed;
+    uint32_t first, shown; /* the visible part of `length` */
+};
+
+static bool is_faulty(const json_t *member)
+{
+    const char *disk = answer_text(member, "disk");
+
+    return json_is_false(json_object_get(member, "answers")) || (disk && strcmp(disk, "ok") != 0);
+}
+
+static void mark_members(struct section *s, const json_t *members)
+{
+    struct buf text = BUF_INIT;
+
+    for (uint32_t i = 0; i < s->rows; i++) {
+        if (is_faulty(json_array_get(members, i))) {
+            s->table.lines[1 + i].style = STYLE_FAULTY;
+        }
+    }
+    status_put_troubles(members, &text);
+    picture_wrap(&s->table, STYLE_PLAIN, &text, 2);
+}
+
+static struct section section_of(const struct list *l, const struct scene *scene,
+                                 const struct view *view)
+{
+    json_t *rows =
+        list_sorted(list_rows(l, scene->overview), list_order(l, view->order), view->reversed);
+    struct section s = {
+        .list = l, .table.columns = scene->columns, .rows = (uint32_t)json_array_size(rows)};
+    struct buf text = BUF_INIT;
+
+    if (s.rows) {
+        list_put(l, scene->overview, rows, scene->columns, &text);
+        picture_take(&s.table, STYLE_PLAIN, &text);
+        s.table.lines[0].style = STYLE_HEAD;
+        if (l == &lists[LIST_MEMBERS]) {
+            mark_members(&s, rows);
+        }
+        s.length = s.table.count - 1;
+    }
+    json_decref(rows);
+    return s;
+}
+
+/* All members come first, then two rows of each other list that fits. The rest is shared equally. */
+static void share(struct section *sections, uint32_t space, uint32_t title_lines)
+{
+    static const enum list_id by_rank[LIST_COUNT] = {LIST_MEMBERS, LIST_LOCKS, LIST_HISTORY,
+                                                     LIST_LEASES};
+
+    for (size_t i = 0; i < LIST_COUNT; i++) {
+        struct section *s = &sections[by_rank[i]];
+        uint32_t frame = title_lines + (s->rows > 0);
+        s->placed = s->list && space >= frame + (s->rows > 0);
+        if (s->placed) {
+            s->shown = lesser(space - frame, i == 0 ? s->rows : lesser(s->rows, 2));
+            space -= frame + s->shown;
+        }
+    }
+    for (uint32_t before = 0; space != before;) {
+        before = space;
+        for (size_t i = 0; i < LIST_COUNT && space; i++) {
+            struct section *s = &sections[by_rank[i]];
+            bool grows = s->placed && s->shown < s->length;
+            s->shown += grows;
+            space -= grows;
+        }
+    }
+}
+
+/* Returns the first line to show. */
+static uint32_t limit_scroll(struct view *view, uint32_t length, uint32_t visible)
+{
+    view->visible = lesser(visible, length);
+    view->scroll = lesser(view->scroll, length - view->visible);
+    return view->scroll;
+}
+
+static void scroll_first_cut(struct section *sections, struct view *view)
+{
+    for (struct section *s = sections; s < sections + LIST_COUNT; s++) {
+        if (s->placed && s->shown < (view->page ? s->length : s->rows)) {
+            s->first = limit_scroll(view, s->length, s->shown);
+            return;
+        }
+    }
+    view->scroll = 0;
+}
+
+/* "3-7 of the first 100 of 250, by name" */
+static void put_extent(const struct section *s, const json_t *overview, const struct view *view,
+                       struct buf *out)
+{
+    uint32_t last = lesser(s->first + s->shown, s->rows);
+
+    if (json_is_null(list_rows(s->list, overview))) {
+        buf_put_str(out, "this user may not see them");
+        return;
+    }
+    if (s->first || last < s->rows) {
+        buf_printf(out, "%u-%u of ", lesser(s->first + 1, last), last);
+    }
+    (void)list_put_count(s->list, overview, out);
+    if (s->rows) {
+        buf_printf(out, ", by %s%s", list_order(s->list, view->order)->name,
+                   view->reversed ? ", reversed" : "");
+    }
+}
+
+static void add_section(struct picture *p, const struct section *s, const struct scene *scene,
+                        const struct view *view)
+{
+    struct buf title = BUF_INIT;
+
+    buf_printf(&title, "-- %s: ", s->list->title);
+    put_extent(s, scene->overview, view, &title);
+    if (p->columns > title.size + 1) {
+        buf_put_u8(&title, ' ');
+        terminal_fill(&title, '-', p->columns - title.size);
+    }
+    picture_resize(p, p->count + is_tall(scene));
+    picture_take(p, STYLE_PLAIN, &title);
+    picture_copy(p, &s->table, 0, 1);
+    picture_copy(p, &s->table, 1 + s->first, s->shown);
+}
+
+static void add_lists(struct picture *p, const struct scene *scene, struct view *view, uint32_t end)
+{
+    struct section sections[LIST_COUNT] = {0};
+
+    for (uint32_t i = 0; i < LIST_COUNT; i++) {
+        if (view->page == 0 || view->page == i + 1) {
+            sections[i] = section_of(&lists[i], scene, view);
+        }
+    }
+    share(sections, end - lesser(p->count, end), is_tall(scene) ? 2 : 1);
+    scroll_first_cut(sections, view);
+    for (uint32_t i = 0; i < LIST_COUNT; i++) {
+        if (sections[i].placed) {
+            add_section(p, &sections[i], scene, view);
+        }
+        picture_done(&sections[i].table);
+    }
+}
+
+/* ---- The whole ---- */
+
+static void add_help(struct picture *p, struct view *view, uint32_t end)
+{
+    struct picture help = {.columns = p->columns};
+    struct buf text = BUF_INIT;
+    uint32_t space = end - lesser(p->count, end);
+
+    buf_put_str(&text, view_help);
+    picture_wrap(&help, STYLE_PLAIN, &text, VIEW_HELP_INDENT);
+    picture_copy(p, &help, limit_scroll(view, help.count, space), space);
+    picture_done(&help);
+}
+
+static void add_overview(struct picture *p, const struct scene *scene, struct view *view,
+                         uint32_t end)
+{
+    uint32_t begin = p->count;
+
+    if (view->page == 0) {
+        add_facts(p, scene);
+    }
+    add_lists(p, scene, view, end);
+    for (uint32_t i = begin; scene->trouble && i < p->count; i++) {
+        p->lines[i].style = STYLE_OLD;
+    }
+}
+
+struct picture layout(const struct scene *scene, struct view *view)
+{
+    struct picture p = {.columns = scene->columns};
+    bool has_bars = scene->rows >= ROWS_FOR_BARS;
+    uint32_t end = scene->rows ? scene->rows - has_bars : UINT32_MAX;
+
+    if (has_bars || scene->rows == 0) {
+        add_title(&p, scene);
+    }
+    if (scene->trouble) { /* an old verdict could say "healthy" */
+        add_trouble(&p, scene);
+    } else if (scene->overview) {
+        add_verdict(&p, scene);
+    } else {
+        picture_add(&p, STYLE_PLAIN, "waiting for raftd");
+    }
+    if (view->help) {
+        add_help(&p, view, end);
+    } else if (scene->overview) {
+        add_overview(&p, scene, view, end);
+    }
+    if (scene->rows) {
+        picture_resize(&p, end);
+    }
+    if (has_bars) {
+        add_keys(&p, view);
+    }
+    return p;
+}

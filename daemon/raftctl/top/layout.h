@@ -1,0 +1,23 @@
+/* layout.h - turns an overview into the lines of a window. It uses no terminal, socket or clock. Threads: any. */
+#ifndef RAFTD_RAFTCTL_TOP_LAYOUT_H
+#define RAFTD_RAFTCTL_TOP_LAYOUT_H
+
+#include <jansson.h>
+
+#include "raftctl/top/picture.h"
+#include "raftctl/top/rates.h"
+#include "raftctl/top/view.h"
+
+struct scene {
+    const json_t *overview; /* NULL: none has come yet */
+    struct rates rates;
+    const char *trouble; /* why the overview is old; NULL: it is not */
+    uint64_t age_ms;
+    uint32_t columns; /* 0: any width */
+    uint32_t rows;    /* 0: as many as all lists need, and no line of keys */
+};
+
+/* The picture has exactly scene->rows lines. The caller frees it. */
+struct picture layout(const struct scene *scene, struct view *view);
+
+#endif

@@ -1,0 +1,269 @@
+#include "raftctl/top/lists.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/status.h"
+
+/* ---- Cells ---- */
+
+static struct tm local_time(uint64_t ms)
+{
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm tm = {0};
+
+    (void)localtime_r(&seconds, &tm);
+    return tm;
+}
+
+struct list_time list_time(uint64_t at_ms, uint64_t now_ms)
+{
+    struct list_time out = {""};
+    struct tm at = local_time(at_ms);
+    struct tm now = local_time(now_ms);
+    bool today = at.tm_year == now.tm_year && at.tm_yday == now.tm_yday;
+
+    (void)strftime(out.text, sizeof out.text, today ? "%T" : "%F %T", &at);
+    return out;
+}
+
+static void bytes_cell(struct table *t, const json_t *row, const char *field)
+{
+    struct buf bytes = BUF_INIT;
+    struct buf text = BUF_INIT;
+
+    (void)answer_bytes(row, field, &bytes);
+    terminal_escaped(&text, bytes.data, bytes.size);
+    table_cell(t, "%s", text.size ? buf_str(&text) : "-");
+    buf_done(&bytes);
+    buf_done(&text);
+}
+
+/* The first row that has this value in a field, or NULL. */
+static const json_t *find_row(const json_t *rows, const char *field, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        if (json_equal(json_object_get(json_array_get(rows, i), field), value)) {
+            return json_array_get(rows, i);
+        }
+    }
+    return NULL;
+}
+
+/* After these changes the other members may still have had a leader. */
+static bool was_away(const json_t *change)
+{
+    static const char *const causes[] = {"started", "stopped", "paused", "removed"};
+
+    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
+        if (strcmp(answer_or_dash(change, "cause"), causes[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void leader_cell(struct table *t, const json_t *overview, const json_t *change)
+{
+    const json_t *members = list_rows(&lists[LIST_MEMBERS], overview);
+    const char *name =
+        answer_text(find_row(members, "id", json_object_get(change, "leader")), "name");
+    uint64_t id = answer_number(change, "leader", 0);
+
+    if (id) {
+        table_cell(t, "%" PRIu64 " %s", id, name ? name : "");
+    } else {
+        table_cell(t, was_away(change) ? "unknown" : "none");
+    }
+}
+
+/* ---- Tables ---- */
+
+static void fill_members(const json_t *overview, const json_t *rows, struct table *t)
+{
+    status_members(json_object_get(overview, "status"), rows, t);
+}
+
+enum { LOCK_NAME, LOCK_HOLDER, LOCK_FENCE, LOCK_WAITING, LOCK_TTL, LOCK_LEASE };
+
+static void fill_locks(const json_t *overview, const json_t *rows, struct table *t)
+{
+    static const char *const heads[] = {"LOCK", "HOLDER", "FENCE", "WAITING", "TTL", "LEASE", NULL};
+
+    (void)overview;
+    table_heads(t, heads);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *lock = json_array_get(rows, i);
+        bytes_cell(t, lock, "name");
+        bytes_cell(t, lock, "value");
+        answer_number_cell(t, lock, "fence");
+        answer_number_cell(t, lock, "waiting");
+        answer_duration_cell(t, lock, "ttl_ms");
+        bytes_cell(t, lock, "lease");
+    }
+}
+
+enum { LEASE_ID, LEASE_TTL, LEASE_KEYS, LEASE_LOCK, LEASE_HOLDER };
+
+static void fill_leases(const json_t *overview, const json_t *rows, struct table *t)
+{
+    static const char *const heads[] = {"LEASE", "TTL", "KEYS", "LOCK", "HOLDER", NULL};
+    const json_t *locks = list_rows(&lists[LIST_LOCKS], overview);
+
+    table_heads(t, heads);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *lease = json_array_get(rows, i);
+        const json_t *lock = find_row(locks, "lease", json_object_get(lease, "lease"));
+        bytes_cell(t, lease, "lease");
+        answer_duration_cell(t, lease, "ttl_ms");
+        answer_number_cell(t, lease, "keys");
+        bytes_cell(t, lock, "name");
+        bytes_cell(t, lock, "value");
+    }
+}
+
+enum { CHANGE_TIME, CHANGE_TERM, CHANGE_LEADER, CHANGE_GAP, CHANGE_REASON };
+
+static void fill_history(const json_t *overview, const json_t *rows, struct table *t)
+{
+    static const char *const heads[] = {"TIME", "TERM", "LEADER", "GAP", "REASON", NULL};
+    uint64_t now_ms = answer_number(overview, "now_ms", 0);
+
+    table_heads(t, heads);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *change = json_array_get(rows, i);
+        table_cell(t, "%s", list_time(answer_number(change, "at_ms", 0), now_ms).text);
+        answer_number_cell(t, change, "term");
+        leader_cell(t, overview, change);
+        answer_duration_cell(t, change, "gap_ms");
+        table_cell(t, "%s", answer_or_dash(change, "reason"));
+    }
+}
+
+#define ORDERS(...) ((const struct list_order[]){__VA_ARGS__, {0}})
+
+const struct list lists[LIST_COUNT] = {
+    [LIST_MEMBERS] = {.title = "Members",
+                      .field = "members",
+                      .orders = ORDERS({"id", "id", false}, {"name", "name", false},
+                                       {"lag", "lag", true}, {"contact", "contact_ms", true}),
+                      .table = {.cut_to = {[MEMBER_NAME] = 20},
+                                .spare = {MEMBER_ADDRESS, MEMBER_VERSION, MEMBER_CONTACT,
+                                          MEMBER_DISK, MEMBER_LAG}},
+                      .fill = fill_members},
+    [LIST_LOCKS] =
+        {.title = "Locks",
+         .field = "locks",
+         .count_field = "locks_count",
+         .partial_field = "locks_partial",
+         .orders = ORDERS({"name", "name", false}, {"holder", "value", false},
+                          {"fence", "fence", true}, {"waiting", "waiting", true}),
+         .table = {.right = {[LOCK_FENCE] = true, [LOCK_WAITING] = true, [LOCK_TTL] = true},
+                   .cut_to = {[LOCK_NAME] = 22, [LOCK_HOLDER] = 22},
+                   .keeps_ends = true,
+                   .spare = {LOCK_LEASE, LOCK_TTL, LOCK_WAITING, LOCK_FENCE}},
+         .fill = fill_locks},
+    [LIST_LEASES] = {.title = "Leases",
+                     .field = "leases",
+                     .count_field = "leases_count",
+                     .orders = ORDERS({"id", NULL, false}, {"TTL", "ttl_ms", true},
+                                      {"keys", "keys", true}),
+                     .table = {.right = {[LEASE_TTL] = true, [LEASE_KEYS] = true},
+                               .cut_to = {[LEASE_LOCK] = 18, [LEASE_HOLDER] = 18},
+                               .keeps_ends = true,
+                               .spare = {LEASE_HOLDER}},
+                     .fill = fill_leases},
+    [LIST_HISTORY] = {.title = "History",
+                      .field = "history",
+                      .orders = ORDERS({"time", NULL, true}),
+                      .table = {.right = {[CHANGE_TERM] = true, [CHANGE_GAP] = true},
+                                .cut_to = {[CHANGE_LEADER] = 8, [CHANGE_REASON] = 45},
+                                .spare = {CHANGE_GAP, CHANGE_TERM}},
+                      .fill = fill_history},
+};
+
+const json_t *list_rows(const struct list *l, const json_t *overview)
+{
+    bool in_status = l == &lists[LIST_MEMBERS];
+
+    return json_object_get(in_status ? json_object_get(overview, "status") : overview, l->field);
+}
+
+bool list_put_count(const struct list *l, const json_t *overview, struct buf *out)
+{
+    size_t rows = json_array_size(list_rows(l, overview));
+    uint64_t count = l->count_field ? answer_number(overview, l->count_field, rows) : rows;
+    bool partial = l->partial_field && json_is_true(json_object_get(overview, l->partial_field));
+
+    if (count > rows) {
+        buf_printf(out, "the first %zu of ", rows);
+    }
+    buf_printf(out, "%" PRIu64 "%s", count, partial ? " or more" : "");
+    return count > rows || partial;
+}
+
+void list_put(const struct list *l, const json_t *overview, const json_t *rows, size_t columns,
+              struct buf *out)
+{
+    struct table t = l->table;
+
+    t.width_max = columns;
+    l->fill(overview, rows, &t);
+    table_end(&t, out);
+}
+
+/* ---- Orders ---- */
+
+const struct list_order *list_order(const struct list *l, uint32_t number)
+{
+    uint32_t count = 1;
+
+    while (l->orders[count].name) {
+        count++;
+    }
+    return &l->orders[number % count];
+}
+
+struct rank {
+    const char *text;
+    uint64_t number;
+    size_t index; /* keeps equal rows in place from one picture to the next */
+};
+
+static int compare(const void *first, const void *second)
+{
+    const struct rank *a = first;
+    const struct rank *b = second;
+    int by_text = strverscmp(a->text, b->text);
+
+    if (a->number != b->number) {
+        return a->number < b->number ? -1 : 1;
+    }
+    return by_text ? by_text : (a->index > b->index) - (a->index < b->index);
+}
+
+json_t *list_sorted(const json_t *rows, const struct list_order *order, bool reversed)
+{
+    size_t count = json_array_size(rows);
+    struct rank *ranks = mem_alloc((count + 1) * sizeof *ranks);
+    json_t *sorted = json_array();
+
+    for (size_t i = 0; i < count; i++) {
+        const json_t *row = json_array_get(rows, i);
+        uint64_t number = order->field ? answer_number(row, order->field, 0) : i;
+        ranks[i] = (struct rank){.text = order->field ? answer_or_dash(row, order->field) : "",
+                                 .number = order->descending ? UINT64_MAX - number : number,
+                                 .index = i};
+    }
+    qsort(ranks, count, sizeof *ranks, compare);
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append(sorted,
+                                json_array_get(rows, ranks[reversed ? count - 1 - i : i].index));
+    }
+    mem_free(ranks);
+    return sorted;
+}

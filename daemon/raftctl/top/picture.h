@@ -1,0 +1,53 @@
+/* picture.h - lines of text, each with one style. Threads: any. Ownership: a picture owns its lines until picture_done(). */
+#ifndef RAFTD_RAFTCTL_TOP_PICTURE_H
+#define RAFTD_RAFTCTL_TOP_PICTURE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+
+enum style {
+    STYLE_PLAIN,
+    STYLE_BAR, /* the first and the last line */
+    STYLE_HEAD,
+    STYLE_GOOD,
+    STYLE_WARNING,
+    STYLE_ALARM,
+    STYLE_FAULTY, /* a row of a list */
+    STYLE_OLD,
+    STYLE_COUNT,
+};
+
+struct picture_line {
+    enum style style;
+    char *text; /* UTF-8 */
+};
+
+struct picture {
+    size_t columns; /* longer lines are cut; 0: no limit */
+    struct picture_line *lines;
+    uint32_t count, capacity;
+};
+
+/* Add a line that is safe for a terminal. */
+void picture_add(struct picture *p, enum style style, const char *line);
+
+/* Add the lines of `text`, and free it. */
+void picture_take(struct picture *p, enum style style, struct buf *text);
+
+/* The same, but long lines continue in column `indent` of the next line. */
+void picture_wrap(struct picture *p, enum style style, struct buf *text, size_t indent);
+
+/* Add up to `count` lines of another picture. */
+void picture_copy(struct picture *p, const struct picture *from, uint32_t first, uint32_t count);
+
+/* Remove lines at the end, or add empty ones. */
+void picture_resize(struct picture *p, uint32_t count);
+
+/* Append the lines without their styles. */
+void picture_put(const struct picture *p, struct buf *out);
+
+void picture_done(struct picture *p);
+
+#endif

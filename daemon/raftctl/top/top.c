@@ -1,0 +1,199 @@
+#include "raftctl/top/top.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/output.h"
+#include "raftctl/top/feed.h"
+#include "raftctl/top/layout.h"
+#include "raftctl/top/lists.h"
+#include "raftctl/top/screen.h"
+
+/* Wait for one overview, which the caller frees. NULL: see the error. */
+static json_t *ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct admin_request req = {.command = "overview", .timeout_ms = command_timeout(ctl, inv)};
+    struct buf text = BUF_INIT;
+    json_t *overview = NULL;
+
+    if (command_ask(ctl, inv->command, &req, &text, e) == 0) {
+        overview = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
+        if (!overview) {
+            (void)command_unreadable(ctl, e);
+        }
+    }
+    buf_done(&text);
+    return overview;
+}
+
+/* ---- top ---- */
+
+/* Takes a second overview, for the rates. */
+static int put_picture(struct ctl *ctl, const struct invocation *inv, const json_t *first,
+                       struct buf *out, struct ctl_error *e)
+{
+    (void)poll(NULL, 0, FEED_EVERY_MS);
+    json_t *second = ask(ctl, inv, e);
+    if (!second) {
+        return e->code;
+    }
+    struct scene scene = {.overview = second, .columns = (uint32_t)terminal_columns()};
+    rates_take(&scene.rates, first);
+    rates_take(&scene.rates, second);
+    struct picture p = layout(&scene, &(struct view){0});
+    picture_put(&p, out);
+    picture_done(&p);
+    json_decref(second);
+    return 0;
+}
+
+static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct buf out = BUF_INIT;
+    json_t *overview = ask(ctl, inv, e);
+    int code = 0;
+
+    if (!overview) {
+        return e->code;
+    }
+    if (ctl->json) {
+        ctl_put_json(overview, &out);
+        buf_put_u8(&out, '\n');
+    } else {
+        code = put_picture(ctl, inv, overview, &out, e);
+    }
+    code = code ? code : ctl_write(&out, e);
+    json_decref(overview);
+    buf_done(&out);
+    return code;
+}
+
+static void draw(const struct feed *f, struct view *view, uint64_t now)
+{
+    struct scene scene = {.overview = f->overview,
+                          .rates = f->rates,
+                          .trouble = f->trouble.code ? f->trouble.message : NULL,
+                          .age_ms = now - f->answered};
+
+    screen_size(&scene.columns, &scene.rows);
+    struct picture p = layout(&scene, view);
+    screen_show(&p);
+    picture_done(&p);
+}
+
+/* top waits for a raftd that is absent, but not for one that refuses the first request. */
+static bool is_refused(const struct feed *f)
+{
+    return !f->overview && f->trouble.code && f->trouble.code != -RD_EDAEMON;
+}
+
+static int show_live(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct feed f = {.ctl = ctl, .command = inv->command};
+    struct view view = {0};
+    bool changed = true;
+    int code = 0;
+
+    while (!view.quit) {
+        uint64_t now = mono_now_ms();
+        changed |= feed_step(&f, now);
+        if (is_refused(&f)) {
+            *e = f.trouble;
+            code = e->code;
+            break;
+        }
+        if (changed) {
+            draw(&f, &view, now);
+        }
+        changed = screen_wait(feed_fd(&f), f.due - now, &view);
+    }
+    json_decref(f.overview);
+    return code;
+}
+
+int top_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    terminal_use_locale();
+    if (ctl->json || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)) {
+        return print_once(ctl, inv, e);
+    }
+    if (!screen_open()) {
+        ctl_note(ctl, "TERM names no terminal that can move its cursor, so top prints one picture");
+        return print_once(ctl, inv, e);
+    }
+    int code = show_live(ctl, inv, e);
+    screen_close();
+    return code;
+}
+
+/* ---- locks ---- */
+
+int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+               struct ctl_error *e)
+{
+    json_t *overview = ask(ctl, inv, e);
+    json_t *locks = json_object_get(overview, "locks");
+    const json_t *leader = json_object_get(json_object_get(overview, "status"), "leader");
+    int code = 0;
+
+    if (!overview) {
+        return e->code;
+    }
+    if (json_is_array(locks)) {
+        json_t *part = json_pack("{s:O, s:O?, s:O?, s:b}", "locks", locks, "locks_count",
+                                 json_object_get(overview, "locks_count"), "locks_partial",
+                                 json_object_get(overview, "locks_partial"), "leader_known",
+                                 json_is_object(leader));
+        ctl_put_json(part, answer);
+        json_decref(part);
+    } else {
+        code = ctl_fail(e, -RD_EPERMISSION,
+                        "raftd shows locks only to root, its own user and the group in [admin] "
+                        "group, unless [http] show_locks = yes");
+    }
+    json_decref(overview);
+    return code;
+}
+
+void render_locks(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
+                  struct buf *out)
+{
+    const struct list *l = &lists[LIST_LOCKS];
+    json_t *locks = list_sorted(list_rows(l, answer), list_order(l, 0), false);
+    struct buf count = BUF_INIT;
+    bool is_cut = list_put_count(l, answer, &count);
+
+    (void)inv;
+    terminal_use_locale();
+    if (json_array_size(locks)) {
+        list_put(l, answer, locks, 0, out);
+    } else if (!is_cut) {
+        ctl_note(ctl, "no locks");
+    }
+    if (is_cut) { /* below the table, where it stays in view */
+        buf_printf(out, "(%s locks; raftctl holder NAME shows any lock)\n", buf_str(&count));
+    }
+    if (json_is_false(json_object_get(answer, "leader_known"))) {
+        ctl_note(ctl, "this node knows no leader, so the list may be out of date");
+    }
+    json_decref(locks);
+    buf_done(&count);
+}
+
+/* ---- history ---- */
+
+void render_history(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
+                    struct buf *out)
+{
+    const json_t *changes = json_object_get(answer, "changes");
+
+    (void)inv;
+    if (json_array_size(changes)) {
+        list_put(&lists[LIST_HISTORY], NULL, changes, 0, out);
+    } else {
+        ctl_note(ctl, "no change of leader since %s",
+                 list_time(answer_number(answer, "since_ms", 0), 0).text);
+    }
+}

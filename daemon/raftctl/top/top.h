@@ -1,0 +1,11 @@
+/* top.h - the commands `top`, `locks` and `history`. None of them obtains a claim, so none delays a hand-over. Threads: one. */
+#ifndef RAFTD_RAFTCTL_TOP_TOP_H
+#define RAFTD_RAFTCTL_TOP_TOP_H
+
+#include "raftctl/client/command.h"
+
+run_fn top_run;
+call_fn locks_list;
+render_fn render_locks, render_history;
+
+#endif

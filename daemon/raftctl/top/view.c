@@ -1,0 +1,105 @@
+#include "raftctl/top/view.h"
+
+#include <string.h>
+
+#include "raftctl/top/lists.h"
+
+enum { PAGES = LIST_COUNT + 1, FAR = 1000000 };
+
+const char view_help[] =
+    "Keys\n"
+    "  q           quit\n"
+    "  ? h F1      show or close this help\n"
+    "  s r         sort by the next column; reverse the order\n"
+    "  1 2 3 4     show only the members, locks, leases or history\n"
+    "  0 Esc       show all lists\n"
+    "  Tab         show the next list (also Left and Right)\n"
+    "  Up Down     scroll the first list that is cut (also PgUp, PgDn, Home, End)\n"
+    "  Ctrl-L      draw the screen again\n"
+    "Columns\n"
+    "  *           this node\n"
+    "  LAG         entries of the leader's log that the member does not have\n"
+    "  CONTACT     time since the member last answered the leader\n"
+    "  HOLDER      the value that the holder gave to the lock\n"
+    "  FENCE       a number that grows with each new holder\n"
+    "  WAITING     clients that wait for the lock\n"
+    "  TTL         a lease expires if it is not renewed for this time\n"
+    "  GAP         time for which this node knew no leader\n";
+
+static void show_page(struct view *v, int page)
+{
+    v->page = (uint32_t)page % PAGES;
+    v->help = false;
+    v->scroll = 0;
+}
+
+static void turn_page(struct view *v, int by)
+{
+    show_page(v, (int)v->page + PAGES + by);
+}
+
+static void scroll_lines(struct view *v, int by)
+{
+    int line = (int)v->scroll + by;
+
+    v->scroll = line < 0 ? 0 : line > FAR ? FAR : (uint32_t)line;
+}
+
+static void scroll_pages(struct view *v, int by)
+{
+    scroll_lines(v, by * (int)v->visible);
+}
+
+/* 1: by the next column; 0: by the same column in the other direction. */
+static void sort(struct view *v, int by)
+{
+    v->order += (uint32_t)by;
+    v->reversed = by == 0 && !v->reversed;
+    turn_page(v, 0);
+}
+
+static void toggle_help(struct view *v, int unused)
+{
+    (void)unused;
+    v->help = !v->help;
+    v->scroll = 0;
+}
+
+static void quit(struct view *v, int unused)
+{
+    (void)unused;
+    v->quit = true;
+}
+
+static const struct {
+    char keys[3];
+    void (*act)(struct view *v, int argument);
+    int argument;
+} bindings[] = {
+    {"qQ", quit, 0},
+    {{VIEW_HELP, 'h'}, toggle_help, 0},
+    {"sS", sort, 1},
+    {"rR", sort, 0},
+    {"0\x1b", show_page, 0},
+    {"1", show_page, 1},
+    {"2", show_page, 2},
+    {"3", show_page, 3},
+    {"4", show_page, 4},
+    {{VIEW_RIGHT, '\t'}, turn_page, 1},
+    {{VIEW_LEFT}, turn_page, -1},
+    {{VIEW_DOWN}, scroll_lines, 1},
+    {{VIEW_UP}, scroll_lines, -1},
+    {{VIEW_END}, scroll_lines, FAR},
+    {{VIEW_HOME}, scroll_lines, -FAR},
+    {{VIEW_PAGE_DOWN}, scroll_pages, 1},
+    {{VIEW_PAGE_UP}, scroll_pages, -1},
+};
+
+void view_press(struct view *v, int key)
+{
+    for (size_t i = 0; key > 0 && key < 0x80 && i < sizeof bindings / sizeof bindings[0]; i++) {
+        if (strchr(bindings[i].keys, key)) {
+            bindings[i].act(v, bindings[i].argument);
+        }
+    }
+}

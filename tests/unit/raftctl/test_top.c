@@ -1,0 +1,279 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/utf8.h"
+#include "raftctl/client/terminal.h"
+#include "raftctl/top/layout.h"
+#include "raftctl/top/top.h"
+
+static json_t *overview;
+static struct scene scene;
+static struct view view;
+static struct buf shown;
+
+static const char frame[] =
+    "{\"status\":{\"cluster\":{\"name\":\"prod\"},\"state\":\"leader\",\"term\":7,\"keys\":9,"
+    "\"node\":{\"id\":1,\"name\":\"db1\",\"address\":\"10.0.0.1:7400\"},\"members\":[],"
+    "\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\"},"
+    "\"health\":{\"status\":\"healthy\",\"summary\":\"healthy: all is well\"}},"
+    "\"now_ms\":180000000,\"lease_ms\":380,\"locks\":[],\"leases_count\":1,"
+    "\"leases\":[{\"lease\":\"a1\",\"ttl_ms\":10000,\"keys\":1}],\"history\":["
+    "{\"at_ms\":90000000,\"term\":6,\"leader\":null,\"reason\":\"no quorum\"},"
+    "{\"at_ms\":179999000,\"term\":7,\"leader\":1,\"reason\":\"elected\",\"gap_ms\":600}]}";
+
+static json_t *part(const char *name)
+{
+    json_t *found = json_object_get(overview, name);
+
+    return found ? found : json_object_get(json_object_get(overview, "status"), name);
+}
+
+static void make(int members, int locks, const char *name)
+{
+    json_decref(overview);
+    overview = json_loads(frame, 0, NULL);
+    for (int i = 1; i <= members; i++) {
+        json_array_append_new(part("members"),
+                              json_pack("{si so ss so si si sb ss ss}", "id", i, "name",
+                                        json_sprintf("%s%d", name, i), "role", "voter", "address",
+                                        json_sprintf("10.0.0.%d:7400", i), "lag", i - 1,
+                                        "contact_ms", 20, "answers", 1, "disk", "ok", "version",
+                                        "0.1.0"));
+    }
+    for (int i = 1; i <= locks; i++) {
+        json_array_append_new(part("locks"),
+                              json_pack("{so ss si si si so}", "name", json_sprintf("job%d", i),
+                                        "value", name, "fence", i, "waiting", 2, "ttl_ms", 10000,
+                                        "lease", json_sprintf("a%x", (unsigned)i)));
+    }
+    scene = (struct scene){.overview = overview, .columns = 80, .rows = 24};
+    view = (struct view){0};
+}
+
+/* Each picture has to fit its window, and to be free of control characters. */
+static const char *after(const char *keys)
+{
+    for (; *keys; keys++) {
+        view_press(&view, *keys);
+    }
+    struct picture p = layout(&scene, &view);
+    assert_true(scene.rows == 0 || p.count == scene.rows);
+    for (uint32_t i = 0; i < p.count; i++) {
+        assert_true(scene.columns == 0 || terminal_width(p.lines[i].text) <= scene.columns);
+        assert_null(strpbrk(p.lines[i].text, "\x1b\r\n\t\x9b"));
+    }
+    shown.size = 0;
+    picture_put(&p, &shown);
+    picture_done(&p);
+    assert_true(utf8_is_valid(shown.data, shown.size));
+    return buf_str(&shown);
+}
+
+static void expect(const char *keys, const char *text)
+{
+    if (!strstr(after(keys), text)) {
+        fail_msg("no '%s' in:\n%s", text, buf_str(&shown));
+    }
+}
+
+static enum style style_of(uint32_t line)
+{
+    struct picture p = layout(&scene, &view);
+    enum style style = p.lines[line].style;
+
+    picture_done(&p);
+    return style;
+}
+
+static void the_usual_window(void **state)
+{
+    (void)state;
+    make(3, 2, "db");
+    assert_string_equal(
+        after(""),
+        "cluster   prod                                                          02:00:00\n"
+        "health    healthy: all is well\n"
+        "leader    1  10.0.0.1:7400  term 7, lease 380ms\n"
+        "node      1 db1  10.0.0.1:7400  leader\n"
+        "load      - writes/s, - reads/s on this node; keys 9, leases 1\n"
+        "-- Members: 3, by id -----------------------------------------------------------\n"
+        "   ID  NAME  ROLE    ADDRESS        LAG  CONTACT  ANSWERS  DISK  VERSION\n"
+        "*   1  db1   leader  10.0.0.1:7400    0     20ms  yes      ok    0.1.0\n"
+        "    2  db2   voter   10.0.0.2:7400    1     20ms  yes      ok    0.1.0\n"
+        "    3  db3   voter   10.0.0.3:7400    2     20ms  yes      ok    0.1.0\n"
+        "-- Locks: 2, by name -----------------------------------------------------------\n"
+        "LOCK  HOLDER  FENCE  WAITING    TTL  LEASE\n"
+        "job1  db          1        2  10.0s  a1\n"
+        "job2  db          2        2  10.0s  a2\n"
+        "-- Leases: 1, by id ------------------------------------------------------------\n"
+        "LEASE    TTL  KEYS  LOCK  HOLDER\n"
+        "a1     10.0s     1  job1  db\n"
+        "-- History: 2, by time ---------------------------------------------------------\n"
+        "TIME                 TERM  LEADER    GAP  REASON\n"
+        "01:59:59                7  1 db1   600ms  elected\n"
+        "1970-01-02 01:00:00     6  none        -  no quorum\n"
+        "\n\n"
+        "q quit  ? help  s sort          [0 all] 1 members  2 locks  3 leases  4 history \n");
+}
+
+static void many_locks_hide_neither_members_nor_history(void **state)
+{
+    (void)state;
+    for (int members = 3; members <= 9; members++) {
+        make(members, 100, "a-host-with-a-long-name.example.org");
+        assert_null(strstr(after(""), "Members: 1-"));
+        expect("", "VERSION");
+        expect("", "\njob2 ");
+        expect("", "elected");
+    }
+}
+
+static void each_size_is_filled_exactly(void **state)
+{
+    static const uint32_t sizes[] = {1, 2, 3, 5, 6, 9, 11, 24, 31, 32, 43, 80, 200};
+    static const char odd[] =
+        "日本語日本語日本語 e\xcc\x81 \x1b[2J\r\n\t\xc2\x9b and some more words";
+    enum { SIZES = sizeof sizes / sizeof sizes[0] };
+
+    (void)state;
+    make(5, 6, odd);
+    json_object_set_new(part("cluster"), "name", json_string(odd));
+    json_object_set_new(part("health"), "summary", json_string(odd));
+    json_object_set_new(json_array_get(part("members"), 1), "trouble", json_string(odd));
+    json_object_set_new(json_array_get(part("history"), 1), "reason", json_string(odd));
+    for (size_t i = 0; i < SIZES * SIZES; i++) {
+        scene.columns = sizes[i % SIZES];
+        scene.rows = sizes[i / SIZES];
+        scene.trouble = i % 3 ? NULL : odd;
+        for (int page = 0; page < 5; page++) {
+            after("\tsG");
+        }
+        after("?G");
+    }
+}
+
+static void wide_characters_keep_columns_aligned(void **state)
+{
+    (void)state;
+    make(1, 1, "日本語日本");
+    expect("", "LOCK  HOLDER      FENCE  WAITING    TTL  LEASE\njob1  日本語日本      1");
+    shown.size = 0;
+    terminal_cut(&shown, "日本語日本", 7);
+    assert_string_equal(buf_str(&shown), "日本...");
+}
+
+static void long_values_keep_both_ends(void **state)
+{
+    (void)state;
+    make(1, 1, "postgres://a-host-with-a-long-name.example.org:5432/one");
+    scene.columns = 60;
+    expect("2", "\njob1  postgres:/..org:5432/one      1");
+}
+
+static void keys_sort_and_scroll(void **state)
+{
+    (void)state;
+    make(3, 50, "db");
+    expect("2k", "Locks: 1-19 of 50, by name");
+    expect("j", "LEASE\njob2 ");
+    expect(" ", "21-39 of 50");
+    expect("Gjj", "32-50 of 50");
+    expect("k", "31-49 of 50");
+    expect("ss", "LEASE\njob50 ");
+    expect("r", "LEASE\njob1 ");
+    expect("<r", "VERSION\n    3 ");
+    expect("<<", "[4 history]");
+    expect("?", "  GAP ");
+    expect("?x\xc3", "-- History");
+    assert_false(view.quit);
+}
+
+static void it_says_what_it_does_not_show(void **state)
+{
+    (void)state;
+    make(3, 50, "db");
+    json_object_set_new(overview, "locks_count", json_integer(70));
+    json_object_set_new(overview, "leases", json_null());
+    expect("", "Locks: 1-6 of the first 50 of 70,");
+    expect("", "Leases: this user may not see them");
+    scene.rows = scene.columns = 0;
+    expect("", "\njob50 ");
+    render_locks(&(struct ctl){0}, NULL, overview, &shown);
+    assert_non_null(strstr(buf_str(&shown), "\n(the first 50 of 70 locks; "));
+    json_object_set_new(overview, "locks_partial", json_true());
+    expect("", "of 70 or more,");
+    json_object_set_new(json_array_get(part("history"), 0), "cause", json_string("paused"));
+    expect("", " 6  unknown ");
+    json_object_clear(overview);
+    expect("", "Members: 0");
+}
+
+static void faults_and_old_data_are_marked(void **state)
+{
+    (void)state;
+    make(3, 0, "db");
+    json_object_set_new(json_array_get(part("members"), 2), "answers", json_false());
+    assert_int_equal(style_of(1), STYLE_GOOD);
+    assert_int_equal(style_of(8), STYLE_PLAIN);
+    assert_int_equal(style_of(9), STYLE_FAULTY);
+    scene.trouble = "it hangs";
+    scene.age_ms = 2500;
+    expect("", "\nOLD DATA  from 2.5s ago; it hangs\nleader ");
+    assert_int_equal(style_of(1), STYLE_ALARM);
+    assert_int_equal(style_of(9), STYLE_OLD);
+    scene.overview = NULL;
+    expect("", "\nNO DATA   it hangs\n\n");
+}
+
+static void expect_rates(int uptime_ms, int writes, int reads, const char *text)
+{
+    json_t *sample = json_pack("{s{s{si}} s{si si}}", "status", "process", "uptime_ms", uptime_ms,
+                               "counts", "writes", writes, "reads", reads);
+
+    rates_take(&scene.rates, sample);
+    json_decref(sample);
+    expect("", text);
+}
+
+static void rates_cover_the_last_samples(void **state)
+{
+    (void)state;
+    make(1, 0, "db");
+    expect_rates(1000, 100, 5, " - writes/s, - reads/s");
+    expect_rates(1000, 100, 5, " - writes/s");
+    expect_rates(1500, 700, 6, " 1200 writes/s, 2.0 reads/s");
+    expect_rates(2000, 700, 6, " 600 writes/s");
+    expect_rates(2500, 700, 6, " 400 writes/s");
+    expect_rates(3000, 700, 6, " 300 writes/s, 0.5 reads/s");
+    expect_rates(3500, 700, 6, " 0 writes/s, 0 reads/s");
+    expect_rates(4000, 700, 0, " - writes/s");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_usual_window),
+        cmocka_unit_test(many_locks_hide_neither_members_nor_history),
+        cmocka_unit_test(each_size_is_filled_exactly),
+        cmocka_unit_test(wide_characters_keep_columns_aligned),
+        cmocka_unit_test(long_values_keep_both_ends),
+        cmocka_unit_test(keys_sort_and_scroll),
+        cmocka_unit_test(it_says_what_it_does_not_show),
+        cmocka_unit_test(faults_and_old_data_are_marked),
+        cmocka_unit_test(rates_cover_the_last_samples),
+    };
+
+    setenv("TZ", "UTC", 1);
+    setenv("LC_ALL", "C.UTF-8", 1);
+    terminal_use_locale();
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    json_decref(overview);
+    buf_done(&shown);
+    return failed;
+}
