@@ -142,6 +142,9 @@ static void note_loss(struct chronicle *c, const struct chronicle_facts *f)
 {
     enum chronicle_cause cause = why_lost(c, f);
 
+    if (cause == CHRONICLE_SILENT && !f->leader && c->seen_at < c->led_at + f->timeout_ms) {
+        return; /* if this node was late, the next turn reads the heartbeats */
+    }
     if (cause != CHRONICLE_ELECTING || (!f->leader && f->now >= c->led_at + f->timeout_ms)) {
         push_since(c, f, cause, c->led_at);
     }
@@ -156,6 +159,12 @@ static void note_quorum(struct chronicle *c, const struct chronicle_facts *f)
     }
 }
 
+/* A short pause counts only if the node finds no leader after it. */
+static bool was_paused(const struct chronicle *c, const struct chronicle_facts *f)
+{
+    return f->late_ms > (newest(c)->leader && !f->leader ? f->timeout_ms / 2 : f->timeout_ms);
+}
+
 static void note_absence(struct chronicle *c, const struct chronicle_facts *f)
 {
     if (c->seen_at == 0) {
@@ -164,11 +173,10 @@ static void note_absence(struct chronicle *c, const struct chronicle_facts *f)
         push(c, vacancy(c, is_clean ? CHRONICLE_STARTED : CHRONICLE_STARTED_UNCLEAN, f->term,
                         f->wall_ms));
         c->changed_at = f->now;
-    } else if (f->was_paused) {
+    } else if (was_paused(c, f)) {
         push_since(c, f, CHRONICLE_PAUSED, c->seen_at);
         c->led_at = 0;
     }
-    c->seen_at = f->now;
 }
 
 void chronicle_stop(struct chronicle *c, uint64_t wall_ms)
@@ -245,13 +253,8 @@ static void note_leader(struct chronicle *c, const struct chronicle_facts *f)
 
 /* ---- The turn ---- */
 
-void chronicle_note(struct chronicle *c, const struct chronicle_facts *f)
+static void note_leadership(struct chronicle *c, const struct chronicle_facts *f)
 {
-    note_absence(c, f);
-    if (f->is_removed) {
-        push_once(c, f, CHRONICLE_REMOVED);
-        return;
-    }
     if (newest(c)->leader && f->leader != c->leader) {
         if (was_offered(c, f) && c->offered != c->term) {
             c->offered = c->term;
@@ -264,6 +267,17 @@ void chronicle_note(struct chronicle *c, const struct chronicle_facts *f)
     } else {
         note_quorum(c, f);
     }
+}
+
+void chronicle_note(struct chronicle *c, const struct chronicle_facts *f)
+{
+    note_absence(c, f);
+    if (f->is_removed) {
+        push_once(c, f, CHRONICLE_REMOVED);
+    } else {
+        note_leadership(c, f);
+    }
+    c->seen_at = f->now;
 }
 
 /* ---- Bytes: the number of changes, the changes, and a sum that includes format and cluster ---- */

@@ -66,13 +66,13 @@ struct chronicle_facts { /* at the end of a turn */
     raft_term term;
     mono_ms heard;                /* the last message of another leader */
     struct chronicle_offer offer; /* the last one that this node has seen */
-    bool was_paused;              /* since the last turn */
+    mono_ms late_ms;              /* how long after its deadline the turn began */
     bool is_stopping, is_removed;
     bool has_voted;    /* in this term, and in this process */
     bool is_formation; /* this process has founded the cluster, and this is its first leader */
     bool has_expired;  /* this node is the leader, without a lease */
     bool lacks_quorum;
-    bool is_linked;      /* to the node that chronicle_subject() names, */
+    bool is_linked; /* without a break since `heard`, to the node that chronicle_subject() names, */
     enum peer_disk disk; /* and that node's disk */
 };
 

@@ -80,7 +80,7 @@ struct node {
     mono_ms now;
     mono_ms started;
     uint64_t wall_ms;
-    bool was_paused; /* before this turn */
+    mono_ms late_ms; /* how long after it was due this turn began */
     mono_ms wake_by; /* when the next turn is due; UINT64_MAX: never */
 
     struct known known;

@@ -194,14 +194,13 @@ bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms)
     leases_begin(n, gap);
     n->now += gap;
     n->wall_ms = wall_ms;
+    n->late_ms = n->now > n->wake_by ? n->now - n->wake_by : 0;
     /* Much later than the deadline: the process was stopped meanwhile (trap 33). */
-    bool paused =
-        n->wake_by != UINT64_MAX && n->now > n->wake_by + n->config.raft.election_timeout_ms;
+    bool paused = n->late_ms > n->config.raft.election_timeout_ms;
     if (paused) {
         core_step(n, &(struct raft_event){.type = RAFT_EV_PAUSED});
         hand_on(n);
     }
-    n->was_paused = paused;
     return paused;
 }
 

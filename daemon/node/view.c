@@ -244,14 +244,15 @@ void node_witness(const struct node *n, struct chronicle *c)
         .term = view.term,
         .heard = view.leader_contact,
         .offer = n->offer,
-        .was_paused = n->was_paused,
+        .late_ms = n->late_ms,
         .is_stopping = n->handover.retiring,
         .is_removed = n->seen.state == NODE_REMOVED,
         .has_voted = view.vote && view.term > n->found.term,
         .is_formation = !subject && is_formation(n, &view),
         .has_expired = view.state == RAFT_LEADER && !n->seen.leader,
         .lacks_quorum = lacks_quorum(n, &view),
-        .is_linked = subject == n->config.raft.id || (peer && peer->up),
+        .is_linked =
+            subject == n->config.raft.id || (peer && peer->up && peer->lost < view.leader_contact),
         .disk = contact_disk(n, subject),
     };
     chronicle_note(c, &facts);

@@ -27,7 +27,7 @@ static enum chronicle_cause turn(mono_ms ms, raft_id leader, raft_term term)
     f.term = term;
     f.heard = leader && leader != SELF ? f.now : f.heard;
     chronicle_note(&c, &f);
-    f.was_paused = false;
+    f.late_ms = 0;
     return newest()->cause;
 }
 
@@ -59,7 +59,8 @@ static void test_a_loss_counts_from_the_last_heartbeat(void **state)
     for (int is_linked = 0; is_linked <= 1; is_linked++) {
         begin(1);
         f.is_linked = is_linked;
-        assert_int_equal(turn(T, 0, 5), is_linked ? CHRONICLE_SILENT : CHRONICLE_LOST);
+        turn(T, 0, 5);
+        assert_int_equal(turn(0, 0, 5), is_linked ? CHRONICLE_SILENT : CHRONICLE_LOST);
         assert_int_equal(newest()->at_ms, EPOCH + 100);
         turn(50, 0, 6);
         assert_int_equal(turn(50, 2, 6), CHRONICLE_ELECTED);
@@ -138,8 +139,14 @@ static void test_a_pause_does_not_blame_the_leader(void **state)
 {
     (void)state;
     begin(1);
-    f.was_paused = f.lacks_quorum = true;
-    assert_int_equal(turn(9000, 0, 5), CHRONICLE_PAUSED);
+    f.late_ms = T / 2;
+    turn(T + f.late_ms, 0, 5);
+    turn(0, 1, 5);
+    assert_int_equal(c.count, 2);
+    begin(1);
+    f.late_ms = T / 2 + 1;
+    f.lacks_quorum = true;
+    assert_int_equal(turn(T + f.late_ms, 0, 5), CHRONICLE_PAUSED);
     assert_int_equal(newest()->at_ms, EPOCH + 100);
     assert_int_equal(turn(10, 1, 5), CHRONICLE_RESUMED);
     assert_true(newest()->gap_ms == CHRONICLE_NO_GAP);
