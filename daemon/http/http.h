@@ -22,7 +22,7 @@ enum {
     HTTP_CONNECTIONS_SPARE = 256, /* in addition to max_watchers */
     HTTP_VIEWERS_MAX = HTTP_CONNECTIONS_SPARE / 2,
     HTTP_VIEW_MS = 1000,       /* between two overviews, if nothing changes */
-    HTTP_VIEW_MIN_MS = 50,     /* the same, if much changes */
+    HTTP_VIEW_MIN_MS = 50,     /* from a change to its overview */
     HTTP_VIEW_BEAT_MS = 250,   /* the page relies on it to notice a node that hangs */
     HTTP_IDLE_MS = 75000,      /* from an answer to the next whole request */
     HTTP_WAIT_MAX_MS = 600000, /* the longest ?wait= */

@@ -1,6 +1,7 @@
 /* The table of paths. */
 #include "base/units.h"
 #include "http/internal.h"
+#include "http/page.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <strings.h>
 
 #define TYPE_TEXT "text/plain; charset=utf-8"
+#define TYPE_HTML "text/html; charset=utf-8"
 #define TYPE_METRICS "text/plain; version=0.0.4; charset=utf-8"
 
 struct http_route {
@@ -33,12 +35,28 @@ static void put_path(void *out, const char *path, const char *help)
     buf_printf(out, "%s: %s\n", path, help);
 }
 
-/* For browsers, and for health checks without a path. */
+static void answer_page(struct http_call *call)
+{
+    struct buf *body = &call->http->body;
+
+    body->size = 0;
+    buf_put_str(body, (const char *)http_page);
+    http_put_header(call->request, "Content-Security-Policy", http_page_policy);
+    http_put_header(call->request, "X-Content-Type-Options", "nosniff");
+    reply_send(call, &(struct http_reply){.code = 200, .type = TYPE_HTML, .body = body});
+}
+
+/* The text is for curl, and for health checks without a path. */
 static void run_index(struct http_call *call, const struct http_state *state)
 {
     struct buf *body = &call->http->body;
 
     (void)state;
+    http_put_header(call->request, "Vary", "Accept");
+    if (http_accepts(call->request, "text/html")) {
+        answer_page(call);
+        return;
+    }
     body->size = 0;
     buf_put_str(body, "raftd is running. Its paths:\n\n");
     http_each_path(put_path, body);
@@ -250,7 +268,8 @@ static void run_metrics(struct http_call *call, const struct http_state *state)
 /* clang-format off */
 static const struct http_route routes[] = {
     {"/", run_index,
-     "200 and this list, when the event loop answers."},
+     "200 and this list, when the event loop answers. A browser (`Accept: text/html`) gets a "
+     "page that shows the cluster."},
     {"/livez", run_livez,
      "200 when the event loop answers."},
     {"/readyz", run_readyz,

@@ -253,8 +253,11 @@ static void viewers_turn(struct http *h)
         return;
     }
     h->viewers.look_at = h->now + HTTP_VIEW_MIN_MS;
-    if (h->now >= h->viewers.overview_at ||
-        h->ops.overview_mark(h->ops.server) != h->viewers.mark) {
+    if (h->ops.overview_mark(h->ops.server) != h->viewers.mark) {
+        /* not at once, or each hand-over would show as a moment without a leader */
+        h->viewers.overview_at = mono_earlier(h->viewers.overview_at, h->viewers.look_at);
+    }
+    if (h->now >= h->viewers.overview_at) {
         viewers_send(h, put_overview);
         viewers_told(h);
     } else if (h->now >= h->viewers.beat_at) {

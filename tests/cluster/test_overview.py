@@ -41,6 +41,14 @@ def _alone(make_cluster):
     return make_cluster(1, options=CALM).formed()[1]
 
 
+def test_only_browsers_get_the_page(alone):
+    for accept in ("*/*", "text/plain", "text/html;q=0"):
+        assert alone.get("/", {"Accept": accept}).text.startswith("raftd is running")
+    page = alone.get("/", {"Accept": "text/html,*/*;q=0.8"})
+    policy = page.headers["Content-Security-Policy"]
+    assert page.text.startswith("<!doctype html>") and policy.startswith("default-src 'none'") and "unsafe" not in policy
+
+
 def test_hand_overs_with_100_pages(make_cluster):
     """Nothing here asks for `status`, because its answer is a claim."""
     cluster = make_cluster(3, options={**CALM, "raft.shutdown_transfer_timeout": "30s"}).start()

@@ -285,6 +285,9 @@ static void test_viewers_share_each_overview(void **state)
     client_until(&a, BEAT);
     change(f);
     f->now += HTTP_VIEW_MIN_MS;
+    fixture_turn(f);
+    assert_int_equal(f->overviews, 2);
+    f->now += HTTP_VIEW_MIN_MS;
     client_until(&a, "data: [3]\n\n");
     client_until(&b, "data: [3]\n\n");
     f->now += HTTP_VIEW_MS;

@@ -1,0 +1,124 @@
+"""The page at / in a browser. page_rounds.py measures how fast it is."""
+import contextlib
+import socket
+import subprocess
+
+import pytest
+from browser import Browser
+from harness import CALM, WITH_PARENT, wait_until
+from selenium.webdriver import ActionChains, Keys
+from test_https import secured
+from viewing import changes, contend
+
+PROXY = """defaults
+    mode http
+    timeout connect 60s
+    timeout client 60s
+    timeout server 60s
+listen page
+    bind fd@{fd}
+    http-request deny unless {{ path_beg /ops/raftd }}
+    http-request replace-path /ops/raftd/?(.*) /\\1
+    server node {node}
+"""
+
+
+@pytest.fixture(name="browser", scope="module")
+def _browser():
+    with contextlib.closing(Browser()) as browser:
+        yield browser
+
+
+def test_it_follows_the_cluster(browser, trio):
+    own = trio[1]
+    with browser.visit(f"http://{own.http}/"):
+        browser.shows("#verdict", "Healthy")
+        wait_until(lambda: own.ctl("step-down").code == 0, 30, "a hand-over")
+        browser.shows("#changes", r"Node \d handed over")
+        wait_until(lambda: f"n{trio.leader().id}" in browser.text("#leader"), 30, "it names the leader")
+        trio[2].kill()
+        browser.shows("#members tr:nth-child(2)", "silent for")
+        browser.shows("#quorum", "2 of 3")
+        trio[3].kill()
+        browser.shows("#verdict", "No quorum")
+        browser.shows("#changes", "reached no majority")
+        assert browser.run("return document.querySelectorAll('#lanes .bad').length")
+
+
+@pytest.mark.parametrize("watchers, link", [(1024, "live"), (0, "polling")])
+def test_it_loses_and_finds_its_node(browser, make_cluster, watchers, link):
+    node = make_cluster(1, founding=False, options={"http.max_watchers": watchers}).start()[1]
+    with browser.visit(f"http://{node.http}/", requests_fail=True):
+        browser.shows("#verdict", "Not a member")
+        node.ok("bootstrap")
+        browser.shows("#leader", "n1")
+        for lose, find in ((node.pause, node.resume), (node.kill, node.start)):
+            lose()
+            browser.shows("#lost", r"n1 \(1\) (does not answer|cannot be reached)")
+            browser.shows(".stale #leader", "n1")
+            find()
+            browser.shows("body:has(#lost[hidden]):not(:has(.stale)) #link", link)
+
+
+def test_hostile_locks_on_a_phone(browser, single):
+    texts = ["</script><script>console.error(1)</script>", "<img src=x onerror=console.error(2)>", "W" * 400,
+             "__proto__", "a\n\nevent: hb\u202e"]
+    for text in texts:
+        contend(single[1], text, text)
+    with browser.visit(f"http://{single[1].http}/"):
+        rows = browser.run("return [...locks.rows].map(row => [0, 1].map(i => row.cells[i].textContent))")
+        assert rows == [[text, text[:100]] for text in [*texts[:-1], "a\ufffd\ufffdevent: hb\ufffd"]]
+        assert browser.run("return document.querySelectorAll('td *').length") == 0
+        for width in (320, 900, 1200):
+            browser.emulate(width, 800)
+            assert browser.run("const e = document.documentElement; return e.scrollWidth <= e.clientWidth"), width
+
+
+def test_keyboard_selection_and_a_long_history(browser, make_cluster):
+    node = make_cluster(1, options=CALM).formed()[1]
+    contend(node, "m", "selected")
+    while len(changes(node)) < 25:
+        node.restart()
+    with browser.visit(f"http://{node.http}/"):
+        ActionChains(browser.driver).send_keys(Keys.TAB, Keys.LEFT, Keys.TAB, Keys.ENTER).perform()
+        browser.shows("#changes", "The cluster was formed")
+        browser.run("getSelection().selectAllChildren(locks.rows[0].cells[1])")
+        contend(node, "a", "above")
+        browser.shows("#locks", "above")
+        assert browser.run("return [String(getSelection()), document.activeElement.id]") == ["selected", "more"]
+        assert browser.text("label:has(:checked)") == "24h"
+        assert browser.run("return changes.rows.length") == len(changes(node))
+
+
+def test_more_tabs_than_connections(browser, single):
+    url, driver = f"http://{single[1].http}/", browser.driver
+    with browser.visit(url):
+        first = driver.current_window_handle
+        for _ in range(7):
+            driver.switch_to.new_window("tab")
+            driver.get(url)
+            browser.shows("#link", "live")
+        for tab in set(driver.window_handles) - {first}:
+            driver.switch_to.window(tab)
+            driver.close()
+        driver.switch_to.window(first)
+        browser.shows("#link", "live")
+
+
+def test_https_and_a_proxy_with_a_path(browser, make_cluster, tmp_path):
+    cluster = make_cluster(1, options={"http.show_locks": "no"})
+    secured(cluster, tmp_path)
+    node = cluster.formed()[1]
+    with socket.create_server((cluster.address, 0)) as port:
+        conf = tmp_path / "haproxy.cfg"
+        conf.write_text(PROXY.format(fd=port.fileno(), node=node.http_sock))
+        behind = f"http://{cluster.address}:{port.getsockname()[1]}/ops/raftd"
+        with subprocess.Popen([*WITH_PARENT, "/usr/sbin/haproxy", "-db", "-n", "50", "-f", conf],
+                              pass_fds=[port.fileno()]) as proxy:
+            try:
+                for url in (f"https://{node.http}/", behind, behind + "/"):
+                    with browser.visit(url):
+                        browser.shows("#link", "live")
+                        browser.shows("#locks-note", "Hidden")
+            finally:
+                proxy.kill()
