@@ -8,8 +8,6 @@
 
 enum { HTTP_ANSWERS_MAX = 16 }; /* per turn, so that many requests do not block the loop */
 
-#define HTTP_TYPE_NDJSON "application/x-ndjson"
-
 struct http_call {
     TAILQ_ENTRY(http_call) link; /* one of the lists of struct http */
     struct http *http;

@@ -4,8 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TYPE_EVENTS "text/event-stream"
-
 /* ---- The client leaves ---- */
 
 static void reap(struct http *h, struct http_calls *calls)
@@ -104,7 +102,7 @@ static void put_beat(struct buf *out, bool is_ndjson)
 /* False: the request was answered instead. */
 static bool stream_begin(struct http_call *call, bool is_ndjson, bool (*admits)(struct http_call *))
 {
-    const char *type = is_ndjson ? HTTP_TYPE_NDJSON : TYPE_EVENTS;
+    const char *type = is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS;
 
     if (!http_wants_body(call->request)) {
         reply_send(call, &(struct http_reply){.code = 200, .type = type});

@@ -1,12 +1,10 @@
 #include "raftd/census.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/jw.h"
 #include "base/mem.h"
+#include "native/report.h"
 
 struct budget {
     uint32_t steps;
@@ -41,25 +39,22 @@ static void put_number(struct jw *j, const char *field, bool is_known, uint64_t 
 
 static void put_lease(struct jw *j, const struct state_lease *lease, bool with_id)
 {
-    char id[17];
-
     if (with_id) {
-        (void)snprintf(id, sizeof id, "%" PRIx64, lease ? lease->id : 0);
-        jw_str(j, "lease", lease ? id : NULL);
+        report_lease_id(j, "lease", lease ? lease->id : 0);
     }
     put_number(j, "ttl_ms", lease != NULL, lease ? lease->ttl_s * 1000 : 0);
 }
 
 /* ---- The names of locks ---- */
 
-struct prefix { /* NAME/ */
-    const uint8_t *bytes;
-    size_t size;
+struct contestant {
+    const uint8_t *key;
+    uint16_t key_size, prefix_size;
 };
 
 struct search {
     struct budget budget;
-    struct prefix *found; /* one for each contestant */
+    struct contestant *found;
     uint32_t count;
     bool is_partial;
 };
@@ -86,16 +81,16 @@ static bool search_key(void *search, const struct state_kv *kv)
         return false;
     }
     if (size) {
-        s->found[s->count++] = (struct prefix){kv->key, size};
+        s->found[s->count++] = (struct contestant){kv->key, kv->key_size, (uint16_t)size};
     }
     return true;
 }
 
 static int by_name(const void *left, const void *right)
 {
-    const struct prefix *a = left, *b = right;
+    const struct contestant *a = left, *b = right;
 
-    return span_order(a->bytes, a->size - 1, b->bytes, b->size - 1);
+    return span_order(a->key, a->prefix_size - 1U, b->key, b->prefix_size - 1U);
 }
 
 static void search_locks(struct search *s, const struct state *state)
@@ -113,21 +108,50 @@ static void search_locks(struct search *s, const struct state *state)
 /* ---- One lock ---- */
 
 struct line {
-    struct budget *budget;
-    size_t prefix_size;
-    struct state_kv oldest;
+    struct budget budget; /* for all locks */
+    const struct contestant *any;
+    struct state_kv holder;
     uint32_t contestants;
 };
+
+static void line_add(struct line *l, const struct state_kv *kv)
+{
+    const struct state_kv *h = &l->holder;
+
+    if (l->contestants++ == 0 || kv->create_revision < h->create_revision ||
+        (kv->create_revision == h->create_revision &&
+         span_order(kv->key, kv->key_size, h->key, h->key_size) < 0)) {
+        l->holder = *kv;
+    }
+}
 
 static bool line_key(void *line, const struct state_kv *kv)
 {
     struct line *l = line;
 
-    if (!l->oldest.key || kv->create_revision < l->oldest.create_revision) {
-        l->oldest = *kv;
+    if (prefix_size(kv) == l->any->prefix_size) {
+        line_add(l, kv);
     }
-    l->contestants += prefix_size(kv) == l->prefix_size;
-    return budget_take(l->budget);
+    return budget_take(&l->budget);
+}
+
+/* A partial search may have missed the holder. Then all keys under NAME/ are examined. */
+static void line_find(struct line *l, const struct state *state, const struct search *s,
+                      uint32_t first)
+{
+    struct state_kv kv;
+
+    l->any = &s->found[first];
+    l->contestants = 0;
+    budget_next(&l->budget);
+    if (s->is_partial) {
+        state_each(state, l->any->key, l->any->prefix_size, NULL, 0, line_key, l);
+        return;
+    }
+    for (uint32_t i = first; i < s->count && by_name(l->any, &s->found[i]) == 0; i++) {
+        (void)state_get(state, s->found[i].key, s->found[i].key_size, &kv);
+        line_add(l, &kv);
+    }
 }
 
 /* The cut does not split a character of UTF-8. */
@@ -144,25 +168,20 @@ static size_t cut_size(const struct state_kv *kv)
     return size;
 }
 
-/* Any older key under NAME/ blocks the contestants. Nothing of such a key is shown. */
-static void put_lock(struct jw *j, const struct state *state, const struct prefix *prefix,
-                     struct budget *budget, bool with_id)
+static void put_lock(struct jw *j, const struct state *state, const struct line *l, bool with_id)
 {
-    struct line line = {.budget = budget, .prefix_size = prefix->size};
+    bool is_known = !l->budget.is_short;
 
-    budget_next(budget);
-    state_each(state, prefix->bytes, prefix->size, NULL, 0, line_key, &line);
-    bool is_held = !budget->is_short && prefix_size(&line.oldest) == prefix->size;
     jw_object(j, NULL);
-    jw_strn(j, "name", prefix->bytes, prefix->size - 1);
-    if (is_held) {
-        jw_strn(j, "value", line.oldest.value, cut_size(&line.oldest));
+    jw_strn(j, "name", l->any->key, l->any->prefix_size - 1U);
+    if (is_known) {
+        jw_strn(j, "value", l->holder.value, cut_size(&l->holder));
     } else {
         jw_null(j, "value");
     }
-    put_number(j, "fence", is_held, line.oldest.create_revision);
-    put_lease(j, is_held ? state_lease(state, line.oldest.lease) : NULL, with_id);
-    put_number(j, "waiting", !budget->is_short, line.contestants - is_held);
+    put_number(j, "fence", is_known, l->holder.create_revision);
+    put_lease(j, is_known ? state_lease(state, l->holder.lease) : NULL, with_id);
+    put_number(j, "waiting", is_known, l->contestants - 1);
     jw_object_end(j);
 }
 
@@ -171,7 +190,7 @@ static void put_lock(struct jw *j, const struct state *state, const struct prefi
 static uint32_t put_locks(struct jw *j, const struct state *state, bool with_ids)
 {
     struct search s = {.found = mem_alloc(CENSUS_STEPS_MAX * sizeof *s.found)};
-    struct budget budget = {0};
+    struct line line = {0};
     size_t end = j->out->size + CENSUS_BYTES_MAX;
     uint32_t count = 0;
 
@@ -181,7 +200,8 @@ static uint32_t put_locks(struct jw *j, const struct state *state, bool with_ids
         bool is_new = i == 0 || by_name(&s.found[i - 1], &s.found[i]) != 0;
 
         if (is_new && count < CENSUS_ROWS_MAX && j->out->size < end) {
-            put_lock(j, state, &s.found[i], &budget, with_ids);
+            line_find(&line, state, &s, i);
+            put_lock(j, state, &line, with_ids);
         }
         count += is_new;
     }
@@ -189,7 +209,7 @@ static uint32_t put_locks(struct jw *j, const struct state *state, bool with_ids
     jw_u64(j, "locks_count", count);
     jw_bool(j, "locks_partial", s.is_partial);
     mem_free(s.found);
-    return s.budget.steps + budget.steps;
+    return s.budget.steps + line.budget.steps;
 }
 
 static bool count_key(void *budget, const struct state_kv *kv)

@@ -1,4 +1,4 @@
-/* census.h - the locks (node/contest.h) and key leases of the overview, as JSON.
+/* census.h - the locks (native/lock.h) and key leases of the overview, as JSON.
  *
  * The state has no index of locks, so they are found through their leases. The work is limited,
  * and the result says what it has left out. Threads: that of the state. */

@@ -31,8 +31,8 @@ class Browser:
 
     def text(self, selector: str) -> str:
         """The text of the first such element; "" if it is missing or hidden."""
-        return self.run("const e = document.querySelector(arguments[0]); return e?.checkVisibility() ? e.innerText : ''",
-                        selector)
+        return self.run("const e = document.querySelector(arguments[0]);"
+                        "return e?.checkVisibility() ? e.innerText : ''", selector)
 
     def shows(self, selector: str, pattern: str) -> None:
         wait_until(lambda: re.search(pattern, self.text(selector)), 60, f"{selector} shows {pattern}")

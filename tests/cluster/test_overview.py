@@ -10,6 +10,7 @@ from inject import Attached
 from test_access import request
 from test_quick_hand_over import leader_of
 from test_recovery import needs_strace
+from test_upgrade import _old, each_version, make_old  # noqa: F401
 from viewing import changes, contend, viewers
 
 FILE = "log/leaders"
@@ -46,7 +47,8 @@ def test_only_browsers_get_the_page(alone):
         assert alone.get("/", {"Accept": accept}).text.startswith("raftd is running")
     page = alone.get("/", {"Accept": "text/html,*/*;q=0.8"})
     policy = page.headers["Content-Security-Policy"]
-    assert page.text.startswith("<!doctype html>") and policy.startswith("default-src 'none'") and "unsafe" not in policy
+    assert page.text.startswith("<!doctype html>")
+    assert policy.startswith("default-src 'none'") and "unsafe" not in policy
 
 
 def test_hand_overs_with_100_pages(make_cluster):
@@ -120,6 +122,17 @@ def test_the_history_of_another_cluster_is_not_shown(alone):
     (alone.data / FILE).write_bytes(old)
     alone.start().ok("put", "k", "v")
     assert causes(alone) == ["started", "election"]
+
+
+@each_version
+def test_an_earlier_version_ignores_the_file(alone, old):
+    alone.stop()
+    make_old([alone], old)
+    alone.ok("check", "--data-dir", alone.data)
+    alone.start().ok("put", "k", "v")
+    alone.stop()
+    alone.ok("reset", "--data-dir", alone.data, "--force")
+    assert not (alone.data / FILE).exists()
 
 
 @needs_strace

@@ -155,8 +155,7 @@ function drawLocks({locks, status}) {
   put($("locks-note"), locksNote(overview) + (locks?.length && !status.leader ? "; may be out of date" : ""));
   table("locks", locks ?? [], lock => lock.name, lock => [
     [printable(lock.name), "strong long"],
-    lock.value !== null ? [printable(lock.value), "long"]
-                        : [lock.waiting === null ? "unknown" : "blocked by an older key", "warn"],
+    lock.value !== null ? [printable(lock.value), "long"] : ["unknown: too many keys", "warn long"],
     [number(lock.waiting)],
     [String(lock.fence ?? "")],
     [duration(lock.ttl_ms)],

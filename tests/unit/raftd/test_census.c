@@ -104,10 +104,12 @@ static void test_other_keys_are_never_shown(void **state)
     put("secret/0a", 0xa, "secret");
     put("secret/a", 0x1a, "secret");
     put("a", 0xa, "secret");
-    put("db/", 0xa, "blocked");
+    put("db/b/", 0xa, "inner");
+    put("db/", 0xa, "outer");
     assert_null(strstr(census(CENSUS_ALL), "secret"));
     assert_non_null(strstr(census(CENSUS_LOCKS),
-                           "[{'name':'db','value':null,'fence':null,'ttl_ms':null,'waiting':1}]"));
+                           "[{'name':'db','value':'outer','fence':9,'ttl_ms':9000,'waiting':0},"
+                           "{'name':'db/b','value':'inner'"));
 }
 
 static void test_a_value_is_cut_between_characters(void **state)
