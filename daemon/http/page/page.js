@@ -50,7 +50,8 @@ function duration(ms) {
 function clock(ms, withSeconds = true) {
   const date = new Date(ms);
   const day = date.toDateString();
-  return (day === new Date().toDateString() ? "" : day.slice(4, 11)) + date.toTimeString().slice(0, withSeconds ? 8 : 5);
+  const time = date.toTimeString().slice(0, withSeconds ? 8 : 5);
+  return day === new Date().toDateString() ? time : day.slice(4, 11) + time;
 }
 
 const nameOf = id => overview.status.members.find(member => member.id === id)?.name;
@@ -295,7 +296,8 @@ async function get(path) {
 function show(next) {
   overview = next;
   Object.assign(link, {heard: performance.now(), shown: Date.now(), trouble: ""});
-  for (const step of [takeChanges, takeRates, drawHead, drawLeader, drawRates, drawMembers, drawLeadership, drawLocks]) {
+  for (const step of [takeChanges, takeRates, drawHead, drawLeader, drawRates, drawMembers,
+                      drawLeadership, drawLocks]) {
     step(overview);
   }
   put($("link"), link.streamWorks ? "live" : "polling", "dot good");
