@@ -100,6 +100,19 @@ static void call_free(struct call *call)
     mem_free(call);
 }
 
+static void finish(struct call *call)
+{
+    if (!call->undo || call->calls->is_draining) {
+        call_free(call);
+        return;
+    }
+    call_yield(call, call->undo);
+    call->undo = call->stop = NULL;
+    call->client = NULL;
+    call->user = NULL;
+    call->is_abandoned = call->is_doomed = false;
+}
+
 void call_abandon(struct call *call)
 {
     call->is_abandoned = true;
@@ -111,7 +124,7 @@ void call_cut(struct call *call)
     if (call->client) {
         call->sink->cut(call->client);
     }
-    call_free(call);
+    finish(call);
 }
 
 void call_end(struct call *call, enum api_failure failure)
@@ -123,7 +136,7 @@ void call_end(struct call *call, enum api_failure failure)
         calls_count_error(call->calls, failure);
         call->sink->end(call->client, failure ? &error : NULL);
     }
-    call_free(call);
+    finish(call);
 }
 
 bool call_failed(struct call *call)

@@ -2,7 +2,7 @@
  *
  * A handler is a chain of steps. Each step does one of three things last: it ends the call, it asks
  * the node, or it waits. Steps never pass requests to the node directly, because they also run
- * outside its turn. A call that has ended is freed at once. */
+ * outside its turn. A call that has ended is freed at once, unless it has an `undo`. */
 #ifndef RAFTD_API_CALL_H
 #define RAFTD_API_CALL_H
 
@@ -95,6 +95,7 @@ struct call {
     call_step *next;
     call_step *leave;     /* runs instead if the client leaves; NULL: the call ends */
     call_step *stop;      /* runs instead if raftd stops; NULL: a call that may last is cut */
+    call_step *undo;      /* runs without the client after any end, unless raftd stops */
     mono_ms sleeps_until; /* 0: it does not sleep */
     bool is_counted;      /* for max_streams */
     bool is_abandoned, is_doomed, has_written;

@@ -73,6 +73,7 @@ static void withdraw(struct call *call)
 
 void calls_done(struct calls *calls)
 {
+    calls->is_draining = true;
     for (uint32_t i = 0; i < calls->slots_count; i++) {
         if (calls->slots[i].call) {
             withdraw(calls->slots[i].call);

@@ -29,26 +29,29 @@ static bool owns_lease(const struct call *call)
 
 static void look(struct call *call);
 
-/* The body has the refusal. A lease that could not be revoked expires. */
-static void gave_up(struct call *call)
-{
-    if (owns_lease(call) || call->code == 0) {
-        call_end(call, API_OK);
-    } else if (call->code == -RD_ECONFLICT) {
-        look(call);
-    } else {
-        (void)v1_failed(call);
-    }
-}
-
-static void give_up(struct call *call)
+static void revoke_then(struct call *call, call_step *next)
 {
     const struct state_op revoke = {.type = STATE_OP_REVOKE, .lease = call->lease};
 
     call->stop = NULL;
-    call_write(call,
-               owns_lease(call) ? state_txn_of(NULL, &revoke) : contest_give_up(call->contest),
-               gave_up);
+    call_write(call, state_txn_of(NULL, &revoke), next);
+}
+
+static void undo(struct call *call);
+
+static void undone(struct call *call)
+{
+    if (call->code && call->code != -RD_ENO_LEASE && call->code != -RD_EREMOVED) {
+        call_sleep(call, API_RETRY_MS, undo);
+    } else {
+        call_end(call, API_OK);
+    }
+}
+
+/* A lease that no client knows would hold the lock for a whole TTL. */
+static void undo(struct call *call)
+{
+    revoke_then(call, undone);
 }
 
 static void refuse_held(struct call *call)
@@ -62,26 +65,45 @@ static void refuse_held(struct call *call)
     lock_put_fields(&json, call->v1->request.key, &holder);
     jw_object_end(&json);
     jw_object_end(&json);
-    give_up(call);
+    v1_reply(call);
+}
+
+static void gave_up(struct call *call)
+{
+    if (call->code == -RD_ECONFLICT) {
+        look(call);
+    } else if (!v1_failed(call)) {
+        call->undo = NULL;
+        refuse_held(call);
+    }
+}
+
+/* Before the answer, so that the client's next attempt does not wait behind this one. */
+static void give_up(struct call *call)
+{
+    if (owns_lease(call)) {
+        revoke_then(call, gave_up);
+    } else {
+        call_write(call, contest_give_up(call->contest), gave_up);
+    }
 }
 
 static void refuse_stopping(struct call *call)
 {
-    struct jw json =
-        exchange_v1_error(call->client, -RD_ENOT_READY, "this raftd is stopping: ask again");
+    v1_fail(call, -RD_ENOT_READY, "this raftd is stopping: ask again");
+}
 
-    jw_object_end(&json);
-    give_up(call);
+static void stop(struct call *call)
+{
+    revoke_then(call, refuse_stopping);
 }
 
 static void reply_won(struct call *call)
 {
     const struct state_kv holder = holder_of(call);
-    struct exchange *x = call->client;
-    struct jw json = jw_begin(&x->body);
+    struct jw json = jw_begin(v1_body(call));
 
-    x->status = 200; /* it may have won while it gave up */
-    x->body.size = 0;
+    call->undo = NULL;
     jw_object(&json, NULL);
     lock_put_fields(&json, call->v1->request.key, &holder);
     jw_u64(&json, "ttl_ms", call->time.ttl_s * 1000);
@@ -102,6 +124,7 @@ static void asked(struct call *call)
         (void)v1_failed(call);
     } else if (call->code || call->time.remaining_ms == 0) {
         call->v1->due = owns_lease(call) ? 0 : UINT64_MAX;
+        call->sink->hold(call->client);
         call_sleep(call, AGAIN_MS, look);
     } else if (contest_look(call->contest, call_state(call)) == CONTEST_HOLDS) {
         reply_won(call);
@@ -125,7 +148,7 @@ static void look(struct call *call)
     if (standing < 0) {
         v1_fail(call, standing, lock_is_gone);
     } else if (standing == CONTEST_WAITS && now >= wait_ends(call)) {
-        refuse_held(call);
+        give_up(call);
     } else if (standing == CONTEST_HOLDS || now >= call->v1->due) {
         plan_renewal(call);
         call_ask(call, owns_lease(call) ? ASK_RENEW : ASK_TIME, now + call_patience(call), asked);
@@ -138,10 +161,13 @@ static void look(struct call *call)
 /* If raftd stops, a client with a lease of its own keeps its place, and asks again. */
 static void entered(struct call *call)
 {
+    if (call->code && call->code != -RD_EUNKNOWN_OUTCOME) {
+        call->undo = NULL;
+    }
     if (!v1_failed(call)) {
         contest_entered(call->contest, call->found);
-        call->leave = owns_lease(call) ? give_up : api_contest_leave;
-        call->stop = owns_lease(call) ? refuse_stopping : NULL;
+        call->leave = owns_lease(call) ? NULL : api_contest_leave;
+        call->stop = owns_lease(call) ? stop : NULL;
         look(call);
     }
 }
@@ -154,9 +180,11 @@ void v1_lock(struct call *call)
     v1_draw_lease(call);
     plan_renewal(call);
     if (begin(call) && api_contest_watch(call)) {
+        call->undo = owns_lease(call) ? undo : NULL;
         call_write(call,
                    contest_enter(call->contest, r->value->data, r->value->size, r->ttl_ms / 1000),
                    entered);
+        blob_unref(blob_take(&r->value));
     }
 }
 
