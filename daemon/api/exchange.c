@@ -193,18 +193,35 @@ static int v1_status(int code)
     return 503;
 }
 
-struct jw exchange_v1_error(struct exchange *x, int code, const char *why)
+static struct jw put_v1_error(int code, const char *why, struct buf *out)
 {
-    struct jw json = jw_begin(&x->body);
+    struct jw json = jw_begin(out);
 
-    x->body.size = 0;
-    x->status = v1_status(code);
     jw_object(&json, NULL);
     jw_object(&json, "error");
     jw_str(&json, "code", err_name(code));
     jw_str(&json, "message", why);
     jw_object_end(&json);
     return json;
+}
+
+struct jw exchange_v1_error(struct exchange *x, int code, const char *why)
+{
+    x->body.size = 0;
+    x->status = v1_status(code);
+    return put_v1_error(code, why, &x->body);
+}
+
+int exchange_v1_put_excess(enum http_excess excess, struct buf *out)
+{
+    bool is_large = excess == HTTP_TOO_LARGE;
+    struct jw json =
+        is_large ? put_v1_error(-RD_ETOO_LARGE, "the value is above the limit of 1 MiB", out)
+                 : put_v1_error(-RD_ENOT_READY, "too many large requests are open: try again", out);
+
+    jw_object_end(&json);
+    buf_put_u8(out, '\n');
+    return is_large ? 413 : 429;
 }
 
 /* The failures of code that is shared with the calls of etcd. */

@@ -26,5 +26,6 @@ void exchange_reply(struct exchange *x); /* sends status and body, and frees it 
 int exchange_put_error(struct api_error error, struct buf *out);
 /* Replaces status and body by an error of raftd. The caller ends the outer object. */
 struct jw exchange_v1_error(struct exchange *x, int code, const char *why);
+int exchange_v1_put_excess(enum http_excess excess, struct buf *out); /* returns the status */
 
 #endif

@@ -209,8 +209,11 @@ static void on_gone(void *exchange)
     }
 }
 
-static int put_refusal(enum http_excess excess, struct buf *out)
+static int put_refusal(enum http_excess excess, const char *begin, struct buf *out)
 {
+    if (after(" " V1_PATHS, strchr(begin, ' '))) {
+        return exchange_v1_put_excess(excess, out);
+    }
     return exchange_put_error(error_of(excess == HTTP_TOO_LARGE ? API_TOO_LARGE : API_TOO_MANY),
                               out);
 }

@@ -61,14 +61,17 @@ static void set_received(struct http_conn *c, size_t size)
     c->received = size;
 }
 
-/* A gRPC client shows its user only a time-out. */
-static void notice_http2(struct http_server *h, struct evbuffer *input)
+/* libevent shows a request only when its body is complete. */
+static void keep_begin(struct http_conn *c)
 {
-    static const char preface[] = "PRI * HTTP/2.0";
-    char first[sizeof preface] = "";
+    memset(c->begin, 0, sizeof c->begin);
+    (void)evbuffer_copyout(bufferevent_get_input(c->bev), c->begin, sizeof c->begin - 1);
+}
 
-    (void)evbuffer_copyout(input, first, sizeof first - 1);
-    if (!h->has_seen_http2 && strcmp(first, preface) == 0) {
+/* A gRPC client shows its user only a time-out. */
+static void notice_http2(struct http_server *h, const char *begin)
+{
+    if (!h->has_seen_http2 && strcmp(begin, HTTP2_PREFACE) == 0) {
         h->has_seen_http2 = true;
         log_warning("http", "refused a client that speaks HTTP/2 or gRPC, as etcdctl does",
                     LOG_STR("do", "use raftctl, or JSON over HTTP/1.1"));
@@ -86,8 +89,9 @@ static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info
         c->patience_ms = HTTP_REQUEST_MS;
         c->due = 0;
     }
-    if (c->received == 0) {
-        notice_http2(c->http, input);
+    if (c->takes == 0 && info->n_deleted == 0) {
+        keep_begin(c);
+        notice_http2(c->http, c->begin);
     }
     set_received(c, c->received + info->n_added);
     if (info->n_added && c->received > HTTP_SMALL_MAX) {
@@ -167,6 +171,7 @@ static void enter(struct http_conn *c, enum conn_phase phase, uint32_t patience_
 void conn_asks(struct http_conn *c)
 {
     enter(c, CONN_ASKS, c->http->config.idle_ms);
+    keep_begin(c); /* of a pipelined request */
     set_received(c, 0);
 }
 
@@ -266,7 +271,7 @@ static void refuse_body(struct http_conn *c)
 {
     size_t unparsed = evbuffer_get_length(bufferevent_get_input(c->bev));
     struct buf json = BUF_INIT;
-    int status = c->http->config.put_refusal(c->excess, &json);
+    int status = c->http->config.put_refusal(c->excess, c->begin, &json);
     bufferevent_event_cb event_cb;
     void *arg;
 

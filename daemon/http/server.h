@@ -72,8 +72,9 @@ struct http_server_config {
      * request's owner, which on_gone() gets when the connection ends. */
     void *(*on_request)(void *user, struct http_request *r);
     void (*on_gone)(void *owner);
-    /* With a `body_max`: appends the JSON that refuses a body, and returns the status. */
-    int (*put_refusal)(enum http_excess excess, struct buf *out);
+    /* With a `body_max`: appends the JSON that refuses a body, and returns the status. `begin` has
+     * the first bytes of the request, as in "PUT /v1/keys/a". */
+    int (*put_refusal)(enum http_excess excess, const char *begin, struct buf *out);
 };
 
 /* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */

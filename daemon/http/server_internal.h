@@ -23,6 +23,8 @@ enum {
     HTTP_ACCEPTS_MAX = 64, /* per turn, so that many connections do not block the loop */
 };
 
+#define HTTP2_PREFACE "PRI * HTTP/2.0"
+
 enum conn_phase {
     CONN_ASKS,    /* libevent reads a request, which has to be complete in time */
     CONN_WAITS,   /* we have its request and have not answered yet */
@@ -44,6 +46,7 @@ struct http_conn {
     size_t received;         /* bytes of the present request */
     mono_ms behind_since;    /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
     enum http_excess excess; /* the next sweep refuses it */
+    char begin[sizeof HTTP2_PREFACE]; /* the first bytes of the present request */
     bool is_entering;
 };
 RB_HEAD(http_conns, http_conn);
