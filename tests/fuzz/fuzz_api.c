@@ -2,12 +2,15 @@
  *   - the body is read, or refused with a reason
  *   - a message that is written as JSON and read again is the same
  *   - a transaction that compiles is valid for the state
- *   - a user with a prefix changes no other key, and its results do not depend on other keys. */
+ *   - a user with a prefix changes no other key, and its results do not depend on other keys.
+ * An input that begins with "?" is the query of a path under /v1/. It is refused with a reason, or
+ * its values are within their limits. */
 #include <string.h>
 
 #include "api/compile.h"
 #include "api/gateway.h"
 #include "api/methods.h"
+#include "api/v1_query.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "state/answer.h"
@@ -181,11 +184,32 @@ static void check_body(const struct method *method, const char *body, size_t siz
     buf_done(&why);
 }
 
+static void check_query(const uint8_t *data, size_t size)
+{
+    struct buf query = BUF_INIT;
+    struct call_v1 v1 = {0};
+    const struct admin_request *r = &v1.request;
+
+    buf_put(&query, data, size);
+    int code = v1_query_read(buf_str(&query), ~0U, &v1);
+    rd_assert(v1.why[0] ? code == -RD_EINVALID || code == -RD_ETOO_LARGE : code == 0);
+    if (code == 0) {
+        rd_assert(!request_check_prefix(r) && !request_check_after(r));
+        rd_assert(!r->ttl_ms || !request_check_ttl(r));
+        rd_assert(!r->lease || !request_check_lease(r));
+    }
+    admin_request_done(&v1.request);
+    buf_done(&query);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const uint8_t *blank = size ? memchr(data, ' ', size) : NULL;
     struct buf path = BUF_INIT;
 
+    if (size > 0 && data[0] == '?') {
+        check_query(data + 1, size - 1);
+    }
     if (!blank) {
         return 0;
     }
