@@ -11,7 +11,7 @@ from harness import BUILD, RAFTCTL, RAFTD, ROOT, wait_until
 CONF = ROOT / "conf"
 EXAMPLES = CONF / "examples"
 UNITS = sorted([*(BUILD / "conf").glob("*.service"), *EXAMPLES.glob("*.service"), *EXAMPLES.glob("*.target")])
-SHELL = [EXAMPLES / "sidecar.sh", *sorted((EXAMPLES / "hooks.d").iterdir())]
+SHELL = [*sorted(EXAMPLES.glob("*.sh")), *sorted((EXAMPLES / "hooks.d").iterdir())]
 
 
 def name(path):
@@ -39,7 +39,7 @@ def test_unit_starts_the_application_again(unit):
     """After each end with any exit status: a crash of Go has 2. Only failures of raftctl itself are final."""
     said = dict(re.findall(r"^(\w+)=(.*)$", unit.read_text(), re.M))
     assert (said["Restart"], said["StartLimitIntervalSec"]) == ("always", "0")
-    lasting = {"125", "126", "127"} if "raftctl exec" in said["ExecStart"] else set()
+    lasting = {"125", "126", "127"} if re.search("raftctl (exec|lock)", said["ExecStart"]) else set()
     assert set(said.get("RestartPreventExitStatus", "").split()) == lasting
 
 
@@ -85,7 +85,7 @@ def test_hook_of_the_target(calm, tmp_path):
             follow.terminate()
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/leader-discovery.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/leader-discovery.md", "docs/locks.md"])
 def test_page_names_files_that_exist(page):
     for path in re.findall(r"\b(?:conf|docs)/[\w./-]*\w", (ROOT / page).read_text()):
         assert (ROOT / path).exists(), path

@@ -1,0 +1,109 @@
+"""The commands of docs/locks.md and the examples that it names. Only the address of the port is replaced."""
+import contextlib
+import os
+import re
+import signal
+import subprocess
+
+import pytest
+from harness import BUILD, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, wait_until
+
+LOCK, HOLDER, FENCED_PUT, CURL, EXAMPLES, TIMER = re.findall(
+    r"^```sh\n(.*?)^```$", (ROOT / "docs/locks.md").read_text(), re.M | re.S)
+
+
+@pytest.fixture(name="shell")
+def _shell(tmp_path):
+    """Starts commands as on the host of a node."""
+    started = []
+
+    def start(node, commands):
+        env = {**os.environ, "PATH": f"{RAFTCTL.parent}:{os.environ['PATH']}", "RAFTCTL_SOCKET": node.sock,
+               "RAFTD_API": node.api, "no_proxy": "*", "TMPDIR": tmp_path, "GOCACHE": BUILD / "go-cache"}
+        started.append(subprocess.Popen([*WITH_PARENT, "sh", "-ec", commands.replace("127.0.0.1:2379", node.api)],
+                                        cwd=tmp_path, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                        text=True, start_new_session=True))
+        return started[-1]
+
+    (tmp_path / "conf").symlink_to(ROOT / "conf")
+    for name, text in {"scheduler": FENCED_PUT + "exec sleep 600", "nightly": "echo ran"}.items():
+        (tmp_path / name).write_text(f"#!/bin/sh -e\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    yield start
+    for process in started:
+        with process, contextlib.suppress(ProcessLookupError):
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)
+
+
+def output(process):
+    text = process.communicate(timeout=600)[0]
+    assert process.returncode == 0, process.args
+    return text
+
+
+def statuses(processes):
+    return {process.wait(30 * SLOWDOWN) for process in processes.values()}
+
+
+def until_leases(node, count):
+    wait_until(lambda: len(node.ok("leases")["leases"]) == count, 30, f"{count} clients hold or wait", 0.1)
+
+
+def test_commands(api_trio, shell):
+    one, two, three = api_trio
+    first = shell(one, "exec " + LOCK)
+    wait_until(lambda: three.ctl("get", "jobs/7").code == 0, 30, "the first copy writes")
+    assert output(shell(three, HOLDER)) == "10.0.0.1:8025\n"
+    second = shell(two, "exec " + LOCK)
+    until_leases(three, 2)
+    third = shell(three, CURL)
+    until_leases(three, 3)
+    assert three.ok("get", "jobs/7")["version"] == 1
+    first.terminate()
+    wait_until(lambda: three.ok("get", "jobs/7")["version"] == 2, 30, "the second copy writes")
+    assert three.ctl("get", "jobs/8").code == 7
+    second.terminate()
+    output(third)
+    assert (three.ok("get", "jobs/8")["value"], three.ctl("holder", "mail").code) == ("done", 7)
+    runs = sum("ran" in output(shell(node, TIMER)) for node in api_trio)
+    assert runs == len(three.ok("list", "nightly/")["kvs"]) > 0  # a day may have ended
+
+
+def test_examples_through_a_fail_over(api_trio, shell):
+    def start(node):
+        return {command.split()[-1]: shell(node, "exec " + command) for command in commands}
+
+    def until_working(processes):
+        for name, process in processes.items():
+            wait_until(lambda: asked.ctl("get", f"{name}/worker").obj.get("value") == str(process.pid), 60,
+                       f"the process of {name} works", 0.1)
+
+    def terminate(processes):
+        for process in processes.values():
+            process.terminate()
+        return statuses(processes)
+
+    builds, _, commands = zip(*(text.rpartition(" && ") for text in EXAMPLES.splitlines()))
+    output(shell(api_trio[1], "\n".join(builds)))
+    hanging = api_trio.leader()
+    asked, other = api_trio.others(hanging)
+    first = start(hanging)
+    until_working(first)
+    second, impatient = start(other), start(asked)
+    until_leases(asked, 9)
+    terminate(impatient)
+    until_leases(asked, 6)
+
+    hanging.pause()
+    assert statuses(first) == {75}
+    until_working(second)
+    assert terminate(second) == {0}
+    assert asked.ok("leases")["leases"] == []
+
+    for remove in (lambda name, lease: ["remove-lease", lease], lambda name, lease: ["del", f"{name}/{lease}"]):
+        robbed = start(other)
+        until_working(robbed)
+        for name in robbed:
+            asked.ok(*remove(name, asked.ok("holder", name)["lease"]))
+        assert statuses(robbed) == {75}
