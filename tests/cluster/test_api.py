@@ -115,10 +115,14 @@ def test_v2_reads_one_key(api_node):
     assert client.call("/v2/keys/%ff%00", method="GET").obj["errorCode"] == 100
 
 
+def examples_of_the_manual(node, version):
+    lines = re.findall(rf"^curl .*/{version}/.*", (ROOT / "conf/man/raftd-api.7.in").read_text(), re.M)
+    return [[*shlex.split(line.replace("\\-", "-").replace("\\(aq", "'").replace("127.0.0.1:2379", node.api)),
+             "--noproxy", "*", "-sm", "120"] for line in lines]
+
+
 def test_examples_of_the_manual(api_node):
-    lines = re.findall(r"^curl .*", (ROOT / "conf/man/raftd-api.7.in").read_text(), re.M)
-    put, get, watch = ([*shlex.split(line.replace("\\-", "-").replace("\\(aq", "'").replace(
-        "127.0.0.1:2379", api_node.api)), "--noproxy", "*", "-sm", "120"] for line in lines)
+    put, get, watch = examples_of_the_manual(api_node, "v3")
     with subprocess.Popen([*WITH_PARENT, *watch], stdout=subprocess.PIPE) as watcher:
         assert json.loads(watcher.stdout.readline())["result"]["created"]
         subprocess.check_output(put)

@@ -5,8 +5,8 @@ import subprocess
 import urllib.request
 
 from gateway import Client, Stream
-from harness import CALM, SLOWDOWN
-from test_api import is_cut, until_metric
+from harness import CALM, SLOWDOWN, WITH_PARENT
+from test_api import examples_of_the_manual, is_cut, until_metric
 from test_api_access import _guarded, _users, line, log_in  # noqa: F401
 
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -130,6 +130,16 @@ def test_a_stream_ends_with_its_client(api_node):
             assert stream.head().status == 200
             stream.client.connection.sock.shutdown(socket.SHUT_WR)
             until_metric(api_node, "streams", 0)
+
+
+def test_examples_of_the_manual(api_node):
+    put, get, watch = examples_of_the_manual(api_node, "v1")
+    with subprocess.Popen([*WITH_PARENT, *watch], stdout=subprocess.PIPE) as watcher:
+        assert watcher.stdout.readline() == b": hb\n"
+        subprocess.check_output(put)
+        assert json.loads(subprocess.check_output(get))["value"] == "bar"
+        assert b"event: put\n" in watcher.stdout
+        watcher.terminate()
 
 
 def test_usual_clients(guarded):
