@@ -27,22 +27,53 @@ static struct state_op own_op(const struct contest *c, enum state_op_type type)
         .type = type, .key = c->own.bytes, .key_size = c->own.size, .lease = c->lease};
 }
 
+static struct state_compare compare_of(const struct contest_key *key, enum state_compare_type type,
+                                       uint64_t number)
+{
+    return (struct state_compare){
+        .type = type, .key = key->bytes, .key_size = key->size, .number = number};
+}
+
+static struct blob *delete_if(const struct contest *c, struct state_compare compare)
+{
+    const struct state_op delete = own_op(c, STATE_OP_DELETE);
+
+    return state_txn_of(&compare, &delete);
+}
+
+/* A key without its lease has left the line. With its old create revision, it would return ahead of
+ * the holder. */
+static struct blob *delete_if_detached(const struct contest *c)
+{
+    struct state_compare is_detached = compare_of(&c->own, STATE_COMPARE_LEASE, c->lease);
+
+    is_detached.relation = STATE_NOT_EQUAL;
+    return delete_if(c, is_detached);
+}
+
 struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
                            uint64_t grant_ttl_s)
 {
     struct state_op put = own_op(c, STATE_OP_PUT);
+    struct blob *first = c->only_contestants ? delete_if_detached(c) : NULL;
     struct state_txn txn;
 
     put.value = value;
     put.value_size = (uint32_t)value_size;
     state_txn_init(&txn);
+    if (first) {
+        txn.ops[txn.ops_count++] = (struct state_op){
+            .type = STATE_OP_TXN, .value = first->data, .value_size = first->size};
+    }
     if (grant_ttl_s > 0) {
         txn.ops[txn.ops_count++] =
             (struct state_op){.type = STATE_OP_GRANT, .lease = c->lease, .ttl_s = grant_ttl_s};
     }
     txn.ops[txn.ops_count++] = put;
     txn.ops[txn.ops_count++] = own_op(c, STATE_OP_RANGE);
-    return state_txn_blob(&txn);
+    struct blob *whole = state_txn_blob(&txn);
+    blob_unref(first);
+    return whole;
 }
 
 void contest_entered(struct contest *c, const struct state_answer *found)
@@ -50,29 +81,26 @@ void contest_entered(struct contest *c, const struct state_answer *found)
     c->own.fence = answer_key(found, 0).create_revision;
 }
 
-static struct blob *delete_if(const struct contest *c, const struct contest_key *key,
-                              enum state_compare_type type, uint64_t number)
-{
-    const struct state_op delete = own_op(c, STATE_OP_DELETE);
-    const struct state_compare compare = {
-        .type = type, .key = key->bytes, .key_size = key->size, .number = number};
-
-    return state_txn_of(&compare, &delete);
-}
-
 struct blob *contest_leave(const struct contest *c)
 {
-    return delete_if(c, &c->own, STATE_COMPARE_MOD_REVISION, c->own.fence);
+    return delete_if(c, compare_of(&c->own, STATE_COMPARE_MOD_REVISION, c->own.fence));
 }
 
 struct blob *contest_give_up(const struct contest *c)
 {
-    return delete_if(c, &c->ahead, STATE_COMPARE_CREATE_REVISION, c->ahead.fence);
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    txn.compares[txn.compares_count++] =
+        compare_of(&c->ahead, STATE_COMPARE_CREATE_REVISION, c->ahead.fence);
+    txn.compares[txn.compares_count++] = compare_of(&c->ahead, STATE_COMPARE_LEASE, c->ahead_lease);
+    txn.ops[txn.ops_count++] = own_op(c, STATE_OP_DELETE);
+    return state_txn_blob(&txn);
 }
 
 struct blob *contest_resign(const struct contest *c)
 {
-    return delete_if(c, &c->own, STATE_COMPARE_LEASE, c->lease);
+    return delete_if(c, compare_of(&c->own, STATE_COMPARE_LEASE, c->lease));
 }
 
 /* ---- The contestants among the keys of a name ---- */
@@ -222,7 +250,7 @@ struct watch *contest_watch(const struct contest *c, const struct state *state, 
 {
     uint8_t end[STATE_KEY_MAX];
     const struct watch_wish wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
-                                    .no_puts = c->lease != 0,
+                                    .no_puts = c->lease && !c->only_contestants,
                                     .token = token};
 
     return watch_open(state_watches(state), &wish);

@@ -43,8 +43,8 @@ void contest_entered(struct contest *c, const struct state_answer *found);
 /* Deletes the key, if only this attempt has put it. The order of two puts in the log does not show
  * which attempt the client still waits for, or has won with. */
 struct blob *contest_leave(const struct contest *c);
-/* After CONTEST_WAITS: deletes the key, whichever attempt has put it, if the key ahead still exists.
- * So it never ends the time of a holder. After -RD_ECONFLICT, look again. */
+/* After CONTEST_WAITS: deletes the key, whichever attempt has put it, if the key ahead is still in
+ * the line. So it never ends the time of a holder. After -RD_ECONFLICT, look again. */
 struct blob *contest_give_up(const struct contest *c);
 struct blob *contest_resign(const struct contest *c); /* deletes the key if it has the lease */
 /* False: its key does not exist, or does not have its lease. */
@@ -61,6 +61,7 @@ int contest_holder(const struct contest *c, const struct state *state, uint64_t 
                    struct state_kv *out);
 
 /* Watches the keys of the name from the next revision on; for a contestant, only their deletion.
+ * With only_contestants puts count, too, because a put can take the lease from a key.
  * NULL: too many watches are open. */
 struct watch *contest_watch(const struct contest *c, const struct state *state, uint64_t token);
 

@@ -249,6 +249,7 @@ static void campaign(struct sim *s, struct sim_host *h, uint64_t lease)
         if (!a->host) {
             *a = (struct attempt){.host = h, .op = s->ops_count};
             contest_init(&a->contest, "m", 1, lease);
+            a->contest.only_contestants = a->op % 2; /* all keys of the name are contestants */
             transact(s, owners_op(s, h, SIM_OP_CAMPAIGN, lease),
                      contest_enter(&a->contest, &a->op, sizeof a->op, ttl_s));
             return;

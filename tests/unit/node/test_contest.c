@@ -212,6 +212,20 @@ static void only_an_observer_watches_puts(void **state)
     assert_int_equal(events_of(deletes), 1);
 }
 
+static void a_put_can_end_the_wait_for_a_lock(void **state)
+{
+    struct rig *g = begin(state);
+
+    enter(g, "m", 1, "");
+    struct contest c = enter(g, "m", 2, "");
+    c.only_contestants = true;
+    struct watch *w = contest_watch(&c, state_at(g, 1), 1);
+    assert_int_equal(look(g, &c), CONTEST_WAITS);
+    succeeds(g, transact(g, 1, put_of("m/1", 0)));
+    assert_int_equal(events_of(w), 1);
+    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +240,7 @@ int main(void)
         rig_test(a_key_without_its_lease_does_not_win),
         rig_test(a_partly_revoked_lease_does_not_win),
         rig_test(only_an_observer_watches_puts),
+        rig_test(a_put_can_end_the_wait_for_a_lock),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

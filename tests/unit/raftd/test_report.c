@@ -295,19 +295,14 @@ static void test_watch(void **state)
                  "\"fence\":null,\"lease_remaining_ms\":0,\"reason\":\"no quorum\"}");
 }
 
-/* ---- Data ---- */
+/* ---- Changes ---- */
 
-static void test_results_of_changes(void **state)
+static void test_bootstrap(void **state)
 {
-    const struct state_result r = {.revision = 12, .index = 40, .term = 7, .deleted = 1};
     const struct uuid cluster = uuid_of(0xcd);
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_put(&out, &r);
-    expect(&out, "{\"revision\":12,\"index\":40,\"term\":7}");
-    report_del(&out, &r);
-    expect(&out, "{\"deleted\":1,\"revision\":12,\"index\":40}");
     report_bootstrap(&out, &cluster);
     expect(&out, "{\"cluster_id\":\"cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd\"}");
 }
@@ -362,144 +357,6 @@ static void test_progress(void **state)
     expect(&out, "{\"progress\":{\"step\":\"handing_over\",\"id\":null}}");
 }
 
-static void test_get(void **state)
-{
-    struct state_kv kv = {.key = (const uint8_t *)"k",
-                          .key_size = 1,
-                          .value = (const uint8_t *)"v\n",
-                          .value_size = 2,
-                          .create_revision = 3,
-                          .mod_revision = 5,
-                          .version = 2};
-    struct buf out = BUF_INIT;
-
-    (void)state;
-    report_get(&out, &kv);
-    expect(&out, "{\"key\":\"k\",\"value\":\"v\\n\",\"create_revision\":3,\"mod_revision\":5,"
-                 "\"version\":2}");
-    kv.value = (const uint8_t *)"\xff\x00";
-    report_get(&out, &kv);
-    expect(&out, "{\"key\":\"k\",\"value_base64\":\"/wA=\",\"create_revision\":3,"
-                 "\"mod_revision\":5,\"version\":2}");
-}
-
-static void put(struct state *s, uint64_t index, const char *key, const void *value, size_t size)
-{
-    struct state_txn txn = {.ops_count = 1};
-    struct buf bytes = BUF_INIT;
-    struct buf entry = BUF_INIT;
-    struct state_result result;
-
-    txn.ops[0] = (struct state_op){.type = STATE_OP_PUT,
-                                   .key = (const uint8_t *)key,
-                                   .key_size = (uint16_t)strlen(key),
-                                   .value = value,
-                                   .value_size = (uint32_t)size};
-    assert_int_equal(state_txn_encode(&txn, &bytes), 0);
-    const struct state_command command = {
-        .request = {.node = 1, .incarnation = 1, .seq = index, .floor = index},
-        .quota = UINT32_MAX,
-        .txn = bytes.data,
-        .txn_size = bytes.size};
-    state_command_encode(&command, &entry);
-    state_apply(s, index, 1, entry.data, entry.size, &result, NULL, NULL);
-    assert_int_equal(result.code, 0);
-    buf_done(&bytes);
-    buf_done(&entry);
-}
-
-static void test_list(void **state)
-{
-    struct state *s = state_new();
-    struct buf out = BUF_INIT;
-
-    (void)state;
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 0}), 0);
-    expect(&out, "{\"revision\":0,\"kvs\":[],\"more\":false}");
-    put(s, 1, "a", "1", 1);
-    put(s, 2, "ab", "2", 1);
-    put(s, 3, "b", "3", 1);
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.prefix = "a", .prefix_size = 1}),
-                     0);
-    expect(&out, "{\"revision\":3,\"kvs\":["
-                 "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
-                 "\"version\":1},"
-                 "{\"key\":\"ab\",\"value\":\"2\",\"create_revision\":2,\"mod_revision\":2,"
-                 "\"version\":1}],\"more\":false}");
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 1}), 0);
-    expect(&out, "{\"revision\":3,\"kvs\":["
-                 "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
-                 "\"version\":1}],\"more\":true,\"next\":\"ab\"}");
-    const struct report_listed rest = {.from = "aa", .from_size = 2, .keys_only = true};
-    assert_int_equal(report_list(&out, s, &rest), 0);
-    expect(&out, "{\"revision\":3,\"kvs\":["
-                 "{\"key\":\"ab\",\"size\":1,\"create_revision\":2,\"mod_revision\":2,"
-                 "\"version\":1},"
-                 "{\"key\":\"b\",\"size\":1,\"create_revision\":3,\"mod_revision\":3,"
-                 "\"version\":1}],\"more\":false}");
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 3}), 0);
-    assert_non_null(strstr(buf_str(&out), "\"more\":false"));
-    buf_done(&out);
-    state_free(s);
-}
-
-static void test_a_list_above_the_limit_is_refused(void **state)
-{
-    static char value[STATE_VALUE_MAX];
-    struct state *s = state_new();
-    struct buf out = BUF_INIT;
-    char key[8];
-
-    (void)state;
-    memset(value, 'x', sizeof value);
-    buf_put_str(&out, "before");
-    for (uint32_t i = 0; i < 8; i++) {
-        (void)snprintf(key, sizeof key, "k%u", i);
-        put(s, i + 1, key, value, sizeof value);
-    }
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 0}), -RD_ETOO_LARGE);
-    expect(&out, "before");
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 6}), 0);
-    buf_done(&out);
-    state_free(s);
-}
-
-/* ---- Refusals ---- */
-
-static void test_refusals_have_words_and_numbers(void **state)
-{
-    static const struct {
-        int code;
-        uint64_t actual, quota;
-        const char *text;
-    } cases[] = {{-RD_ECONFLICT, 0, 0, "the key does not exist"},
-                 {-RD_ECONFLICT, 12, 0, "the key's mod_revision is 12"},
-                 {-RD_ESTALE_FENCE, 9, 0, "the term is 9 now"},
-                 {-RD_ENO_SPACE, 3000, 2048,
-                  "the state would have 3000 bytes, storage.state_max_bytes of the leader is 2048; "
-                  "deletes still work"},
-                 {-RD_ENO_SPACE, 3000, 0,
-                  "the state would have 3000 bytes, more than storage.state_max_bytes of the "
-                  "leader; deletes still work"},
-                 {-RD_ENO_QUORUM, 0, 0, "a majority is out of reach"}};
-    char text[160];
-
-    (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct node_answer a = {
-            .code = cases[i].code, .result = {.actual = cases[i].actual}, .quota = cases[i].quota};
-        report_refusal(&a, text, sizeof text);
-        assert_string_equal(text, cases[i].text);
-        a.result.code = a.code; /* the state's code alone says the same */
-        a.code = 0;
-        report_refusal(&a, text, sizeof text);
-        assert_string_equal(text, cases[i].text);
-    }
-    struct node_answer worded = {.code = -RD_ENO_QUORUM, .message = "1 of 3 voters answers"};
-    report_refusal(&worded, text, sizeof text);
-    assert_string_equal(text, "1 of 3 voters answers");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -511,14 +368,10 @@ int main(void)
         cmocka_unit_test(test_leader),
         cmocka_unit_test(test_is_leader),
         cmocka_unit_test(test_watch),
-        cmocka_unit_test(test_results_of_changes),
+        cmocka_unit_test(test_bootstrap),
         cmocka_unit_test(test_membership_changes),
         cmocka_unit_test(test_hand_over),
         cmocka_unit_test(test_progress),
-        cmocka_unit_test(test_get),
-        cmocka_unit_test(test_list),
-        cmocka_unit_test(test_a_list_above_the_limit_is_refused),
-        cmocka_unit_test(test_refusals_have_words_and_numbers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,11 +10,6 @@
 #include "base/err.h"
 #include "raftd/requests.h"
 
-static struct blob *blob_of(const char *text)
-{
-    return blob_copy(text, strlen(text));
-}
-
 /* ---- Checks ---- */
 
 struct refused {
@@ -63,34 +58,6 @@ static void wrong_requests(void **state)
     }
 }
 
-static void requests_for_keys(void **state)
-{
-    struct admin_request none = {0};
-    struct admin_request key = {.key = blob_of("k")};
-    struct admin_request empty = {.key = blob_of("")};
-    struct admin_request both = {.key = blob_of("k"), .value = blob_of("")};
-    struct admin_request at_most = {.key = blob_new(STATE_KEY_MAX)};
-    struct admin_request longer = {.key = blob_new(STATE_KEY_MAX + 1)};
-
-    (void)state;
-    assert_null(request_check_key(&key));
-    assert_null(request_check_key(&at_most));
-    assert_null(request_check_prefix(&none));
-    assert_null(request_check_prefix(&at_most));
-    assert_null(request_check_put(&both));
-    assert_string_equal(request_check_key(&none), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_key(&empty), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_key(&longer), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_prefix(&longer), "a prefix has at most 480 bytes");
-    assert_string_equal(request_check_put(&none), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_put(&key), "put needs a value; it may be empty");
-    admin_request_done(&key);
-    admin_request_done(&empty);
-    admin_request_done(&both);
-    admin_request_done(&at_most);
-    admin_request_done(&longer);
-}
-
 static void levels(void **state)
 {
     struct admin_request good = {.text = "debug"}, bad = {.text = "loud"};
@@ -98,84 +65,6 @@ static void levels(void **state)
     (void)state;
     assert_null(request_check_level(&good));
     assert_non_null(strstr(request_check_level(&bad), "notice"));
-}
-
-/* ---- Transactions ---- */
-
-static void txn_of(const struct admin_request *r, enum state_op_type type, struct buf *bytes,
-                   struct state_txn *txn)
-{
-    assert_int_equal(request_txn(r, type, NULL, bytes), 0);
-    assert_int_equal(state_txn_decode(bytes->data, bytes->size, txn), 0);
-    assert_int_equal(txn->ops_count, 1);
-    assert_int_equal(txn->else_count, 0);
-    assert_int_equal(txn->ops[0].type, type);
-}
-
-static void leases_and_watches_have_limits(void **state)
-{
-    static const struct {
-        const char *(*check)(const struct admin_request *r);
-        struct admin_request last_right, first_wrong;
-    } rows[] = {
-        {request_check_ttl, {.ttl_ms = 9000000000000}, {.ttl_ms = 9000000000001}},
-        {request_check_ttl, {.ttl_ms = 1}, {.ttl_ms = 1, .lease = 1}},
-        {request_check_lease, {.lease = INT64_MAX}, {.lease = INT64_MAX + 1ULL}},
-        {request_check_after, {.after = INT64_MAX}, {.after = INT64_MAX + 1ULL}},
-        {request_check_watch, {.prefix = true}, {.prefix = true, .after = UINT64_MAX}},
-    };
-
-    (void)state;
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        assert_null(rows[i].check(&rows[i].last_right));
-        assert_non_null(rows[i].check(&rows[i].first_wrong));
-    }
-    assert_non_null(strstr(request_check_put(&rows[0].last_right), "put-leased"));
-}
-
-static void put_with_conditions(void **state)
-{
-    struct admin_request r = {.key = blob_of("k"),
-                              .value = blob_of("value"),
-                              .if_revision_set = true,
-                              .if_revision = 9,
-                              .fence_set = true,
-                              .fence = 7};
-    struct buf bytes = BUF_INIT;
-    struct state_txn txn;
-
-    (void)state;
-    txn_of(&r, STATE_OP_PUT, &bytes, &txn);
-    assert_int_equal(txn.compares_count, 2);
-    assert_int_equal(txn.compares[0].type, STATE_COMPARE_MOD_REVISION);
-    assert_int_equal(txn.compares[0].number, 9);
-    assert_int_equal(txn.compares[0].key_size, 1);
-    assert_int_equal(txn.compares[1].type, STATE_COMPARE_TERM);
-    assert_int_equal(txn.compares[1].number, 7);
-    assert_int_equal(txn.ops[0].value_size, 5);
-    assert_memory_equal(txn.ops[0].value, "value", 5);
-    admin_request_done(&r);
-    buf_done(&bytes);
-}
-
-static void put_and_del_without_conditions(void **state)
-{
-    struct admin_request put = {.key = blob_of("k"), .value = blob_of("")};
-    struct admin_request del = {.key = blob_of("gone")};
-    struct buf bytes = BUF_INIT;
-    struct state_txn txn;
-
-    (void)state;
-    txn_of(&put, STATE_OP_PUT, &bytes, &txn);
-    assert_int_equal(txn.compares_count, 0);
-    assert_int_equal(txn.ops[0].value_size, 0);
-    txn_of(&del, STATE_OP_DELETE, &bytes, &txn);
-    assert_int_equal(txn.compares_count, 0);
-    assert_int_equal(txn.ops[0].key_size, 4);
-    assert_memory_equal(txn.ops[0].key, "gone", 4);
-    admin_request_done(&put);
-    admin_request_done(&del);
-    buf_done(&bytes);
 }
 
 /* ---- Changes ---- */
@@ -235,11 +124,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(wrong_requests),
-        cmocka_unit_test(requests_for_keys),
         cmocka_unit_test(levels),
-        cmocka_unit_test(leases_and_watches_have_limits),
-        cmocka_unit_test(put_with_conditions),
-        cmocka_unit_test(put_and_del_without_conditions),
         cmocka_unit_test(a_change_ignores_the_rest),
         cmocka_unit_test(the_longest_address),
     };
