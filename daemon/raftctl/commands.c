@@ -257,7 +257,8 @@ const struct command command_table[] = {
      .help = "the holder of a lock; exit 7 if there is none",
      .details =
          "Prints the holder's value, a tab, and its fence and lease. --watch goes on after a "
-         "restart of raftd, and may leave out a holder that has already been replaced.",
+         "restart of raftd, and may leave out a holder that has already been replaced. Like "
+         "watch-key, --watch raises the cluster to level 2.",
      .examples = "  raftctl holder db | cut -f1\n",
      .fill = fill_holder,
      .render = render_holder,

@@ -15,6 +15,11 @@ void lease_wake(struct lease *l)
     l->ask_at = 0;
 }
 
+void lease_ask_by(struct lease *l, uint64_t at)
+{
+    l->ask_at = at < l->ask_at ? at : l->ask_at;
+}
+
 void lease_asked(struct lease *l, uint64_t now)
 {
     l->open = true;
@@ -38,8 +43,7 @@ void lease_keep_alive(struct lease *l, uint64_t remaining_ms, uint64_t now)
     uint64_t at = l->asked_at + remaining_ms / 4;
     uint64_t earliest = now + LEASE_PACE_MS;
 
-    at = at > earliest ? at : earliest;
-    l->ask_at = at < l->ask_at ? at : l->ask_at;
+    lease_ask_by(l, at > earliest ? at : earliest);
 }
 
 /* An earlier claim stays valid if the new one ends before it. */

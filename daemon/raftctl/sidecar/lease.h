@@ -51,6 +51,7 @@ void lease_init(struct lease *l, uint64_t grace_ms);
 uint64_t lease_due(const struct lease *l);
 /* Something has changed: ask again as soon as the open question is answered. */
 void lease_wake(struct lease *l);
+void lease_ask_by(struct lease *l, uint64_t at); /* or earlier, if that is planned already */
 
 void lease_asked(struct lease *l, uint64_t now);
 enum lease_verdict lease_answered(struct lease *l, const struct lease_answer *a, uint64_t now);

@@ -127,7 +127,8 @@ static int take_answer(struct holder *h, const struct admin_reply *reply, enum l
     return 0;
 }
 
-/* Without a stream, the next renewal still finds each change. */
+/* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait for
+ * the next renewal: until then no change of the holder would be noticed. */
 static int take(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
                 struct ctl_error *e)
 {
@@ -138,6 +139,7 @@ static int take(struct holder *h, const struct admin_reply *reply, enum lease_ve
         lease_wake(&h->lease);
     } else {
         h->watch_id = 0;
+        lease_ask_by(&h->lease, ctl_deadline(RETRY_MS));
     }
     return 0;
 }
@@ -165,8 +167,8 @@ static void release(struct holder *h)
         (void)poll(NULL, 0, RETRY_MS);
         code = remove_lease(h, deadline, &e);
     }
-    if (code && holds) {
-        ctl_warn("lock", "the lock may stay held until lease %" PRIx64 " expires: %s",
+    if (code && h->lock.has_entered && !h->lease.lost) {
+        ctl_warn("lock", "the next holder may have to wait until lease %" PRIx64 " expires: %s",
                  h->lock.lease, e.message);
     }
 }

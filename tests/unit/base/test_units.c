@@ -327,6 +327,31 @@ static void utf8(void **state)
     assert_false(utf8_is_valid("\xc3\xa9", 1)); /* the size counts, not a NUL */
 }
 
+static void hex_ids(void **state)
+{
+    static const char *const bad[] = {"",
+                                      "0",
+                                      "0x",
+                                      "0x0x1",
+                                      "-1",
+                                      "+1",
+                                      " 1",
+                                      "1 ",
+                                      "4g",
+                                      "8000000000000000",
+                                      "10000000000000001"};
+    uint64_t id;
+
+    (void)state;
+    assert_int_equal(units_parse_hex_id("0X04D", &id), 0);
+    assert_int_equal(id, 77);
+    assert_int_equal(units_parse_hex_id("7fffffffffffffff", &id), 0);
+    assert_int_equal(id, INT64_MAX);
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        assert_int_equal(units_parse_hex_id(bad[i], &id), -RD_EINVALID);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,7 +359,7 @@ int main(void)
         cmocka_unit_test(yes_and_no), cmocka_unit_test(numbers),
         cmocka_unit_test(addresses),  cmocka_unit_test(bad_addresses),
         cmocka_unit_test(wildcards),  cmocka_unit_test(texts_are_canonical),
-        cmocka_unit_test(utf8),
+        cmocka_unit_test(utf8),       cmocka_unit_test(hex_ids),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -143,6 +143,29 @@ static void a_new_question_is_no_silence(void **state)
     assert_int_equal(lease_unanswered_ms(&l, 1354), 100);
 }
 
+static void a_skipped_answer_extends_nothing(void **state)
+{
+    (void)state;
+    assert_int_equal(ask(1000, 1001, true, 7, 400), LEASE_BEGINS);
+    lease_asked(&l, 1100);
+    lease_skip_answer(&l);
+    assert_int_equal(lease_due(&l), 0);
+    assert_int_equal(l.ends_at, 1400);
+    assert_int_equal(ask(1200, 1201, true, 7, 400), LEASE_GOES_ON);
+}
+
+static void a_contestant_renews_while_it_waits(void **state)
+{
+    (void)state;
+    assert_int_equal(ask(1000, 1001, false, 7, 400), LEASE_NONE);
+    lease_keep_alive(&l, 400, 1001);
+    lease_ask_by(&l, 1101);
+    assert_int_equal(lease_due(&l), 1100);
+    lease_ask_by(&l, 1050);
+    assert_int_equal(lease_due(&l), 1050);
+    assert_int_equal(l.ends_at, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -155,6 +178,8 @@ int main(void)
         cmocka_unit_test_setup(is_lost, begin),
         cmocka_unit_test_setup(small_and_large_leases, begin),
         cmocka_unit_test_setup(a_new_question_is_no_silence, begin),
+        cmocka_unit_test_setup(a_skipped_answer_extends_nothing, begin),
+        cmocka_unit_test_setup(a_contestant_renews_while_it_waits, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -323,7 +323,12 @@ static const char *const mistakes[][2] = {
     {"get a --stale=maybe", "--stale: 'maybe' is neither yes nor no"},
     {"get a --if-revision 3", "does not take"},
     {"del", "missing: KEY"},
-    {"del k --fence 3", "does not take"},
+    {"get k --fence 3", "does not take"},
+    {"put k v --lock= --fence 3", "the value is empty"},
+    {"lock -- ls -l", "missing before --"},
+    {"lock m --", "NAME -- CMD"},
+    {"elect m", "lock"},
+    {"unlock m", "remove-lease"},
     {"list a b", "unexpected argument"},
     {"list --limit 0", "below the minimum, 1"},
     {"list --limit 1 --limit 1", "--limit is given twice"},
@@ -512,6 +517,20 @@ static void help_names_every_command_and_fits_the_screen(void **state)
     buf_done(&help);
 }
 
+static void takes_a_name_before_a_command_line(void **state)
+{
+    (void)state;
+    good("lock --ttl 5s m --value ' a # b' --wait-timeout 0 -- ls --json");
+    assert_string_equal(inv.args[0], "m");
+    assert_string_equal(inv.text[OPT_VALUE], " a # b");
+    assert_true(inv.set[OPT_WAIT_TIMEOUT] && !inv.set[OPT_JSON]);
+    assert_string_equal(inv.rest[0], "ls");
+    good("lock m --value= ls -l");
+    assert_string_equal(inv.rest[1], "-l");
+    good("del k --lock 'a # b' --fence 3");
+    assert_string_equal(inv.text[OPT_LOCK], "a # b");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -535,6 +554,7 @@ int main(void)
         cmocka_unit_test(messages_are_safe_to_print),
         cmocka_unit_test(the_table_is_complete),
         cmocka_unit_test(help_names_every_command_and_fits_the_screen),
+        cmocka_unit_test(takes_a_name_before_a_command_line),
     };
     return cmocka_run_group_tests(tests, NULL, done);
 }
