@@ -70,10 +70,12 @@ class Run:
 
 
 class Witness(threading.Thread):
-    """Looks for the processes of all commands all the time. It fails if two nodes have some."""
+    """Looks for the processes of all commands all the time. It fails if two of them differ in the
+    field `unique` of Command."""
 
-    def __init__(self, marks):
+    def __init__(self, marks, unique="node"):
         super().__init__(daemon=True)
+        self.unique = unique
         self.scanner = Scanner(marks)
         self.lives = {}  # pid -> Life
         self.lock = threading.Lock()
@@ -116,12 +118,11 @@ class Witness(threading.Thread):
     def compare(self, living):
         """The processes of one scan were not all seen at the same moment. So each is checked again:
         those that still live did live together."""
-        nodes = {life.command.node for life in living}
-        if len(nodes) < 2:
+        if len({getattr(life.command, self.unique) for life in living}) < 2:
             return
         still = [life.command for life in living if life.lives()]
-        if len({c.node for c in still}) > 1:
-            raise Violation(f"commands of two nodes live at the same time: {sorted(still)}")
+        if len({getattr(c, self.unique) for c in still}) > 1:
+            raise Violation(f"commands of two {self.unique}s live at the same time: {sorted(still)}")
 
     def note_runs(self, living):
         known = {run.group: run for run in self.runs if run.ended is None}
@@ -162,12 +163,12 @@ class Witness(threading.Thread):
 
 
 class Loop(threading.Thread):
-    """Starts raftctl exec on one node again and again, as a service manager would."""
+    """Starts raftctl exec or lock on one node again and again, as a service manager would."""
 
-    def __init__(self, node, mark):
+    def __init__(self, node, mark, command=COMMAND, options=(), lock=None):
         super().__init__(daemon=True)
+        self.new_job = lambda: Exec(node, *command, options=["-q", *options], mark=mark, lock=lock)
         self.node = node
-        self.mark = mark
         self.stopping = threading.Event()
         self.job = None
         self.expected = []  # exit statuses that this test causes
@@ -177,7 +178,7 @@ class Loop(threading.Thread):
     def run(self):
         try:
             while not self.stopping.is_set():
-                self.job = Exec(self.node, *COMMAND, options=["-q"], mark=self.mark)
+                self.job = self.new_job()
                 status = self.job.process.wait()
                 if not self.stopping.is_set():
                     self.judge(status)
@@ -189,7 +190,7 @@ class Loop(threading.Thread):
         if status in self.expected:
             self.expected.remove(status)
         elif status != LOST:
-            raise Violation(f"raftctl exec on node {self.node.id} ended with {status}: {self.job.err}")
+            raise Violation(f"raftctl on node {self.node.id} ended with {status}: {self.job.err}")
 
     def stop(self):
         self.stopping.set()

@@ -1,8 +1,12 @@
 """A proxy between members that changes the traffic or slows it down. The proxy has the node's
 address in the membership, so every connection to the node goes through it."""
+import contextlib
 import socket
 import threading
 import time
+from collections.abc import Iterator
+
+from peer import HELLO, ID, parse
 
 BUSY_S = 0.3  # heartbeats, and the answers to them, come more often
 BUSY_PIECES = 10
@@ -15,6 +19,13 @@ class Pair:
     def __init__(self, outer, inner):
         self.outer, self.inner = outer, inner
         self.closed = threading.Event()
+        self.hello = b""  # the first piece from the node that has connected
+
+    def is_from(self, node_id: int | None) -> bool:
+        if not node_id or not self.hello:
+            return False
+        envelope = self.hello[8:8 + int.from_bytes(self.hello[6:8], "little")]
+        return parse(parse(envelope)[HELLO][0])[ID] == [node_id]
 
     def close(self):
         for s in (self.outer, self.inner):
@@ -39,6 +50,7 @@ class Proxy:
         self.mbit = None  # the rate in each direction, for all connections together; None: no limit
         self.free_at = {True: 0.0, False: 0.0}
         self.is_cut = False  # a connection is closed as soon as it carries data
+        self.cut_from = None  # the same, only for connections from the node with this id; needs links without TLS
         self.pairs = []
         self.listener = socket.create_server((node.cluster.address, self.port))
         self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, QUEUE_BYTES)
@@ -91,6 +103,10 @@ class Proxy:
         pieces, last = 0, time.monotonic()
         try:
             while (data := a.recv(65536)) and not self.is_cut:
+                if a is pair.outer:
+                    pair.hello = pair.hello or data
+                if pair.is_from(self.cut_from):
+                    break
                 if self.mbit:
                     self.pace(len(data), b is pair.inner)
                 now = time.monotonic()
@@ -119,3 +135,15 @@ def behind_proxies(cluster):
         node.options["node.advertise"] = proxies[node.id].address
     cluster.member_list[:] = [f"{i}@{p.address}" for i, p in proxies.items()]
     return proxies
+
+
+@contextlib.contextmanager
+def isolated(proxies: dict[int, Proxy], node_id: int) -> Iterator[None]:
+    """This node and the others cannot reach each other."""
+    for i, proxy in proxies.items():
+        proxy.is_cut, proxy.cut_from = i == node_id, node_id
+    try:
+        yield
+    finally:
+        for proxy in proxies.values():
+            proxy.is_cut, proxy.cut_from = False, None

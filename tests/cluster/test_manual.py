@@ -172,6 +172,8 @@ def test_completions(complete):
     assert "--if-revision" not in complete("get", "k", "--")
     assert "--stale" not in complete("put", "get", "--"), "get is a key here"
     assert "raftctl.1" in complete("backup", "raftctl."), "files"
+    assert complete("lock", "mail", "--va") == {"--value"}
+    assert "raftctl.1" in complete("lock", "mail", "--", "raftctl."), "the command under a lock"
     for command in commands():
         own = options_in(raftctl_help(command)) - {"--version", "--help"}
         assert not own - complete(command, "--"), command
