@@ -1,6 +1,7 @@
 #include "store/worker.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <sys/eventfd.h>
 #include <time.h>
@@ -25,6 +26,7 @@ static void poke(struct store_worker *w, bool news)
 {
     if (news && !w->poked) {
         w->poked = true;
+        w->signals++;
         signal_loop(w);
     }
 }
@@ -58,7 +60,10 @@ static void run_job(struct store_worker *w)
     w->took_us = took_us;
     w->phase = STORE_DONE;
     (void)pthread_cond_signal(&w->wake);
+    w->signals++;
+    (void)pthread_mutex_unlock(&w->mutex); /* or the loop thread wakes only to wait for it */
     signal_loop(w);
+    (void)pthread_mutex_lock(&w->mutex);
 }
 
 /* false: `ms` have passed. */
@@ -224,16 +229,28 @@ void store_worker_submit(struct store_worker *w, const void *job)
     (void)pthread_cond_signal(&w->wake);
 }
 
+/* The thread may be about to write the last one, for which it needs no mutex. */
+static void take_signals(struct store_worker *w)
+{
+    uint64_t count;
+
+    while (w->signals > 0) {
+        if (read(w->event_fd, &count, sizeof count) == (ssize_t)sizeof count) {
+            w->signals -= count;
+        } else {
+            rd_assert(errno == EAGAIN);
+            (void)poll(&(struct pollfd){.fd = w->event_fd, .events = POLLIN}, 1, -1);
+        }
+    }
+    w->poked = false;
+}
+
 bool store_worker_take(struct store_worker *w, int *code, uint64_t *took_us)
 {
-    uint64_t ignored;
     bool taken = false;
 
     (void)pthread_mutex_lock(&w->mutex);
-    if (w->phase == STORE_DONE || w->poked) {
-        rd_assert(read(w->event_fd, &ignored, sizeof ignored) == (ssize_t)sizeof ignored);
-        w->poked = false;
-    }
+    take_signals(w);
     if (w->phase == STORE_DONE) {
         *code = w->code;
         *took_us = w->took_us;
