@@ -23,6 +23,8 @@ if get_option('b_sanitize').contains('undefined')
 endif
 add_project_arguments('-D_GNU_SOURCE', '-DRAFTD_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 add_project_arguments(hardening, language: 'c')
+# Static libraries are built with -fPIC, for which gcc would inline no public function.
+add_project_arguments(cc.get_supported_arguments('-fno-semantic-interposition'), language: 'c')
 add_project_link_arguments(cc.get_supported_link_arguments('-Wl,-z,relro,-z,now'), language: 'c')
 
 inc = include_directories('daemon')

@@ -13,56 +13,62 @@ void buf_done(struct buf *b)
     *b = (struct buf)BUF_INIT;
 }
 
-void buf_reserve(struct buf *b, size_t more)
+static __attribute__((noinline)) void grow(struct buf *b, size_t more)
 {
     size_t need = b->size + more;
+    size_t capacity = b->capacity ? b->capacity * 2 : 64;
 
     rd_assert(need >= more);
-    if (need <= b->capacity) {
-        return;
-    }
-    size_t capacity = b->capacity ? b->capacity * 2 : 64;
-    if (capacity < need) {
-        capacity = need;
-    }
-    b->data = mem_realloc(b->data, capacity);
-    b->capacity = capacity;
+    b->capacity = capacity < need ? need : capacity;
+    b->data = mem_realloc(b->data, b->capacity);
 }
 
-void buf_put(struct buf *b, const void *data, size_t size)
+void buf_reserve(struct buf *b, size_t more)
 {
-    if (size == 0) {
-        return;
+    if (b->size + more > b->capacity || b->size + more < more) {
+        grow(b, more);
     }
+}
+
+/* Inlined, so that the copy of a number is one instruction. */
+static inline void put(struct buf *b, const void *data, size_t size)
+{
     buf_reserve(b, size);
     memcpy(b->data + b->size, data, size);
     b->size += size;
 }
 
+void buf_put(struct buf *b, const void *data, size_t size)
+{
+    if (size > 0) {
+        put(b, data, size);
+    }
+}
+
 void buf_put_u8(struct buf *b, uint8_t v)
 {
-    buf_put(b, &v, sizeof v);
+    put(b, &v, sizeof v);
 }
 
 void buf_put_u16(struct buf *b, uint16_t v)
 {
     uint16_t le = htole16(v);
 
-    buf_put(b, &le, sizeof le);
+    put(b, &le, sizeof le);
 }
 
 void buf_put_u32(struct buf *b, uint32_t v)
 {
     uint32_t le = htole32(v);
 
-    buf_put(b, &le, sizeof le);
+    put(b, &le, sizeof le);
 }
 
 void buf_put_u64(struct buf *b, uint64_t v)
 {
     uint64_t le = htole64(v);
 
-    buf_put(b, &le, sizeof le);
+    put(b, &le, sizeof le);
 }
 
 void buf_put_str(struct buf *b, const char *s)
@@ -75,12 +81,15 @@ void buf_vprintf(struct buf *b, const char *format, va_list args)
     va_list again;
 
     rd_assert(format);
+    buf_reserve(b, 1);
     va_copy(again, args);
-    int size = vsnprintf(NULL, 0, format, again);
+    int size = vsnprintf((char *)b->data + b->size, b->capacity - b->size, format, again);
     va_end(again);
     rd_assert(size >= 0);
-    buf_reserve(b, (size_t)size + 1);
-    (void)vsnprintf((char *)b->data + b->size, (size_t)size + 1, format, args);
+    if ((size_t)size >= b->capacity - b->size) {
+        buf_reserve(b, (size_t)size + 1);
+        (void)vsnprintf((char *)b->data + b->size, (size_t)size + 1, format, args);
+    }
     b->size += (size_t)size;
 }
 
