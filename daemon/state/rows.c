@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/crc.h"
 #include "base/err.h"
+#include "base/latest.h"
 #include "base/mem.h"
 
 enum { ROW_FORMAT = 1, ROW_FORMAT_LEASED = 2 };
@@ -25,15 +25,6 @@ static struct state_row *row_add(struct state_rows *rows)
     struct state_row *row = &rows->rows[rows->count++];
     *row = (struct state_row){.key_at = rows->bytes.size};
     return row;
-}
-
-static bool same_key(const struct state_rows *rows, uint32_t a, uint32_t b)
-{
-    const struct state_row *x = &rows->rows[a];
-    const struct state_row *y = &rows->rows[b];
-
-    return x->key_size == y->key_size &&
-           memcmp(rows->bytes.data + x->key_at, rows->bytes.data + y->key_at, x->key_size) == 0;
 }
 
 static void row_copy(struct state_rows *to, const struct state_rows *from, uint32_t number)
@@ -69,38 +60,24 @@ void state_rows_append(struct state_rows *rows, const struct state_rows *later)
     }
 }
 
-/* The place of the row's key in a table of row numbers + 1: filled, or the free one where it
- * belongs. */
-static uint32_t *table_slot(const struct state_rows *rows, uint32_t *table, uint32_t mask,
-                            uint32_t number)
+static struct cursor key_of(const void *list, uint32_t number)
 {
-    const struct state_row *row = &rows->rows[number];
-    uint32_t at = (uint32_t)hash64(0, rows->bytes.data + row->key_at, row->key_size) & mask;
+    const struct state_rows *rows = list;
 
-    while (table[at] && !same_key(rows, table[at] - 1, number)) {
-        at = (at + 1) & mask;
-    }
-    return &table[at];
+    return cursor_over(rows->bytes.data + rows->rows[number].key_at, rows->rows[number].key_size);
 }
 
 void state_rows_compact(struct state_rows *rows)
 {
     struct state_rows kept = {0};
-    uint32_t size = 2;
+    bool *is_latest = latest_find(rows, rows->count, key_of);
 
-    while (size < 2 * rows->count) {
-        size *= 2;
-    }
-    uint32_t *table = mem_zalloc(size * sizeof *table);
     for (uint32_t i = 0; i < rows->count; i++) {
-        *table_slot(rows, table, size - 1, i) = i + 1; /* the last row of a key stays */
-    }
-    for (uint32_t i = 0; i < rows->count; i++) {
-        if (*table_slot(rows, table, size - 1, i) == i + 1) {
+        if (is_latest[i]) {
             row_copy(&kept, rows, i);
         }
     }
-    mem_free(table);
+    mem_free(is_latest);
     state_rows_done(rows);
     *rows = kept;
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/latest.h"
 #include "base/log.h"
 #include "store/fault.h"
 #include "store/long_work.h"
@@ -31,6 +32,26 @@ static int put_row(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
     }
     int rc = mdb_del(txn, dbi, &key, NULL);
     return rc == MDB_NOTFOUND ? 0 : rc; /* it was added and deleted between two flushes */
+}
+
+static struct cursor key_of(const void *rows, uint32_t number)
+{
+    const struct store_row *row = (const struct store_row *)rows + number;
+
+    return cursor_over(row->key, row->key_size);
+}
+
+/* Under load, most rows are replaced within the same flush. */
+static int put_rows(MDB_txn *txn, MDB_dbi dbi, const struct store_flush *flush)
+{
+    bool *is_latest = latest_find(flush->rows, flush->rows_count, key_of);
+    int rc = 0;
+
+    for (uint32_t i = 0; rc == 0 && i < flush->rows_count; i++) {
+        rc = is_latest[i] ? put_row(txn, dbi, &flush->rows[i]) : 0;
+    }
+    mem_free(is_latest);
+    return rc;
 }
 
 static int put_mark(const struct store_env *env, MDB_txn *txn, const struct store_mark *mark)
@@ -79,8 +100,8 @@ static int write_flush(const struct store_rows *r, const struct store_flush *flu
     if (flush->anew) {
         rc = mdb_drop(txn, r->dbi, 0);
     }
-    for (uint32_t i = 0; rc == 0 && i < flush->rows_count; i++) {
-        rc = put_row(txn, r->dbi, &flush->rows[i]);
+    if (rc == 0) {
+        rc = put_rows(txn, r->dbi, flush);
     }
     if (rc == 0 && flush->format > STORE_FORMAT_MIN) {
         rc = raise_format(r->env, txn, flush->format);
