@@ -47,6 +47,7 @@ static int write_file(void *memo, const void *job)
         ssize_t size = write(fd, content->data, content->size);
         code = size < 0 ? -errno : (size_t)size < content->size ? -ENOSPC : 0;
     }
+    code = code || fdatasync(fd) == 0 ? code : -errno;
     (void)close(fd);
     return code;
 }

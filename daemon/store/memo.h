@@ -1,6 +1,6 @@
 /* memo.h - a small file in log/ that the node can do without.
  *
- * A thread of its own overwrites the file in place, without a sync. So its content needs a sum, and
+ * A thread of its own overwrites the file in place, and syncs it. So its content needs a sum, and
  * old bytes may follow it. Every version of raftd ignores unknown files in log/, and removes them
  * with the store.
  *
