@@ -182,6 +182,9 @@ static void put_lock(struct jw *j, const struct state *state, const struct line 
     put_number(j, "fence", is_known, l->holder.create_revision);
     put_lease(j, is_known ? state_lease(state, l->holder.lease) : NULL, with_id);
     put_number(j, "waiting", is_known, l->contestants - 1);
+    if (is_known && l->holder.value_size > CENSUS_VALUE_MAX) {
+        jw_bool(j, "value_cut", true);
+    }
     jw_object_end(j);
 }
 

@@ -67,7 +67,8 @@ def test_hostile_locks_on_a_phone(browser, single):
         contend(single[1], text, text)
     with browser.visit(f"http://{single[1].http}/"):
         rows = browser.run("return [...locks.rows].map(row => [0, 1].map(i => row.cells[i].textContent))")
-        assert rows == [[text, text[:100]] for text in [*texts[:-1], "a\ufffd\ufffdevent: hb\ufffd"]]
+        assert rows == [[text, text[:100] + ("…" if text[100:] else "")]
+                        for text in [*texts[:-1], "a\ufffd\ufffdevent: hb\ufffd"]]
         assert browser.run("return document.querySelectorAll('td *').length") == 0
         for width in (320, 900, 1200):
             browser.emulate(width, 800)

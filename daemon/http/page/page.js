@@ -156,7 +156,8 @@ function drawLocks({locks, status}) {
   put($("locks-note"), locksNote(overview) + (locks?.length && !status.leader ? "; may be out of date" : ""));
   table("locks", locks ?? [], lock => lock.name, lock => [
     [printable(lock.name), "strong long"],
-    lock.value !== null ? [printable(lock.value), "long"] : ["unknown: too many keys", "warn long"],
+    lock.value !== null ? [printable(lock.value) + (lock.value_cut ? "…" : ""), "long"]
+                        : ["unknown: too many keys", "warn long"],
     [number(lock.waiting)],
     [String(lock.fence ?? "")],
     [duration(lock.ttl_ms)],

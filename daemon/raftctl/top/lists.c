@@ -38,6 +38,9 @@ static void bytes_cell(struct table *t, const json_t *row, const char *field)
 
     (void)answer_bytes(row, field, &bytes);
     terminal_escaped(&text, bytes.data, bytes.size);
+    if (strcmp(field, "value") == 0 && json_is_true(json_object_get(row, "value_cut"))) {
+        buf_put_str(&text, "..");
+    }
     table_cell(t, "%s", text.size ? buf_str(&text) : "-");
     buf_done(&bytes);
     buf_done(&text);

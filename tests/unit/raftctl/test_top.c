@@ -176,6 +176,15 @@ static void long_values_keep_both_ends(void **state)
     expect("2", "\njob1  postgres:/..org:5432/one      1");
 }
 
+static void a_value_that_raftd_has_cut_is_marked(void **state)
+{
+    (void)state;
+    make(1, 1, "db");
+    json_object_set_new(json_array_get(part("locks"), 0), "value_cut", json_true());
+    expect("2", "\njob1  db.. ");
+    expect("3", " job1  db..\n");
+}
+
 static void keys_sort_and_scroll(void **state)
 {
     (void)state;
@@ -263,6 +272,7 @@ int main(void)
         cmocka_unit_test(each_size_is_filled_exactly),
         cmocka_unit_test(wide_characters_keep_columns_aligned),
         cmocka_unit_test(long_values_keep_both_ends),
+        cmocka_unit_test(a_value_that_raftd_has_cut_is_marked),
         cmocka_unit_test(keys_sort_and_scroll),
         cmocka_unit_test(it_says_what_it_does_not_show),
         cmocka_unit_test(faults_and_old_data_are_marked),

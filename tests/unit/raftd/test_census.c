@@ -120,6 +120,9 @@ static void test_a_value_is_cut_between_characters(void **state)
     (void)snprintf(value, sizeof value, "%*s\xe2\x82\xac", CENSUS_VALUE_MAX - 2, "end");
     put("db/", 1, value);
     assert_non_null(strstr(census(CENSUS_LOCKS), " end','fence'"));
+    assert_non_null(strstr(census(CENSUS_LOCKS), "'value_cut':true"));
+    put("db/", 1, value + 1);
+    assert_null(strstr(census(CENSUS_LOCKS), "value_cut"));
 }
 
 static void test_100000_leases(void **state)
