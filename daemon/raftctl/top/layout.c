@@ -253,6 +253,9 @@ static void put_extent(const struct section *s, const json_t *overview, const st
         buf_printf(out, ", by %s%s", list_order(s->list, view->order)->name,
                    view->reversed ? ", reversed" : "");
     }
+    if (s->list->is_replicated && !overview_has_leader(overview)) {
+        buf_put_str(out, "; may be out of date");
+    }
 }
 
 static void add_section(struct picture *p, const struct section *s, const struct scene *scene,

@@ -161,6 +161,7 @@ const struct list lists[LIST_COUNT] = {
     [LIST_LOCKS] =
         {.title = "Locks",
          .field = "locks",
+         .is_replicated = true,
          .count_field = "locks_count",
          .partial_field = "locks_partial",
          .orders = ORDERS({"name", "name", false}, {"holder", "value", false},
@@ -172,6 +173,7 @@ const struct list lists[LIST_COUNT] = {
          .fill = fill_locks},
     [LIST_LEASES] = {.title = "Leases",
                      .field = "leases",
+                     .is_replicated = true,
                      .count_field = "leases_count",
                      .orders = ORDERS({"id", NULL, false}, {"TTL", "ttl_ms", true},
                                       {"keys", "keys", true}),
@@ -194,6 +196,11 @@ const json_t *list_rows(const struct list *l, const json_t *overview)
     bool in_status = l == &lists[LIST_MEMBERS];
 
     return json_object_get(in_status ? json_object_get(overview, "status") : overview, l->field);
+}
+
+bool overview_has_leader(const json_t *overview)
+{
+    return json_is_object(json_object_get(json_object_get(overview, "status"), "leader"));
 }
 
 bool list_put_count(const struct list *l, const json_t *overview, struct buf *out)

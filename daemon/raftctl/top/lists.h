@@ -19,6 +19,7 @@ struct list {
     const char *field;               /* the rows */
     const char *count_field;         /* how many exist, if raftd may send fewer; or NULL */
     const char *partial_field;       /* true if raftd has not counted all; or NULL */
+    bool is_replicated;              /* a node without a leader may have old rows */
     const struct list_order *orders; /* ends with an order without a name */
     struct table table;              /* empty; how it gets narrower */
     void (*fill)(const json_t *overview, const json_t *rows, struct table *t);
@@ -46,5 +47,7 @@ struct list_time {
     char text[32];
 };
 struct list_time list_time(uint64_t at_ms, uint64_t now_ms);
+
+bool overview_has_leader(const json_t *overview);
 
 #endif

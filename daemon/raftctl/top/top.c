@@ -135,7 +135,6 @@ int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer
 {
     json_t *overview = ask(ctl, inv, e);
     json_t *locks = json_object_get(overview, "locks");
-    const json_t *leader = json_object_get(json_object_get(overview, "status"), "leader");
     int code = 0;
 
     if (!overview) {
@@ -145,7 +144,7 @@ int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer
         json_t *part = json_pack("{s:O, s:O?, s:O?, s:b}", "locks", locks, "locks_count",
                                  json_object_get(overview, "locks_count"), "locks_partial",
                                  json_object_get(overview, "locks_partial"), "leader_known",
-                                 json_is_object(leader));
+                                 overview_has_leader(overview));
         ctl_put_json(part, answer);
         json_decref(part);
     } else {

@@ -185,6 +185,16 @@ static void a_value_that_raftd_has_cut_is_marked(void **state)
     expect("3", " job1  db..\n");
 }
 
+static void holders_may_be_old_without_a_leader(void **state)
+{
+    (void)state;
+    make(3, 1, "db");
+    json_object_set_new(part("status"), "leader", json_null());
+    expect("", "Locks: 1, by name; may be out of date -");
+    expect("", "Leases: 1, by id; may be out of date -");
+    expect("", "History: 2, by time -");
+}
+
 static void keys_sort_and_scroll(void **state)
 {
     (void)state;
@@ -273,6 +283,7 @@ int main(void)
         cmocka_unit_test(wide_characters_keep_columns_aligned),
         cmocka_unit_test(long_values_keep_both_ends),
         cmocka_unit_test(a_value_that_raftd_has_cut_is_marked),
+        cmocka_unit_test(holders_may_be_old_without_a_leader),
         cmocka_unit_test(keys_sort_and_scroll),
         cmocka_unit_test(it_says_what_it_does_not_show),
         cmocka_unit_test(faults_and_old_data_are_marked),
