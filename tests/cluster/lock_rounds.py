@@ -213,7 +213,10 @@ class Rounds:
         application, run = self.random.choice(self.all_working())
         node = self.random.choice([self.cluster.leader(), self.cluster[run.node]])
         event(Target(node, run, application.loops[run.node], seconds))
-        time.sleep(self.random.uniform(0, TTL_S / 4))  # the next event meets any moment between two renewals
+        self.all_working()
+        # An application that has ignored SIGTERM ends within TTL/4, and counts for this round. The next event meets
+        # any moment between two renewals.
+        time.sleep(self.random.uniform(TTL_S / 4, TTL_S / 2))
         gaps = [(a.name, gap) for a, _ in self.all_working() for gap in a.new_gaps()]
         self.rounds[name] += 1
         self.gaps[name] += [gap for _, gap in gaps]

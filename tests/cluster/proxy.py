@@ -76,7 +76,7 @@ class Proxy:
                 outer.close()
                 continue
             pair = Pair(outer, inner)
-            self.pairs.append(pair)
+            self.pairs = [pair, *(p for p in self.pairs if not p.closed.is_set())]  # frees their descriptors
             for a, b in ((outer, inner), (inner, outer)):
                 a.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 threading.Thread(target=self.pump, args=(a, b, pair), daemon=True).start()
