@@ -169,6 +169,14 @@ def test_writes_under_a_lock(node, start):
             assert "batch" in batch.ask(line)["error"]["message"]
 
 
+def test_the_fence_of_a_lock_is_not_taken_for_a_term(node):
+    put = ("sh", "-c", '"$@" --fence $RAFTD_FENCE', "sh", *node.command("put", "k", "v"))
+    status, out, _ = run(node, *put)
+    assert status == 2 and "add --lock" in out
+    assert run(node, *put, "--lock", "m")[0] == 0
+    assert run(node, *node.command("exec", "--", *put))[0] == 0
+
+
 def test_a_full_quota_refuses_only_new_contestants(make_cluster, start):
     node = make_cluster(1, options={**CALM, "storage.state_max_bytes": "4K"}).formed()[1]
     first, second = holding(start(node)), waiting(start(node))

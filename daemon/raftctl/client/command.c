@@ -76,7 +76,6 @@ static const char *const elsewhere[][2] = {
     {"save", "backup"},
     {"elect", "lock"},
     {"flock", "lock"},
-    {"unlock", "remove-lease"},
 };
 
 static const char *by_other_word(const char *name, const char *next)

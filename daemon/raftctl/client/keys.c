@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/units.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
@@ -92,6 +94,22 @@ static int fill_locked(const struct invocation *inv, struct admin_request *req, 
     return lock_name_read(inv->text[OPT_LOCK], &req->lock, e);
 }
 
+/* Without --lock, raftd compares the fence with the term, which may be equal by chance. */
+static int check_term(uint64_t fence, struct ctl_error *e)
+{
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    const char *of_lock = getenv("RAFTD_LOCK") ? getenv("RAFTD_FENCE") : NULL;
+    uint64_t number;
+
+    if (of_lock && units_parse_number(of_lock, 1, UINT64_MAX, &number) == 0 && number == fence) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "%s is the fence of a lock: add --lock \"$RAFTD_LOCK\". If it is a term, "
+                        "unset RAFTD_LOCK",
+                        of_lock);
+    }
+    return 0;
+}
+
 static int fill_conditions(const struct ctl *ctl, const struct invocation *inv,
                            struct admin_request *req, struct ctl_error *e)
 {
@@ -102,7 +120,7 @@ static int fill_conditions(const struct ctl *ctl, const struct invocation *inv,
     req->fence = inv->number[OPT_FENCE];
     req->stale = inv->set[OPT_STALE];
     req->limit = inv->number[OPT_LIMIT];
-    return inv->set[OPT_LOCK] ? fill_locked(inv, req, e) : 0;
+    return inv->set[OPT_LOCK] ? fill_locked(inv, req, e) : check_term(req->fence, e);
 }
 
 static int fill_leased(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)

@@ -191,8 +191,9 @@ static bool set_environment(const struct holder *h)
     char lease[24];
 
     (void)snprintf(lease, sizeof lease, "%" PRIx64, h->lock.lease);
-    if (h->lock.name &&
-        (set_text("RAFTD_LOCK", h->inv->args[0]) || set_text("RAFTD_LEASE", lease))) {
+    if (!h->lock.name) {              /* exec within lock: the fence is a term again */
+        (void)unsetenv("RAFTD_LOCK"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    } else if (set_text("RAFTD_LOCK", h->inv->args[0]) || set_text("RAFTD_LEASE", lease)) {
         return false;
     }
     return !set_number("RAFTD_FENCE", h->lease.fence) && !set_number("RAFTD_TERM", h->term) &&

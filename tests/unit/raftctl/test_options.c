@@ -328,7 +328,6 @@ static const char *const mistakes[][2] = {
     {"lock -- ls -l", "missing before --"},
     {"lock m --", "NAME -- CMD"},
     {"elect m", "lock"},
-    {"unlock m", "remove-lease"},
     {"list a b", "unexpected argument"},
     {"list --limit 0", "below the minimum, 1"},
     {"list --limit 1 --limit 1", "--limit is given twice"},
