@@ -120,6 +120,7 @@ void terminal_safe(struct buf *out, const char *text)
     }
 }
 
+/* Scripts get all characters beyond ASCII as they are. */
 void terminal_escaped(struct buf *out, const void *data, size_t size)
 {
     const uint8_t *p = data;
@@ -128,7 +129,7 @@ void terminal_escaped(struct buf *out, const void *data, size_t size)
         size_t n = utf8_size(p, size);
         if (*p == '\n' || *p == '\t' || *p == '\\') {
             buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : '\\');
-        } else if (n == 0 || is_control(utf8_decode(p, n))) {
+        } else if (n == 0 || (is_control(utf8_decode(p, n)) && (n == 1 || isatty(STDOUT_FILENO)))) {
             buf_printf(out, "\\x%02x", *p);
             n = 1;
         } else {
