@@ -5,7 +5,7 @@
 
 #include "api/exchange.h"
 
-#define V1_PATHS "/v1/"
+#define V1_PATHS "/v1"
 enum { V1_BEAT_MS = 5000 }; /* between two heartbeats of a stream */
 
 /* v1_routes.c */

@@ -22,6 +22,12 @@ static const char *check_grant(const struct admin_request *r)
     return r->ttl_ms ? NULL : "a lease needs a TTL: add ?ttl=30s to the path";
 }
 
+static const char *check_unlock(const struct admin_request *r)
+{
+    return r->lease ? request_check_name(r)
+                    : "only its holder releases a lock: add ?lease=ID to the path";
+}
+
 #define P(name) (1U << V1_##name)
 #define CONDITIONS (P(IF_REVISION) | P(LOCK) | P(FENCE))
 #define STREAM (METHOD_STREAM | METHOD_HELD)
@@ -76,7 +82,7 @@ static const struct route routes[] = {
      P(WATCH), request_check_name},
     {{"DELETE /v1/locks/NAME", NULL, v1_unlock, METHOD_URGENT,
       "The client with `lease=ID` releases the lock, or stops waiting. The lease remains."},
-     P(LEASE), request_check_contestant},
+     P(LEASE), check_unlock},
 };
 /* clang-format on */
 

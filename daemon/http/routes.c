@@ -333,7 +333,7 @@ static const struct http_route *find(const char *path)
 
 static void refuse_path(struct http_call *call)
 {
-    char text[512] = "there is no such path; there are";
+    char text[512] = "there is no such path (keys and locks are on the [api] port); there are";
     size_t used = strlen(text);
 
     for (size_t i = 0; i < ROUTES_COUNT; i++) {
