@@ -18,11 +18,12 @@ void lock_init(struct contest *c, const struct blob *name, uint64_t lease)
 
 struct state_kv lock_holder(const struct state *state, const struct blob *name)
 {
+    static const struct state_kv none;
     struct state_kv holder;
     struct contest c;
 
     lock_init(&c, name, 0);
-    return contest_holder(&c, state, 0, &holder) ? (struct state_kv){0} : holder;
+    return contest_holder(&c, state, 0, &holder) ? none : holder;
 }
 
 uint64_t lock_mark(const struct state_kv *holder)

@@ -46,7 +46,7 @@ struct store_worker {
     bool finishing; /* the loop thread waits for the job, which must not pause any more */
     bool ended;
     uint64_t signals; /* for the eventfd, and not read yet */
-    bool poked; /* the eventfd is readable because of news, not of a result */
+    bool poked;       /* the eventfd is readable because of news, not of a result */
     uint32_t chore_in_ms;
     enum store_phase phase;
     const void *job;
