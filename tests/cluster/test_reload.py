@@ -23,7 +23,7 @@ OTHER = {
     "storage.log_keep_bytes": "1M", "storage.stall_timeout": "9s", "storage.state_max_bytes": "1M",
     "storage.history_bytes": "1M",
     "admin.socket": "/run/raftd/other.sock", "admin.mode": "0600", "admin.group": "daemon",
-    "http.listen": "127.0.0.1:17403", "http.max_watchers": 3, "http.https": "yes",
+    "http.listen": "127.0.0.1:17403", "http.max_watchers": 3, "http.https": "yes", "http.show_locks": "no",
     "api.listen": "127.0.0.1:17404", "api.advertise": "http://other:2379", "api.https": "yes",
     "api.client_ca": "/etc/other.ca", "api.users": "/etc/other.users", "api.open": "yes", "api.max_streams": 3,
     "tls.cert": "other.crt", "tls.key": "other.key", "tls.ca": "other.ca",
@@ -73,6 +73,8 @@ def test_every_option(node):
     works, too. Keys that need a restart change nothing."""
     taken = {"node.uri", "raft.shutdown_transfer_timeout", "storage.stall_timeout", "log.level", "tls.cert", "tls.key",
              "tls.ca"}
+    follows = {"node.listen": {"node.advertise"}, "api.client_ca": {"http.show_locks"},
+               "api.users": {"http.show_locks"}}
     assert set(all_keys(node)) == set(OTHER), "OTHER has every option"
     before = node.status()
     for key, value in OTHER.items():
@@ -88,7 +90,7 @@ def test_every_option(node):
         head, other = ("changed", "needs_restart") if key in taken else ("needs_restart", "changed")
         assert key in told[head] and told[other] == [], (key, told)
         # If the default of a key is another key, both change.
-        assert set(told[head]) - set(options) <= ({"node.advertise"} if key == "node.listen" else set()), (key, told)
+        assert set(told[head]) - set(options) <= follows.get(key, set()), (key, told)
         if key in taken:
             assert f"reloaded changed={key} " in node.logged_since(mark)
             assert reloaded(node, {})["changed"] == [key], "the old value is reloaded"
