@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/mem.h"
 
 enum { CLOSE_WAIT_MS = 5000 }; /* for a disk that may never answer */
 
@@ -91,6 +92,8 @@ static void *worker_main(void *arg)
 {
     struct store_worker *w = arg;
 
+    /* glibc reserves 64 MiB of address space at a thread's first allocation: now, not under load. */
+    mem_free(mem_alloc(1));
     (void)pthread_mutex_lock(&w->mutex);
     run_chore(w);
     while (wait_for_job(w)) {
