@@ -143,6 +143,7 @@ struct http_conn *conns_add(struct http_server *h)
     rd_assert(c->input_cb && c->output_cb);
     RB_INSERT(http_conns, &h->conns, c);
     h->conns_count++;
+    h->conns_added++;
     h->sweep_now |= h->conns_count > h->config.connections_max;
     return c;
 }
@@ -377,6 +378,19 @@ void conns_sweep(struct http_server *h)
     }
     h->sweep_now = false;
     h->sweep_at = h->conns_count ? h->now + HTTP_SWEEP_MS : UINT64_MAX;
+}
+
+void conns_reap(struct http_server *h)
+{
+    struct http_conn *next;
+
+    for (struct http_conn *c = RB_MIN(http_conns, &h->conns); c; c = next) {
+        next = RB_NEXT(http_conns, &h->conns, c);
+        if (is_let_go(c)) {
+            conn_free(c);
+        }
+    }
+    h->conns_added = 0;
 }
 
 void conns_free(struct http_server *h)

@@ -102,6 +102,8 @@ void http_server_turn(struct http_server *h, mono_ms now)
     h->turns_needed -= h->turns_needed > 0;
     if (is_first || now >= h->sweep_at || h->sweep_now || h->is_draining) {
         conns_sweep(h);
+    } else if (h->conns_added >= HTTP_REAP_CONNS) {
+        conns_reap(h);
     }
     listen_turn(h);
     if (h->tunnels) {

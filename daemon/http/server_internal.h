@@ -20,6 +20,7 @@
 
 enum {
     HTTP_SWEEP_MS = 100,
+    HTTP_REAP_CONNS = 64,  /* new connections, after which closed ones are freed without a sweep */
     HTTP_ACCEPTS_MAX = 64, /* per turn, so that many connections do not block the loop */
 };
 
@@ -73,7 +74,7 @@ struct http_server {
     struct event accepted_event;    /* runs after the events that accept connections */
     mono_ms now;                    /* time of the turn */
     struct http_conns conns;
-    uint32_t conns_count;
+    uint32_t conns_count, conns_added;
     bool sweep_now; /* a connection is over a limit, or there are too many */
     mono_ms sweep_at;
     size_t received, unsent; /* of all connections */
@@ -87,6 +88,7 @@ struct http_server {
 struct http_conn *conns_add(struct http_server *h); /* a new connection, with a bufferevent */
 struct http_conn *conns_find(struct http_server *h, struct evhttp_request *req);
 void conns_sweep(struct http_server *h);
+void conns_reap(struct http_server *h); /* frees those that libevent has closed */
 void conns_free(struct http_server *h);
 /* The phases: it sends the next request, waits for the answer, takes it, or takes a stream. */
 void conn_asks(struct http_conn *c);
