@@ -23,7 +23,7 @@ const char *request_check_contestant(const struct admin_request *r); /* and it h
 struct span request_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX]);
 struct state_op request_grant(const struct admin_request *r); /* of its `lease` and `ttl_ms` */
 /* The transaction of put and del: the conditions, a grant if a put has a TTL, then one operation.
- * The state is used only with a lock, and lock_admits() the request in it. Replaces what is in
+ * If the request names a lock, lock_admits() must be true for this state. Replaces what is in
  * `out`. 0, or -RD_ETOO_LARGE. */
 int request_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
                 struct buf *out);

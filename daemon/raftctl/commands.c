@@ -240,7 +240,8 @@ const struct command command_table[] = {
          "election is a lock with a --value.\n\nraftctl renews a lease with --ttl (default 10s). "
          "CMD goes on while the cluster elects a leader or raftd restarts, for at least 0.4 of the "
          "TTL. Without a renewal, CMD is ended before the lease is. When CMD ends, the next holder "
-         "starts at once. If raftctl is killed, it starts when the lease has expired.\n\n" LEVEL_2,
+         "starts at once. If raftctl is killed, the next one waits for the lease to "
+         "end.\n\n" LEVEL_2,
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
                  "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",

@@ -263,7 +263,7 @@ bool server_flush_turn(struct server *s)
     return is_due;
 }
 
-/* ---- A clean stop: the next start has nothing to replay ---- */
+/* ---- A clean stop: nothing is left to replay, unless streams will resume (api.h) ---- */
 
 void server_flush_last(struct server *s)
 {

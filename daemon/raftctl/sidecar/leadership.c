@@ -109,14 +109,14 @@ static int take_reply(struct holder *h, const struct admin_reply *reply, enum le
  * does not wait for this client either. */
 static void release(struct holder *h)
 {
-    uint64_t lapsed = mono_earlier(h->lease.ends_at, ctl_deadline(CTL_TIMEOUT_DEFAULT_MS));
+    uint64_t expiry = mono_earlier(h->lease.ends_at, ctl_deadline(CTL_TIMEOUT_DEFAULT_MS));
     enum lease_verdict verdict = LEASE_NONE;
     struct ctl_error ignored;
     int code = h->ctl->client && h->lease.fence ? 0 : -RD_EDAEMON;
 
     lease_lose(&h->lease);
     while (code == 0 && h->lease.open) {
-        code = holder_take_next(h, lapsed, &verdict, &ignored);
+        code = holder_take_next(h, expiry, &verdict, &ignored);
     }
     if (code == 0) {
         (void)holder_call(h, &(struct admin_request){.command = "release"},
