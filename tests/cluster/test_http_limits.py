@@ -290,12 +290,12 @@ def test_thousands_of_connections_one_after_the_other(leader):
 # ---- Streams ----
 
 class Streams:
-    """Many streams of one node, by tests/cluster/http_streams.py."""
+    """Many streams of one node, by tests/lib/http_streams.py."""
 
     def __init__(self, node, count):
         self.process = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", sys.executable,
-             ROOT / "tests/cluster/http_streams.py", node.http, str(count)],
+             ROOT / "tests/lib/http_streams.py", node.http, str(count)],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.last = None
         threading.Thread(target=self.read, daemon=True).start()

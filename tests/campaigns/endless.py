@@ -15,6 +15,7 @@ import sys
 import threading
 import time
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import Cluster
 

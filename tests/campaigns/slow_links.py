@@ -22,6 +22,7 @@ import sys
 import threading
 import time
 
+import lib_path  # noqa: F401
 from certs import Certs
 from harness import Cluster, Node, wait_until
 from load import percentiles

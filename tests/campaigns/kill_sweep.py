@@ -14,6 +14,7 @@ failed. The build under test is RAFTD_BUILD (default: build/).
 import signal
 import sys
 
+import lib_path  # noqa: F401
 from sweep import Sweep, main
 
 

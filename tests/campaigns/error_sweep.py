@@ -15,6 +15,7 @@ failed. The build under test is RAFTD_BUILD (default: build/).
 """
 import sys
 
+import lib_path  # noqa: F401
 from harness import EXIT_DISK_FULL, EXIT_IO
 from sweep import Sweep, Violation, main
 

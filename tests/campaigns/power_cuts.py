@@ -28,6 +28,7 @@ import subprocess
 import sys
 import time
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
 from inject import Attached

@@ -20,6 +20,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import lib_path  # noqa: F401
 import etcd
 from campaign import run_campaign, say
 from gateway import FAILURES, Client, Json, Stream, b64

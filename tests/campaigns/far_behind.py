@@ -16,6 +16,7 @@ import subprocess
 import sys
 import time
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import Cluster, wait_until
 from load import Load

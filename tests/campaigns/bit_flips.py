@@ -28,6 +28,7 @@ import subprocess
 import sys
 from typing import NamedTuple
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import EXIT_CONFIG, EXIT_DATA, EXIT_IO, Cluster
 from journal_file import BLOCK, FILES, JOURNAL, LOG, NEEDED, STATE, JournalFile, crash_after, wait_until_stored

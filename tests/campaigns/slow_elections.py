@@ -14,6 +14,7 @@ import signal
 import sys
 import time
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from delay import behind_delays
 from harness import Cluster, wait_until

@@ -15,6 +15,7 @@ import argparse
 import sys
 import time
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
 from load import Load, percentiles

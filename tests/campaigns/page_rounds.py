@@ -16,6 +16,7 @@ import statistics
 import time
 from collections.abc import Callable
 
+import lib_path  # noqa: F401
 from browser import Browser
 from cost import cpu_share
 from harness import Cluster, Node, wait_until

@@ -20,6 +20,7 @@ import sys
 import threading
 import time
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import ROOT, SLOWDOWN, Cluster, wait_until
 from load import percentiles

@@ -1,4 +1,4 @@
-"""Fixtures of the cluster tests. See harness.py."""
+"""Fixtures of tests/cluster and tests/apps. See lib/harness.py."""
 import os
 import re
 import resource

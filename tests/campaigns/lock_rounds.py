@@ -30,6 +30,7 @@ import uuid
 from collections.abc import Callable
 from typing import NamedTuple
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from exec_jobs import FAILED, Scanner
 from exec_rounds import COMMAND, PROCESSES, Loop, Run, Witness

@@ -19,6 +19,7 @@ import sys
 import threading
 import time
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import Cluster, UnixHTTPConnection, wait_until
 from load import percentiles

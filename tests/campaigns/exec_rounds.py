@@ -29,6 +29,7 @@ import threading
 import time
 import uuid
 
+import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from exec_jobs import FAILED, LOST, Exec, Scanner
 from harness import SLOWDOWN, Cluster, wait_until

@@ -31,6 +31,7 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
+import lib_path  # noqa: F401
 import etcd
 import lavinmq
 from campaign import say

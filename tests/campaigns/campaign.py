@@ -15,7 +15,7 @@ def run_campaign(name, cluster, run, repeat=""):
         cluster.keep = True
         cluster.shut_down()
         cluster.print_logs(30)
-        print(f"{name}: FAILED: {error}" + (f"\nrepeat: tests/cluster/{name}.py {repeat}" if repeat else ""))
+        print(f"{name}: FAILED: {error}" + (f"\nrepeat: tests/campaigns/{name}.py {repeat}" if repeat else ""))
         return 1
     except KeyboardInterrupt:
         cluster.shut_down()
