@@ -103,9 +103,9 @@ mono_ms api_due(struct api *a)
     return mono_earlier(calls_due(&a->calls), gateway_due(&a->gateway));
 }
 
-void api_flushing(struct api *a)
+void api_checkpointing(struct api *a)
 {
-    calls_flushing(&a->calls);
+    calls_checkpointing(&a->calls);
 }
 
 bool api_has_resumers(const struct api *a)

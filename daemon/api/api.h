@@ -42,9 +42,10 @@ void api_wake(struct api *a, uint64_t token);
 void api_turn(struct api *a);
 mono_ms api_due(struct api *a); /* UINT64_MAX: no time is set */
 
-/* After a restart, the history begins with the revision of the last flush. So each flush tells idle
- * streams of changes its revision, and a process that has ended such a stream makes no more flushes. */
-void api_flushing(struct api *a);
+/* After a restart, the history begins with the revision of the last checkpoint. So each checkpoint
+ * tells idle streams of changes its revision, and a process that has ended such a stream makes no
+ * more checkpoints. */
+void api_checkpointing(struct api *a);
 bool api_has_resumers(const struct api *a);
 
 /* The process stops: requests that were read are answered, and streams are cut. */

@@ -37,7 +37,7 @@ enum method_flag {
     METHOD_HELD = 16,     /* may stay open for ever, and counts for max_streams */
     METHOD_URGENT = 32,   /* does not wait behind a flood of other calls */
     METHOD_CONTEST = 64,  /* all of its errors have CODE_UNKNOWN, as in etcd */
-    METHOD_RESUMES = 128, /* its client resumes after a revision: see api_flushing() */
+    METHOD_RESUMES = 128, /* its client resumes after a revision: see api_checkpointing() */
 };
 
 struct method {

@@ -310,7 +310,7 @@ static void resume_blocked(struct calls *calls)
     }
 }
 
-void calls_flushing(struct calls *calls)
+void calls_checkpointing(struct calls *calls)
 {
     for (uint32_t i = 0; i < calls->slots_count; i++) {
         struct call *call = calls->slots[i].call;

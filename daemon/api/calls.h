@@ -29,7 +29,7 @@ void calls_ask(struct calls *calls);
 void calls_answer(struct calls *calls, struct node_answer *answer);
 void calls_wake(struct calls *calls, uint64_t token);
 void calls_run(struct calls *calls);
-void calls_flushing(struct calls *calls);
+void calls_checkpointing(struct calls *calls);
 mono_ms calls_due(struct calls *calls);
 
 #endif

@@ -16,7 +16,7 @@ static void apply_membership(struct node *n, const struct raft_entry *e)
         if (gone->index != e->index) {
             continue;
         }
-        state_forget(n->state, gone->id, flush_rows(n));
+        state_forget(n->state, gone->id, checkpoint_rows(n));
         if (gone->id == n->config.raft.id && uuid_equal(&gone->store, &n->config.raft.store)) {
             writes_removed(n, true);
             reads_removed(n);
@@ -50,8 +50,8 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
         return 0;
     }
     struct node_write_slot *own = writes_find(n, e->index, &command.request);
-    state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result, flush_rows(n),
-                own ? own->found : NULL);
+    state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
+                checkpoint_rows(n), own ? own->found : NULL);
     leases_applied(n);
     keepalives_applied(n);
     proposals_applied(n, e, &command, &result);

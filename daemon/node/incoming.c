@@ -216,19 +216,19 @@ void incoming_turn(struct node *n)
     }
 }
 
-void incoming_flush(struct node *n, struct node_flush *flush)
+void incoming_checkpoint(struct node *n, struct node_checkpoint *checkpoint)
 {
     struct incoming *in = &n->incoming;
 
     rd_assert(in->phase == NODE_INCOMING_WHOLE);
     in->phase = NODE_INCOMING_WRITING;
-    state_rows_done(&flush->rows);
-    flush->rows = in->rows;
+    state_rows_done(&checkpoint->rows);
+    checkpoint->rows = in->rows;
     in->rows = (struct state_rows){0};
-    flush->anew = true;
-    flush->level = state_level(in->state);
-    flush->mark = in->mark; /* the reference stays here */
-    (void)blob_ref(flush->mark.at.membership);
+    checkpoint->anew = true;
+    checkpoint->level = state_level(in->state);
+    checkpoint->mark = in->mark; /* the reference stays here */
+    (void)blob_ref(checkpoint->mark.at.membership);
 }
 
 /* The rows on disk are now those of the snapshot. */

@@ -10,7 +10,7 @@ struct incoming {
         NODE_INCOMING_NONE,
         NODE_INCOMING_RECEIVING,
         NODE_INCOMING_WHOLE,   /* all pieces are here, and their sums are correct */
-        NODE_INCOMING_WRITING, /* flush.c has passed its rows on to the disk */
+        NODE_INCOMING_WRITING, /* checkpoint.c has passed its rows on to the disk */
     } phase;
     struct raft_msg last; /* the last piece, without its data */
     struct node_mark mark;
@@ -26,7 +26,7 @@ void incoming_turn(struct node *n);
 bool incoming_is_whole(const struct node *n); /* it waits to be written */
 /* it is being written: nothing may be applied meanwhile */
 bool incoming_is_written(const struct node *n);
-void incoming_flush(struct node *n, struct node_flush *flush);
+void incoming_checkpoint(struct node *n, struct node_checkpoint *checkpoint);
 void incoming_written(struct node *n);
 void incoming_failed(struct node *n);
 void incoming_free(struct node *n);

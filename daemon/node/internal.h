@@ -49,7 +49,7 @@
 #include "node/hello.h"
 #include "node/targets.h"
 #include "node/incoming.h"
-#include "node/flush.h"
+#include "node/checkpoint.h"
 #include "node/apply.h"
 /* clang-format on */
 
@@ -102,15 +102,15 @@ struct node {
     struct outgoing outgoing;
     struct incoming incoming;
     struct trim trim;
-    struct flush flush;
+    struct checkpoint checkpoint;
 
-    struct node_public seen;      /* as of the last turn */
-    mono_ms led_at;               /* the last turn in which this node led; 0: none */
-    mono_ms led_since;            /* when it last became the leader */
-    struct chronicle_offer offer; /* the last hand-over that a message showed */
-    uint64_t hello_mark;          /* hello_mark() as of the last turn */
-    uint64_t targets_mark;        /* targets_mark() as of the last turn */
-    struct raft_view found;       /* what the data directory held when this process began */
+    struct node_public seen;           /* as of the last turn */
+    mono_ms led_at;                    /* the last turn in which this node led; 0: none */
+    mono_ms led_since;                 /* when it last became the leader */
+    struct leader_history_offer offer; /* the last hand-over that a message showed */
+    uint64_t hello_mark;               /* hello_mark() as of the last turn */
+    uint64_t targets_mark;             /* targets_mark() as of the last turn */
+    struct raft_view found;            /* what the data directory held when this process began */
 };
 
 #endif

@@ -10,9 +10,9 @@ node_sources = files(
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',
   # The state
-  'incoming.c', 'flush.c', 'apply.c',
+  'incoming.c', 'checkpoint.c', 'apply.c',
   # The turn, and what others see of the node
-  'chronicle.c', 'view.c', 'node.c')
+  'leader_history.c', 'view.c', 'node.c')
 node_lib = static_library('node', node_sources, include_directories: inc, dependencies: libbsd_headers,
   c_args: warnings)
 node = declare_dependency(link_with: node_lib, include_directories: inc, dependencies: [base, raft, state])

@@ -43,7 +43,7 @@ void node_free(struct node *n)
     known_free(n);
     buf_done(&n->scratch);
     state_free(n->state);
-    flush_free(n);
+    checkpoint_free(n);
     trim_free(n);
     outgoing_free(n);
     incoming_free(n);
@@ -77,7 +77,7 @@ void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
     n->now = n->started = now;
     state_set_history_bytes(n->state, n->config.history_bytes);
     formation_init(n, fresh_cluster);
-    trim_forget_after(n, n->flush.flushed);
+    trim_forget_after(n, n->checkpoint.index);
     raft_view_get(n->raft, &n->found);
     raft_start(n->raft, now);
     n->hello_mark = hello_mark(n);
@@ -89,9 +89,9 @@ void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
 static void note_offer(struct node *n, const struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_TIMEOUT_NOW && m->term >= n->offer.term) {
-        n->offer = (struct chronicle_offer){.term = m->term, .to = n->config.raft.id};
+        n->offer = (struct leader_history_offer){.term = m->term, .to = n->config.raft.id};
     } else if (m->type == RAFT_MSG_VOTE && m->transfer && m->term > n->offer.term + 1) {
-        n->offer = (struct chronicle_offer){.term = m->term - 1, .to = m->from};
+        n->offer = (struct leader_history_offer){.term = m->term - 1, .to = m->from};
     }
 }
 
@@ -309,7 +309,7 @@ static void note_own_offer(struct node *n)
 
     raft_view_get(n->raft, &view);
     if (view.transfer_sent) {
-        n->offer = (struct chronicle_offer){.term = view.term, .to = view.transfer};
+        n->offer = (struct leader_history_offer){.term = view.term, .to = view.transfer};
     }
 }
 

@@ -13,7 +13,7 @@
 #ifndef RAFTD_NODE_NODE_H
 #define RAFTD_NODE_NODE_H
 
-#include "node/chronicle.h"
+#include "node/leader_history.h"
 #include "node/types.h"
 #include "raft/raft.h"
 #include "state/answer.h"
@@ -30,13 +30,13 @@ enum {
 
 struct node_config {
     struct raft_config raft;
-    uint64_t incarnation;      /* of this process, counted by the store */
-    uint64_t process;          /* random number of this process; not 0 */
-    uint64_t state_bytes_max;  /* quota written into entries while this node leads */
-    uint64_t history_bytes;    /* state_set_history_bytes() */
-    uint32_t apply_max;        /* entries applied per turn */
-    uint64_t batch_bytes_max;  /* payload of one batch */
-    bool keeps_rows;           /* the caller stores the rows of the state: see node_flush_take() */
+    uint64_t incarnation;     /* of this process, counted by the store */
+    uint64_t process;         /* random number of this process; not 0 */
+    uint64_t state_bytes_max; /* quota written into entries while this node leads */
+    uint64_t history_bytes;   /* state_set_history_bytes() */
+    uint32_t apply_max;       /* entries applied per turn */
+    uint64_t batch_bytes_max; /* payload of one batch */
+    bool keeps_rows; /* the caller stores the rows of the state: see node_checkpoint_take() */
     uint64_t log_keep_entries; /* applied entries that stay in the log for slow followers */
     uint64_t log_keep_bytes;   /* about as many bytes of them at most; only with keeps_rows */
     uint64_t log_hold_bytes;   /* the same limit for members that answer and still need them */
@@ -132,35 +132,38 @@ struct node_mark {        /* the point and the sums of a state */
     bool installed; /* it was received as a snapshot: the log may end before it */
 };
 
-struct node_flush {
+struct node_checkpoint {
     unsigned level;         /* of the state */
     bool anew;              /* `rows` is the whole state: delete all older rows */
     struct state_rows rows; /* of several rows with one key, the last one counts */
     struct node_mark mark;
 };
 
-/* Are there changes to flush? Only with config.keeps_rows, while no flush is under way, and if
- * our log holds durably what was applied. */
-bool node_flush_wanted(const struct node *n);
-/* The changes. Only if node_flush_wanted(). Valid until node_flushed() or node_flush_failed(). */
-const struct node_flush *node_flush_take(struct node *n);
-void node_flushed(struct node *n);      /* the flush is durable */
-void node_flush_failed(struct node *n); /* none of it was stored: the next flush includes it */
-uint64_t node_flush_bytes(const struct node *n); /* size of the changes for the next flush */
-/* the flush is a snapshot that this node waits for */
-bool node_flush_is_urgent(const struct node *n);
+/* Are there changes to checkpoint? Only with config.keeps_rows, while no checkpoint is under way,
+ * and if our log holds durably what was applied. */
+bool node_checkpoint_wanted(const struct node *n);
+/* The changes. Only if node_checkpoint_wanted(). Valid until node_checkpointed() or
+ * node_checkpoint_failed(). */
+const struct node_checkpoint *node_checkpoint_take(struct node *n);
+void node_checkpointed(struct node *n); /* the checkpoint is durable */
+void node_checkpoint_failed(
+    struct node *n); /* none of it was stored: the next checkpoint includes it */
+uint64_t
+node_checkpoint_bytes(const struct node *n); /* size of the changes for the next checkpoint */
+/* the checkpoint is a snapshot that this node waits for */
+bool node_checkpoint_is_urgent(const struct node *n);
 /* the stored rows are as of this entry; 0: there are none */
-raft_index node_flushed_to(const struct node *n);
-/* The log holds much more than it should, because what was applied is not flushed yet or because
- * a member lags. */
+raft_index node_checkpointed_to(const struct node *n);
+/* The log holds much more than it should, because what was applied is not checkpointed yet or
+ * because a member lags. */
 bool node_log_is_long(const struct node *n);
 
 /* ---- Snapshots: rows on disk, for members that need entries which the log no longer has ---- */
 
-/* How the node reads the flushed rows. Called on the node's thread, within its turn. */
+/* How the node reads the checkpointed rows. Called on the node's thread, within its turn. */
 struct node_source {
     void *arg;
-    /* Open a snapshot for node `to`. Later flushes do not change it. `mark` gets its point, with
+    /* Open a snapshot for node `to`. Later checkpoints do not change it. `mark` gets its point, with
      * a reference. NULL: not possible now. */
     void *(*open)(void *arg, raft_id to, struct node_mark *mark);
     /* Append the next rows (stream_put_row()), about `bytes_max` and at least one row. 1: there
@@ -172,8 +175,8 @@ struct node_source {
 /* The head of its stream; borrows the membership. */
 void node_mark_head(const struct node_mark *mark, struct stream_head *out);
 
-/* The number of snapshots that are being read. Meanwhile a flush needs twice the space for what
- * it changes, because the old pages stay in use. */
+/* The number of snapshots that are being read. Meanwhile a checkpoint needs twice the space for
+ * what it changes, because the old pages stay in use. */
 uint32_t node_snapshots_read(const struct node *n);
 
 /* ---- Life ---- */
@@ -372,8 +375,8 @@ struct node_public { /* what an application beside raftd needs */
 };
 void node_public_get(const struct node *n, mono_ms now, struct node_public *out);
 
-/* Tells the chronicle what the last turn has shown of the leadership. After each node_end(). */
-void node_witness(const struct node *n, struct chronicle *c);
+/* Tells the history what the last turn has shown of the leadership. After each node_end(). */
+void node_witness(const struct node *n, struct leader_history *c);
 
 struct node_member_health {
     raft_id id;

@@ -230,7 +230,8 @@ static void begin(struct node *n, struct node_outgoing *o)
 
 /* ---- The turn ---- */
 
-/* A transfer has a time limit, because it delays flushes and keeps the log after the snapshot. */
+/* A transfer has a time limit, because it delays checkpoints and keeps the log after the
+ * snapshot. */
 static mono_ms overdue_at(const struct node *n, const struct node_outgoing *o)
 {
     mono_ms at = o->moved + (o->all_sent && o->acked == o->sent ? WRITE_MS : SILENCE_MS);

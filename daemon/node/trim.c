@@ -92,7 +92,7 @@ static raft_index limit(const struct node *n)
     raft_index after_snapshots = outgoing_needed(n);
 
     needed = needed < after_snapshots ? needed : after_snapshots;
-    return needed < n->flush.flushed && !node_log_is_long(n) ? needed : n->flush.flushed;
+    return needed < n->checkpoint.index && !node_log_is_long(n) ? needed : n->checkpoint.index;
 }
 
 /* Are the other segments enough? On a low disk they always are, because deleted entries free

@@ -228,14 +228,14 @@ static bool lacks_quorum(const struct node *n, const struct raft_view *view)
            node_voters_reachable(n, n->now) < membership_quorum(raft_membership(n->raft));
 }
 
-void node_witness(const struct node *n, struct chronicle *c)
+void node_witness(const struct node *n, struct leader_history *c)
 {
-    raft_id subject = chronicle_subject(c, n->now, n->seen.leader);
+    raft_id subject = leader_history_subject(c, n->now, n->seen.leader);
     const struct node_peer *peer = known_find(n, subject);
     struct raft_view view;
 
     raft_view_get(n->raft, &view);
-    const struct chronicle_facts facts = {
+    const struct leader_history_facts facts = {
         .now = n->now,
         .wall_ms = n->wall_ms,
         .timeout_ms = n->config.raft.election_timeout_ms,
@@ -255,7 +255,7 @@ void node_witness(const struct node *n, struct chronicle *c)
             subject == n->config.raft.id || (peer && peer->up && peer->lost < view.leader_contact),
         .disk = contact_disk(n, subject),
     };
-    chronicle_note(c, &facts);
+    leader_history_note(c, &facts);
 }
 
 void node_claim_told(struct node *n)

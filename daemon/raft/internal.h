@@ -330,7 +330,7 @@ void peers_free(struct raft *r);
 struct progress *peers_heard(struct raft *r, const struct raft_msg *m);
 uint32_t peers_live_voters(const struct raft *r, const struct raft_membership *m, mono_ms now);
 
-/* lease.c */
+/* leader_lease.c */
 uint32_t lease_ms(const struct raft *r); /* from the send time of an answered message */
 /* When the lease for this election timeout ends; 0: there is none. */
 mono_ms lease_end(const struct raft *r, uint32_t timeout_ms, mono_ms now);

@@ -1,4 +1,4 @@
-/* Backups. First the writes that were acknowledged before the request are applied and flushed.
+/* Backups. First the writes that were acknowledged before the request are applied and checkpointed.
  * Then the rows on disk are sent, one piece per turn, as fast as the client reads. So a slow
  * client costs neither memory nor heartbeats. A reader keeps old pages of the file in use, so
  * its time is limited. */
@@ -20,8 +20,8 @@ static void begin(struct server *s, struct slot *slot, const struct node_answer 
 {
     (void)answer;
     slot->backup->wanted = state_index(node_state(s->node));
-    slot->backup->flush_failures = s->flush_failures;
-    server_flush_want(s, slot->backup->wanted);
+    slot->backup->checkpoint_failures = s->checkpoint_failures;
+    server_checkpoint_want(s, slot->backup->wanted);
 }
 
 static void run_backup(void *server, struct admin_call *call, struct admin_request *r)
@@ -51,8 +51,8 @@ const struct admin_command server_backup_commands[] = {
 
 /* ---- Open backups ---- */
 
-/* The next backup that waits for nothing but its flush or its client, from slot `*at` on; NULL:
- * there are no more. */
+/* The next backup that waits for nothing but its checkpoint or its client, from slot `*at` on;
+ * NULL: there are no more. */
 static struct slot *next_backup(const struct server *s, uint32_t *at)
 {
     while (s->backups > 0 && *at < s->slots_count) {
@@ -111,7 +111,8 @@ static void fail_overdue(struct server *s, struct slot *slot)
         (void)snprintf(why, sizeof why,
                        "entry %llu is not in the state on disk yet, only up to %llu: the disk is "
                        "slow; try again with a longer --timeout",
-                       (unsigned long long)b->wanted, (unsigned long long)node_flushed_to(s->node));
+                       (unsigned long long)b->wanted,
+                       (unsigned long long)node_checkpointed_to(s->node));
     }
     fail(s, slot, -RD_ETIMEOUT, why);
 }
@@ -216,9 +217,9 @@ static void go_on(struct server *s, struct slot *slot)
 
     if (b->snapshot && has_space(slot)) {
         (b->all_read ? finish : send_rows)(s, slot);
-    } else if (!b->snapshot && node_flushed_to(s->node) >= b->wanted) {
+    } else if (!b->snapshot && node_checkpointed_to(s->node) >= b->wanted) {
         open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */
-    } else if (!b->snapshot && b->flush_failures != s->flush_failures) {
+    } else if (!b->snapshot && b->checkpoint_failures != s->checkpoint_failures) {
         fail(s, slot, -RD_ENO_SPACE,
              "this node cannot write its state to disk (its log says why): back up from another "
              "member");

@@ -1,4 +1,4 @@
-/* Keeps the history of leadership (node/chronicle.h) up to date, in memory and in its file. */
+/* Keeps the history of leadership (node/leader_history.h) up to date, in memory and in its file. */
 #include "base/log.h"
 #include "raftd/internal.h"
 
@@ -10,12 +10,13 @@ void server_history_open(struct server *s)
     struct buf found = BUF_INIT;
 
     h->file = store_memo_open(s->config->data_dir, FILE_NAME, &found);
-    if (found.size && !chronicle_decode(&h->chronicle, &s->info.cluster, found.data, found.size)) {
+    if (found.size &&
+        !leader_history_decode(&h->leaders, &s->info.cluster, found.data, found.size)) {
         log_notice(
             "raftd", "the history of leadership begins again",
             LOG_STR("why", "log/" FILE_NAME " is incomplete, or of another cluster or version"));
     }
-    h->saved = h->chronicle.edits;
+    h->saved = h->leaders.edits;
     buf_done(&found);
 }
 
@@ -24,9 +25,9 @@ static void save(struct server *s)
     struct server_history *h = &s->history;
     struct buf content = BUF_INIT;
 
-    if (h->saved != h->chronicle.edits && uuid_is_set(&s->seen_view.cluster)) {
-        h->saved = h->chronicle.edits;
-        chronicle_encode(&h->chronicle, &s->seen_view.cluster, &content);
+    if (h->saved != h->leaders.edits && uuid_is_set(&s->seen_view.cluster)) {
+        h->saved = h->leaders.edits;
+        leader_history_encode(&h->leaders, &s->seen_view.cluster, &content);
         store_memo_write(h->file, &content);
         buf_done(&content);
     }
@@ -34,7 +35,7 @@ static void save(struct server *s)
 
 void server_history_turn(struct server *s)
 {
-    node_witness(s->node, &s->history.chronicle);
+    node_witness(s->node, &s->history.leaders);
     if (s->history.file && store_memo_is_ready(s->history.file)) {
         save(s);
     }
@@ -47,7 +48,7 @@ void server_history_close(struct server *s)
     if (!h->file) {
         return;
     }
-    chronicle_stop(&h->chronicle, mono_wall_ms());
+    leader_history_stop(&h->leaders, mono_wall_ms());
     if (store_memo_wait(h->file)) {
         save(s);
     }

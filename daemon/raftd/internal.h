@@ -14,8 +14,8 @@
 #include "http/http.h"
 #include "net/net.h"
 #include "node/node.h"
-#include "raftd/census.h"
 #include "raftd/holders.h"
+#include "raftd/lock_list.h"
 #include "raftd/metrics.h"
 #include "raftd/report.h"
 #include "raftd/server.h"
@@ -75,8 +75,8 @@ struct backup {        /* a backup that a client receives */
     void *snapshot;    /* its rows are being read; NULL: not yet */
     struct node_mark mark;
     mono_ms began, moved;
-    uint32_t flush_failures; /* of the server, when `wanted` was set */
-    uint64_t sent;           /* of the stream */
+    uint32_t checkpoint_failures; /* of the server, when `wanted` was set */
+    uint64_t sent;                /* of the stream */
     bool all_read;
 };
 
@@ -133,12 +133,12 @@ struct server_shown {
 };
 
 struct server_history {
-    struct chronicle chronicle;
+    struct leader_history leaders;
     struct store_memo *file; /* may be NULL */
-    uint64_t saved;          /* chronicle.edits as of the last write */
+    uint64_t saved;          /* leaders.edits as of the last write */
 };
 
-struct server_census {
+struct server_lock_list {
     struct buf json;
     raft_index index; /* of the state that it shows */
     mono_ms until;    /* it is reused until then, even if the state changes */
@@ -220,16 +220,16 @@ struct server {
     mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
 
     struct store_mark mark; /* what the rows on disk were as of, at the start */
-    struct store_row *flush_rows;
-    uint32_t flush_capacity;
-    mono_ms flush_at;  /* no flush before this time */
-    bool flush_failed; /* the last flush did not fit */
-    uint32_t flush_failures;
-    raft_index flush_wanted; /* a client waits until the rows on disk are as of this entry */
-    uint32_t rows_readers;   /* open snapshots and backups */
-    /* the flush under way installs a snapshot as of this entry; 0: it does not */
-    raft_index flush_snapshot;
-    uint32_t flush_format; /* of the flush under way */
+    struct store_row *checkpoint_rows;
+    uint32_t checkpoint_capacity;
+    mono_ms checkpoint_at;  /* no checkpoint before this time */
+    bool checkpoint_failed; /* the last checkpoint did not fit */
+    uint32_t checkpoint_failures;
+    raft_index checkpoint_wanted; /* a client waits until the rows on disk are as of this entry */
+    uint32_t rows_readers;        /* open snapshots and backups */
+    /* the checkpoint under way installs a snapshot as of this entry; 0: it does not */
+    raft_index checkpoint_snapshot;
+    uint32_t checkpoint_format; /* of the checkpoint under way */
 
     bool ran;          /* server_open() succeeded */
     bool draining;     /* stopping: no new requests are accepted, open ones are finished */
@@ -251,7 +251,7 @@ struct server {
     struct buf json; /* the reply being written */
     struct server_shown shown;
     struct server_history history;
-    struct server_census censuses[CENSUS_ACCESSES];
+    struct server_lock_list lock_lists[LOCK_LIST_ACCESSES];
 };
 
 /* turn.c: gives the links their first hello and targets, and systemd and the log the node's
@@ -340,8 +340,8 @@ void server_lease_write(struct server *s, uint64_t token, struct blob *txn, mono
 /* key_watches.c */
 void server_key_watches_turn(struct server *s); /* sends events, as many as fit into a turn */
 bool server_key_watches_have_work(struct server *s);
-/* Tells idle watches the current revision. Call it for each flush: after a restart the history
- * begins with the flushed revision, so a client can resume only if it knows that one. */
+/* Tells idle watches the current revision. Call it for each checkpoint: after a restart the history
+ * begins with the checkpointed revision, so a client can resume only if it knows that one. */
 void server_key_watches_tell(struct server *s);
 
 /* status.c: the node has changed, so all of `shown` is rendered again. */
@@ -430,7 +430,7 @@ mono_ms server_certs_due(const struct server *s); /* UINT64_MAX: never */
 void server_backups_turn(struct server *s);
 mono_ms server_backups_due(const struct server *s); /* UINT64_MAX: there are none */
 
-/* flush.c: the state on disk. Codes as of server_run(). */
+/* checkpoint.c: the state on disk. Codes as of server_run(). */
 int server_state_load(struct server *s);    /* before the entries are restored */
 int server_state_restore(struct server *s); /* after the entries */
 void server_set_source(struct server *s);   /* snapshots for members are read from the store */
@@ -438,11 +438,12 @@ void server_set_source(struct server *s);   /* snapshots for members are read fr
 void *server_snapshot_open(struct server *s, struct node_mark *mark);
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);
 void server_snapshot_close(void *server, void *snapshot);
-void server_flush_take(struct server *s); /* within a turn: ends a flush that is done */
-bool server_flush_turn(struct server *s); /* after the turn. True: the next one has started */
-mono_ms server_flush_due(const struct server *s); /* UINT64_MAX: there is nothing to flush */
-/* a flush as of this entry is needed soon */
-void server_flush_want(struct server *s, raft_index index);
-void server_flush_last(struct server *s);
+void server_checkpoint_take(struct server *s); /* within a turn: ends a checkpoint that is done */
+bool server_checkpoint_turn(struct server *s); /* after the turn. True: the next one has started */
+mono_ms
+server_checkpoint_due(const struct server *s); /* UINT64_MAX: there is nothing to checkpoint */
+/* a checkpoint as of this entry is needed soon */
+void server_checkpoint_want(struct server *s, raft_index index);
+void server_checkpoint_last(struct server *s);
 
 #endif

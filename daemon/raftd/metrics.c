@@ -258,7 +258,7 @@ static const struct metric metrics[] = {
     {"raftd_snapshots_received_total", COUNTER, "Snapshots that this node has installed.", put_snapshots_received},
     {"raftd_disk_state", GAUGE, "1 for the state of the disk (status: disk), 0 for the others.", put_disk},
     {"raftd_disk_stalls_total", COUNTER, "Log commits that took longer than storage.stall_timeout.", put_disk_stalls},
-    {"raftd_log_commit_p50_seconds", GAUGE, "Median time of the latest log commits; most are one flush of the journal.", put_commit_p50},
+    {"raftd_log_commit_p50_seconds", GAUGE, "Median time of the latest log commits; most are one sync of the journal.", put_commit_p50},
     {"raftd_log_commit_p99_seconds", GAUGE, "99th percentile of the latest log commits.", put_commit_p99},
     {"raftd_log_bytes", GAUGE, "Size of the log on disk.", put_log_bytes},
     {"raftd_state_bytes", GAUGE, "Size of the state on disk.", put_state_bytes},

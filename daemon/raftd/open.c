@@ -505,7 +505,7 @@ void server_close(struct server *s)
         if (s->ran) {
             /* the store, which snapshots are read from, is about to be closed */
             node_close_source(s->node);
-            server_flush_last(s);
+            server_checkpoint_last(s);
             server_history_close(s);
         }
         store_close(s->store); /* before the node, because it may be reading the node's batch */
@@ -516,7 +516,7 @@ void server_close(struct server *s)
     if (s->node) {
         node_free(s->node);
     }
-    mem_free(s->flush_rows);
+    mem_free(s->checkpoint_rows);
     raft_point_done(&s->mark.at);
     event_base_free(s->base);
     check_set_context(NULL, NULL);

@@ -3,24 +3,24 @@
 #include "base/crc.h"
 #include "raftd/internal.h"
 
-/* Any client may ask at any rate. So a census is reused for a time that grows with its cost. */
-enum { CENSUS_FREE_STEPS = 200, CENSUS_STEPS_PER_MS = 8 };
+/* Any client may ask at any rate. So a lock list is reused for a time that grows with its cost. */
+enum { LOCK_LIST_FREE_STEPS = 200, LOCK_LIST_STEPS_PER_MS = 8 };
 
-static const struct buf *census(struct server *s, enum census_access access)
+static const struct buf *lock_list(struct server *s, enum lock_list_access access)
 {
     const struct state *state = node_state(s->node);
-    struct server_census *c = &s->censuses[access];
+    struct server_lock_list *c = &s->lock_lists[access];
 
     if (c->json.size == 0 || (c->index != state_index(state) && s->now >= c->until)) {
         c->json.size = 0;
-        uint32_t steps = census_put(&c->json, state, access);
+        uint32_t steps = lock_list_put(&c->json, state, access);
         c->index = state_index(state);
-        c->until = s->now + (steps > CENSUS_FREE_STEPS ? steps / CENSUS_STEPS_PER_MS : 0);
+        c->until = s->now + (steps > LOCK_LIST_FREE_STEPS ? steps / LOCK_LIST_STEPS_PER_MS : 0);
     }
     return &c->json;
 }
 
-static void put_overview(struct server *s, enum census_access access, struct buf *out)
+static void put_overview(struct server *s, enum lock_list_access access, struct buf *out)
 {
     struct report_status status;
     struct api_stats api;
@@ -35,28 +35,28 @@ static void put_overview(struct server *s, enum census_access access, struct buf
                                               .now_ms = mono_wall_ms(),
                                               .lease_ms = lease_ms ? lease_ms : REPORT_UNKNOWN,
                                               .reads = s->counts.answered[METRICS_READ] + api.reads,
-                                              .census = census(s, access),
-                                              .chronicle = &s->history.chronicle});
+                                              .lock_list = lock_list(s, access),
+                                              .leader_history = &s->history.leaders});
 }
 
 void server_overview_put(void *server, struct buf *out)
 {
     struct server *s = server;
 
-    put_overview(s, s->config->http_show_locks ? CENSUS_LOCKS : CENSUS_NOTHING, out);
+    put_overview(s, s->config->http_show_locks ? LOCK_LIST_LOCKS : LOCK_LIST_NOTHING, out);
 }
 
 void server_overview_put_history(void *server, struct buf *out)
 {
     const struct server *s = server;
 
-    report_history(out, &s->history.chronicle, mono_wall_ms());
+    report_history(out, &s->history.leaders, mono_wall_ms());
 }
 
 uint64_t server_overview_mark(void *server)
 {
     const struct server *s = server;
-    const uint64_t own[] = {s->history.chronicle.edits, s->seen.state, s->seen.leader,
+    const uint64_t own[] = {s->history.leaders.edits, s->seen.state, s->seen.leader,
                             s->seen.is_leader, s->seen_membership};
     struct node_health health;
 
@@ -73,8 +73,8 @@ uint64_t server_overview_mark(void *server)
 
 void server_overview_free(struct server *s)
 {
-    for (size_t i = 0; i < CENSUS_ACCESSES; i++) {
-        buf_done(&s->censuses[i].json);
+    for (size_t i = 0; i < LOCK_LIST_ACCESSES; i++) {
+        buf_done(&s->lock_lists[i].json);
     }
     buf_done(&s->shown.overview);
     buf_done(&s->shown.history);
@@ -95,7 +95,7 @@ static void answer_overview(struct server *s, struct slot *slot, const struct no
 {
     (void)answer;
     if (admin_call_may(slot->call, ADMIN_CHANGE)) {
-        put_overview(s, CENSUS_ALL, &s->json);
+        put_overview(s, LOCK_LIST_ALL, &s->json);
         server_reply(s, slot, &s->json);
     } else {
         answer_shared(s, slot, &s->shown.overview, server_overview_put);

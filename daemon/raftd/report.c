@@ -250,22 +250,23 @@ void report_members(struct buf *out, const struct report_members *m)
 
 /* ---- overview, history ---- */
 
-static void put_changes(struct jw *j, const char *key, const struct chronicle *c, uint32_t most)
+static void put_changes(struct jw *j, const char *key, const struct leader_history *c,
+                        uint32_t most)
 {
     struct buf reason = BUF_INIT;
 
     jw_array(j, key);
     for (uint32_t i = c->count > most ? c->count - most : 0; i < c->count; i++) {
-        const struct chronicle_change *change = chronicle_get(c, i);
+        const struct leader_history_change *change = leader_history_get(c, i);
 
         reason.size = 0;
-        chronicle_put_reason(change, &reason);
+        leader_history_put_reason(change, &reason);
         jw_object(j, NULL);
         jw_u64(j, "at_ms", change->at_ms);
         jw_u64(j, "term", change->term);
         put_known(j, "leader", change->leader ? change->leader : REPORT_UNKNOWN);
         put_known(j, "previous", change->previous ? change->previous : REPORT_UNKNOWN);
-        jw_str(j, "cause", chronicle_word(change));
+        jw_str(j, "cause", leader_history_word(change));
         jw_str(j, "reason", buf_str(&reason));
         put_known(j, "gap_ms", change->gap_ms);
         jw_object_end(j);
@@ -274,14 +275,14 @@ static void put_changes(struct jw *j, const char *key, const struct chronicle *c
     buf_done(&reason);
 }
 
-void report_history(struct buf *out, const struct chronicle *c, uint64_t now_ms)
+void report_history(struct buf *out, const struct leader_history *c, uint64_t now_ms)
 {
     struct jw j = jw_begin(out);
 
     jw_object(&j, NULL);
     jw_u64(&j, "now_ms", now_ms);
-    jw_u64(&j, "since_ms", c->count ? chronicle_get(c, 0)->at_ms : now_ms);
-    put_changes(&j, "changes", c, CHRONICLE_MAX);
+    jw_u64(&j, "since_ms", c->count ? leader_history_get(c, 0)->at_ms : now_ms);
+    put_changes(&j, "changes", c, LEADER_HISTORY_MAX);
     jw_object_end(&j);
 }
 
@@ -299,8 +300,8 @@ void report_overview(struct buf *out, const struct report_overview *o)
     jw_u64(&j, "reads", o->reads);
     jw_object_end(&j);
     buf_put_u8(out, ',');
-    buf_put(out, o->census->data, o->census->size);
-    put_changes(&j, "history", o->chronicle, REPORT_RECENT_CHANGES);
+    buf_put(out, o->lock_list->data, o->lock_list->size);
+    put_changes(&j, "history", o->leader_history, REPORT_RECENT_CHANGES);
     jw_object_end(&j);
 }
 

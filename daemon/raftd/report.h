@@ -123,11 +123,11 @@ struct report_overview {
     uint64_t now_ms;   /* wall clock */
     uint64_t lease_ms; /* or REPORT_UNKNOWN */
     uint64_t reads;
-    const struct buf *census; /* census_put() */
-    const struct chronicle *chronicle;
+    const struct buf *lock_list; /* lock_list_put() */
+    const struct leader_history *leader_history;
 };
 void report_overview(struct buf *out, const struct report_overview *o);
-void report_history(struct buf *out, const struct chronicle *c, uint64_t now_ms);
+void report_history(struct buf *out, const struct leader_history *c, uint64_t now_ms);
 
 struct report_web { /* what /v1/leader has besides */
     struct uuid cluster;

@@ -5,7 +5,7 @@
  *   3  pass everything queued on to the node
  *   4  the node decides. The batch goes to the store, then messages to the members, then
  *      answers to the clients
- *   5  work that can wait: watches, calls of the [api] port, flushes, backups, certificates, health
+ *   5  work that can wait: watches, [api] calls, checkpoints, backups, certificates, health
  *   6  send the remaining output, free closed connections */
 #include <errno.h>
 
@@ -130,7 +130,7 @@ static int turn(struct server *s)
     if (code) {
         return code;
     }
-    server_flush_take(s);
+    server_checkpoint_take(s);
     server_space_turn(s);
     server_inbox_feed(s);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
@@ -145,9 +145,9 @@ static int turn(struct server *s)
     server_key_watches_turn(s); /* 5 */
     api_turn(s->api);
     s->has_resumers = api_has_resumers(s->api);
-    if (server_flush_turn(s)) {
+    if (server_checkpoint_turn(s)) {
         server_key_watches_tell(s);
-        api_flushing(s->api);
+        api_checkpointing(s->api);
     }
     server_backups_turn(s);
     server_certs_turn(s);
@@ -182,7 +182,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, http_due(s->http));
     at = mono_earlier(at, api_due(s->api));
-    at = mono_earlier(at, server_flush_due(s));
+    at = mono_earlier(at, server_checkpoint_due(s));
     at = mono_earlier(at, server_certs_due(s));
     at = mono_earlier(at, server_backups_due(s));
     if (s->draining) {

@@ -148,7 +148,7 @@ static int write_at(int fd, const uint8_t *bytes, size_t size, size_t offset)
     return 0;
 }
 
-/* rc. A flush takes longer on blocks that are only allocated, or in a file that grows. */
+/* rc. A sync takes longer on blocks that are only allocated, or in a file that grows. */
 static int fill(int fd, size_t size)
 {
     uint8_t *zeros = map_memory();

@@ -1,4 +1,4 @@
-/* journal.h - the file log/journal, which makes a batch durable with one flush.
+/* journal.h - the file log/journal, which makes a batch durable with one sync.
  *
  * Threads:   the loop thread; store_journal_write() on the journal thread.
  * Errors:    0, or a negative code after one log line. */

@@ -67,7 +67,7 @@ struct store_beginning { /* a new store that begins with data */
      * reference. */
     struct blob *(*membership)(const void *arg, const struct uuid *store);
     const void *arg;
-    uint32_t format; /* as in struct store_flush */
+    uint32_t format; /* as in struct store_checkpoint */
     const struct store_row *rows;
     uint32_t rows_count;
 };

@@ -75,15 +75,15 @@ static int write_rows(const struct store_files *files, const struct store_beginn
                       const struct store_mark *mark)
 {
     struct store_rows rows;
-    const struct store_flush flush = {.format = b->format,
-                                      .anew = true,
-                                      .rows = b->rows,
-                                      .rows_count = b->rows_count,
-                                      .mark = *mark};
+    const struct store_checkpoint checkpoint = {.format = b->format,
+                                                .anew = true,
+                                                .rows = b->rows,
+                                                .rows_count = b->rows_count,
+                                                .mark = *mark};
     int code = store_rows_init(&rows, &files->state);
 
     if (code == 0) {
-        code = store_rows_now(&rows, &flush);
+        code = store_rows_now(&rows, &checkpoint);
         store_worker_done(&rows.worker);
     }
     return code;

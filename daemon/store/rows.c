@@ -31,7 +31,7 @@ static int put_row(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
         return mdb_put(txn, dbi, &key, &value, 0);
     }
     int rc = mdb_del(txn, dbi, &key, NULL);
-    return rc == MDB_NOTFOUND ? 0 : rc; /* it was added and deleted between two flushes */
+    return rc == MDB_NOTFOUND ? 0 : rc; /* it was added and deleted between two checkpoints */
 }
 
 static struct cursor key_of(const void *rows, uint32_t number)
@@ -41,14 +41,14 @@ static struct cursor key_of(const void *rows, uint32_t number)
     return cursor_over(row->key, row->key_size);
 }
 
-/* Under load, most rows are replaced within the same flush. */
-static int put_rows(MDB_txn *txn, MDB_dbi dbi, const struct store_flush *flush)
+/* Under load, most rows are replaced within the same checkpoint. */
+static int put_rows(MDB_txn *txn, MDB_dbi dbi, const struct store_checkpoint *checkpoint)
 {
-    bool *is_latest = latest_find(flush->rows, flush->rows_count, key_of);
+    bool *is_latest = latest_find(checkpoint->rows, checkpoint->rows_count, key_of);
     int rc = 0;
 
-    for (uint32_t i = 0; rc == 0 && i < flush->rows_count; i++) {
-        rc = is_latest[i] ? put_row(txn, dbi, &flush->rows[i]) : 0;
+    for (uint32_t i = 0; rc == 0 && i < checkpoint->rows_count; i++) {
+        rc = is_latest[i] ? put_row(txn, dbi, &checkpoint->rows[i]) : 0;
     }
     mem_free(is_latest);
     return rc;
@@ -88,8 +88,8 @@ static int raise_format(const struct store_env *env, MDB_txn *txn, uint32_t form
     return rc ? rc : store_env_put(env, txn, STORE_NAME_FMT, record, sizeof record);
 }
 
-/* rc. Either all of the flush becomes durable, or nothing. */
-static int write_flush(const struct store_rows *r, const struct store_flush *flush)
+/* rc. Either all of the checkpoint becomes durable, or nothing. */
+static int write_checkpoint(const struct store_rows *r, const struct store_checkpoint *checkpoint)
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(r->env->mdb, NULL, 0, &txn);
@@ -97,17 +97,17 @@ static int write_flush(const struct store_rows *r, const struct store_flush *flu
     if (rc != 0) {
         return rc;
     }
-    if (flush->anew) {
+    if (checkpoint->anew) {
         rc = mdb_drop(txn, r->dbi, 0);
     }
     if (rc == 0) {
-        rc = put_rows(txn, r->dbi, flush);
+        rc = put_rows(txn, r->dbi, checkpoint);
     }
-    if (rc == 0 && flush->format > STORE_FORMAT_MIN) {
-        rc = raise_format(r->env, txn, flush->format);
+    if (rc == 0 && checkpoint->format > STORE_FORMAT_MIN) {
+        rc = raise_format(r->env, txn, checkpoint->format);
     }
     if (rc == 0) {
-        rc = put_mark(r->env, txn, &flush->mark);
+        rc = put_mark(r->env, txn, &checkpoint->mark);
     }
     if (rc != 0) {
         mdb_txn_abort(txn);
@@ -118,17 +118,18 @@ static int write_flush(const struct store_rows *r, const struct store_flush *flu
 
 /* The space for the rows, and for copies of the pages that they change: at worst one page per
  * row, or all pages. */
-static struct store_need need_of_flush(const struct store_rows *r, const struct store_flush *flush)
+static struct store_need need_of_checkpoint(const struct store_rows *r,
+                                            const struct store_checkpoint *checkpoint)
 {
-    uint64_t pages = (uint64_t)flush->rows_count * STORE_RESERVE_PAGE;
+    uint64_t pages = (uint64_t)checkpoint->rows_count * STORE_RESERVE_PAGE;
     uint64_t bytes = store_rows_bytes(r);
     uint64_t copied = pages < bytes ? pages : bytes;
     /* The list of free pages has eight bytes for each page. */
     struct store_need need = {.bytes = STORE_RESERVE_COMMIT + copied / STORE_RESERVE_PAGE * 8,
                               .pages_bytes = copied};
 
-    for (uint32_t i = 0; i < flush->rows_count; i++) {
-        const struct store_row *row = &flush->rows[i];
+    for (uint32_t i = 0; i < checkpoint->rows_count; i++) {
+        const struct store_row *row = &checkpoint->rows[i];
         if (!row->deleted) {
             store_reserve_record(row->key_size + row->value_size, &need);
         }
@@ -141,13 +142,13 @@ static struct store_need need_of_flush(const struct store_rows *r, const struct 
 static int run(void *arg, const void *job)
 {
     struct store_rows *r = arg;
-    const struct store_need need = need_of_flush(r, job);
+    const struct store_need need = need_of_checkpoint(r, job);
     bool news = false;
 
     if (!store_reserve_covers(&r->reserve, &need, &news)) {
         return -RD_EDISK_FULL; /* keep_space() runs next and reports it */
     }
-    int rc = write_flush(r, job);
+    int rc = write_checkpoint(r, job);
     if (rc == 0) {
         return 0;
     }
@@ -215,9 +216,9 @@ int store_rows_look(struct store_rows *r, const struct store_env *env)
     return rc ? store_fault_report("the state cannot be opened", env->path, rc) : 0;
 }
 
-int store_rows_now(const struct store_rows *r, const struct store_flush *flush)
+int store_rows_now(const struct store_rows *r, const struct store_checkpoint *checkpoint)
 {
-    int rc = write_flush(r, flush);
+    int rc = write_checkpoint(r, checkpoint);
 
     return rc ? store_fault_report("the state cannot be written", r->env->path, rc) : 0;
 }
@@ -236,7 +237,7 @@ int store_rows_mark(const struct store_rows *r, MDB_txn *txn, struct store_mark 
 
     *out = (struct store_mark){0};
     if (rc == MDB_NOTFOUND) {
-        return 0; /* nothing was flushed yet */
+        return 0; /* nothing was checkpointed yet */
     }
     if (rc != 0) {
         return store_fault_report("the state cannot be read", r->env->path, rc);
@@ -303,11 +304,11 @@ int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg, str
     return code;
 }
 
-void store_rows_submit(struct store_rows *r, const struct store_flush *flush)
+void store_rows_submit(struct store_rows *r, const struct store_checkpoint *checkpoint)
 {
     store_worker_check_free(&r->worker);
-    r->flush = *flush;
-    store_worker_submit(&r->worker, &r->flush);
+    r->checkpoint = *checkpoint;
+    store_worker_submit(&r->worker, &r->checkpoint);
 }
 
 bool store_rows_take(struct store_rows *r, int *code)

@@ -1,12 +1,12 @@
 /* rows.h - the rows of the replicated state in their database, and the job of the state thread:
- * one flush. A flush is durable as a whole, together with a mark that names the last log entry
- * whose result is in the rows.
+ * one checkpoint. A checkpoint is durable as a whole, together with a mark that names the last log
+ * entry whose result is in the rows.
  *
  * daemon/state defines what a row means. The mark has a digest of the state, so rows that do
  * not match the mark are found when they are read.
  *
- * Threads:   the loop thread calls these functions. The state thread writes a submitted flush.
- * Ownership: as store.h says for flushes. */
+ * Threads:   the loop thread calls these functions. The state thread writes a submitted checkpoint.
+ * Ownership: as store.h says for checkpoints. */
 #ifndef RAFTD_STORE_ROWS_H
 #define RAFTD_STORE_ROWS_H
 
@@ -20,19 +20,19 @@ struct store_rows {
     MDB_dbi dbi;
     struct store_worker worker;
     struct store_reserve reserve;
-    struct store_flush flush; /* being written */
+    struct store_checkpoint checkpoint; /* being written */
 };
 
 /* 0; -RD_ECORRUPT, -RD_EDISK, -RD_EDISK_FULL after one log line; -errno. Creates the database if
  * it is missing. */
 int store_rows_init(struct store_rows *r, const struct store_env *env);
 
-/* Read-only. 0; 1: there is no such database, because nothing was ever flushed; or a code. */
+/* Read-only. 0; 1: there is no such database, because nothing was ever checkpointed; or a code. */
 int store_rows_look(struct store_rows *r, const struct store_env *env);
 
 /* Writes in this thread, for commands on a directory that no raftd uses. 0, or a code after one
  * log line. */
-int store_rows_now(const struct store_rows *r, const struct store_flush *flush);
+int store_rows_now(const struct store_rows *r, const struct store_checkpoint *checkpoint);
 
 /* The mark of the rows in this transaction; index 0: there is none. The caller gets a reference.
  * 0, or a code after one log line. */
@@ -42,8 +42,8 @@ int store_rows_mark(const struct store_rows *r, MDB_txn *txn, struct store_mark 
 int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
                     struct store_mark *out);
 
-void store_rows_submit(struct store_rows *r, const struct store_flush *flush);
-/* false: no flush has completed. */
+void store_rows_submit(struct store_rows *r, const struct store_checkpoint *checkpoint);
+/* false: no checkpoint has completed. */
 bool store_rows_take(struct store_rows *r, int *code);
 uint64_t store_rows_bytes(const struct store_rows *r); /* in used pages; 0: LMDB does not say */
 

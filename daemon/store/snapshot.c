@@ -6,9 +6,9 @@
 
 #define GROWTH_MIN_BYTES (UINT64_C(64) << 20) /* the file may always grow by this */
 
-/* Larger states may make the file grow by this many times their size. A flush may replace every
- * page although little has changed, and a reader for a slow link stays open during several
- * flushes. */
+/* Larger states may make the file grow by this many times their size. A checkpoint may replace
+ * every page although little has changed, and a reader for a slow link stays open during several
+ * checkpoints. */
 enum { GROWTH_TIMES = 4 };
 
 struct store_snapshot {

@@ -1,7 +1,7 @@
-/* snapshot.h - reads all rows of the state as they are at one moment, while flushes go on.
+/* snapshot.h - reads all rows of the state as they are at one moment, while checkpoints go on.
  *
- * An open read transaction keeps old pages in use, so each flush makes the file grow. This file
- * watches the growth and limits it.
+ * An open read transaction keeps old pages in use, so each checkpoint makes the file grow. This
+ * file watches the growth and limits it.
  *
  * Threads:   loop thread. */
 #ifndef RAFTD_STORE_SNAPSHOT_H

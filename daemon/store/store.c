@@ -6,10 +6,10 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "store/commit.h"
 #include "store/fault.h"
 #include "store/files.h"
 #include "store/rlog.h"
-#include "store/routes.h"
 #include "store/rows.h"
 #include "store/snapshot.h"
 #include "store/stats.h"
@@ -18,7 +18,7 @@ struct store {
     struct store_files files;
     uint64_t stall_timeout_ms;
     struct raft_point base; /* where the log begins: as opened, or as repaired by store_verify() */
-    struct store_routes routes;
+    struct store_committer committer;
     struct store_rows rows;
     struct store_reader reader;
     struct store_latency latency;
@@ -36,7 +36,7 @@ static int open_access(struct store *s, const struct store_contents *c)
     if (rc != 0) {
         return store_fault_report("the log cannot be read", log->path, rc);
     }
-    int code = store_routes_init(&s->routes, &s->files, c);
+    int code = store_committer_init(&s->committer, &s->files, c);
     if (code != 0) {
         log_error("store", "the log thread cannot be prepared", LOG_ERR(code));
         store_reader_close(&s->reader);
@@ -44,7 +44,7 @@ static int open_access(struct store *s, const struct store_contents *c)
     }
     code = store_rows_init(&s->rows, &s->files.state);
     if (code != 0) {
-        store_routes_done(&s->routes);
+        store_committer_done(&s->committer);
         store_reader_close(&s->reader);
     }
     return code;
@@ -74,8 +74,8 @@ static void log_opened(const struct store *s, const struct store_contents *c, co
 static void describe_log(const struct store *s, struct store_info *info)
 {
     info->base = s->base;
-    info->last = s->routes.shape.last > s->base.index ? s->routes.shape.last : s->base.index;
-    info->first = s->routes.shape.last > s->base.index ? s->base.index + 1 : 0;
+    info->last = s->committer.shape.last > s->base.index ? s->committer.shape.last : s->base.index;
+    info->first = s->committer.shape.last > s->base.index ? s->base.index + 1 : 0;
 }
 
 int store_open(const struct store_config *config, struct store **out, struct store_info *info)
@@ -116,7 +116,7 @@ int store_open(const struct store_config *config, struct store **out, struct sto
 void store_close(struct store *s)
 {
     store_worker_done(&s->rows.worker);
-    store_routes_done(&s->routes);
+    store_committer_done(&s->committer);
     store_reader_close(&s->reader);
     store_files_close(&s->files);
     raft_point_done(&s->base);
@@ -129,7 +129,7 @@ void store_close(struct store *s)
 static int begin_after(struct store *s, const struct raft_point *at, struct store_info *info)
 {
     const struct store_batch batch = {.seq = 1, .base = at};
-    int code = store_routes_write_now(&s->routes, &batch);
+    int code = store_committer_write_now(&s->committer, &batch);
 
     if (code != 0) {
         return code;
@@ -144,9 +144,9 @@ static int begin_after(struct store *s, const struct raft_point *at, struct stor
 int store_verify(struct store *s, const struct raft_point *applied, store_entry_cb *cb, void *arg,
                  struct store_info *info)
 {
-    bool needless = applied->index > s->base.index && applied->term <= s->routes.shape.hard.term;
+    bool needless = applied->index > s->base.index && applied->term <= s->committer.shape.hard.term;
     const struct store_trust trust = {.base = &s->base,
-                                      .term_max = s->routes.shape.hard.term,
+                                      .term_max = s->committer.shape.hard.term,
                                       .applied = needless ? applied : NULL};
     int code = store_rlog_verify(&s->reader, &trust, cb, arg);
 
@@ -155,12 +155,12 @@ int store_verify(struct store *s, const struct raft_point *applied, store_entry_
 
 int store_start(struct store *s)
 {
-    int code = store_routes_open_journal(&s->routes, &s->files.dir);
+    int code = store_committer_open_journal(&s->committer, &s->files.dir);
 
     if (code != 0) {
         return code;
     }
-    code = store_routes_start(&s->routes);
+    code = store_committer_start(&s->committer);
     if (code == 0) {
         code = store_worker_start(&s->rows.worker);
     }
@@ -172,18 +172,18 @@ int store_start(struct store *s)
 
 int store_event_fd(const struct store *s)
 {
-    return s->routes.event_fd;
+    return s->committer.event_fd;
 }
 
 void store_submit(struct store *s, const struct store_batch *batch)
 {
-    store_routes_submit(&s->routes, batch);
+    store_committer_submit(&s->committer, batch);
 }
 
 int store_completed(struct store *s, uint64_t *seq)
 {
     struct store_result result;
-    int code = store_routes_take(&s->routes, &result);
+    int code = store_committer_take(&s->committer, &result);
 
     if (code != 0) {
         return code;
@@ -202,10 +202,10 @@ int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_
     return store_rows_load(&s->rows, cb, arg, out);
 }
 
-void store_state_submit(struct store *s, const struct store_flush *flush)
+void store_state_submit(struct store *s, const struct store_checkpoint *checkpoint)
 {
-    rd_assert(flush->mark.at.index != 0);
-    store_rows_submit(&s->rows, flush);
+    rd_assert(checkpoint->mark.at.index != 0);
+    store_rows_submit(&s->rows, checkpoint);
 }
 
 bool store_state_is_idle(struct store *s)
@@ -232,7 +232,7 @@ uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t by
                     struct raft_entry *out)
 {
     struct store *s = arg;
-    raft_index end = store_routes_first(&s->routes);
+    raft_index end = store_committer_first(&s->committer);
     const struct raft_entry *entry;
     uint32_t count = 0;
     uint64_t bytes = 0;
@@ -246,7 +246,8 @@ uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t by
     for (uint32_t i = 0; i < count; i++) {
         bytes += out[i].data ? out[i].data->size : 0;
     }
-    while (count < count_max && (entry = store_routes_entry(&s->routes, first + count)) != NULL) {
+    while (count < count_max &&
+           (entry = store_committer_entry(&s->committer, first + count)) != NULL) {
         bytes += entry->data ? entry->data->size : 0;
         if (count > 0 && bytes > bytes_max) {
             break;
@@ -267,7 +268,7 @@ uint64_t store_log_bytes(struct store *s)
                 store_env_bytes(s->reader.txn, s->files.dbi);
         store_reader_end(&s->reader);
     }
-    return bytes + store_routes_bytes(&s->routes);
+    return bytes + store_committer_bytes(&s->committer);
 }
 
 void store_space_get(const struct store *s, struct store_space *out)
@@ -275,9 +276,9 @@ void store_space_get(const struct store *s, struct store_space *out)
     struct store_reserve_state log;
     struct store_reserve_state state;
 
-    store_reserve_get(&s->routes.writer.reserve, &log);
+    store_reserve_get(&s->committer.writer.reserve, &log);
     store_reserve_get(&s->rows.reserve, &state);
-    uint64_t tails = store_routes_bytes(&s->routes);
+    uint64_t tails = store_committer_bytes(&s->committer);
     bool by_state = state.low && !log.low;
     *out = (struct store_space){.low = log.low || state.low,
                                 .path = by_state ? s->files.state.path : s->files.log.path,
@@ -294,7 +295,7 @@ void store_set_stall_timeout(struct store *s, uint64_t ms)
 
 void store_stats_get(struct store *s, struct store_stats *out)
 {
-    uint64_t outstanding_ms = store_routes_outstanding_ms(&s->routes);
+    uint64_t outstanding_ms = store_committer_outstanding_ms(&s->committer);
 
     *out = (struct store_stats){
         .outstanding_ms = outstanding_ms,

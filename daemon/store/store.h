@@ -2,7 +2,7 @@
  * state.
  *
  * The data directory has LOCK (for flock()), log/ and state/ (one LMDB environment each).
- * A batch usually becomes durable in log/journal, and reaches LMDB later (routes.h).
+ * A batch usually becomes durable in log/journal, and reaches LMDB later (commit.h).
  *
  * Threads:   all functions on the loop thread. The store has three threads of its own, which only
  *            write: one for the journal, one for log/, one for state/. Each meets the loop thread
@@ -137,7 +137,7 @@ struct store_row {
     bool deleted;
 };
 
-struct store_flush {
+struct store_checkpoint {
     uint32_t format; /* that the rows need: the level of their state */
     bool anew;       /* these are all rows: delete the old ones */
     const struct store_row *rows;
@@ -145,12 +145,13 @@ struct store_flush {
     struct store_mark mark; /* the log has to have every entry up to it durably */
 };
 
-/* Submits one flush. Only one may be in flight. Its rows stay the caller's, and unchanged until
- * it completes. */
-void store_state_submit(struct store *s, const struct store_flush *flush);
-bool store_state_is_idle(struct store *s); /* no flush is in flight or completed and not taken */
+/* Submits one checkpoint. Only one may be in flight. Its rows stay the caller's, and unchanged
+ * until it completes. */
+void store_state_submit(struct store *s, const struct store_checkpoint *checkpoint);
+bool store_state_is_idle(
+    struct store *s); /* no checkpoint is in flight or completed and not taken */
 int store_state_event_fd(const struct store *s);
-/* true: the flush completed since the last call. `code` is 0, or a reason why nothing was
+/* true: the checkpoint completed since the last call. `code` is 0, or a reason why nothing was
  * written: -RD_EMAP_FULL, the map is full (one line was logged); -RD_EDISK_FULL, the file system
  * has no space for it. Any other failure has ended the process. */
 bool store_state_completed(struct store *s, int *code);
@@ -159,7 +160,7 @@ bool store_state_completed(struct store *s, int *code);
 
 struct store_snapshot;
 
-/* The rows as they are on disk now; later flushes do not change them. The caller gets a
+/* The rows as they are on disk now; later checkpoints do not change them. The caller gets a
  * reference to their mark. NULL: there are no rows, or an error, which was logged in one line. */
 struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *mark);
 /* The next row in key order, borrowed until the next call. Returns 1; 0: there are no more rows;

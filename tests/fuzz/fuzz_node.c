@@ -40,7 +40,7 @@ struct world {
     struct node *node;
     struct vdisk disk;
     const struct node_batch *batch; /* being written to disk */
-    const struct node_flush *flush;
+    const struct node_checkpoint *checkpoint;
     mono_ms now;
     struct raft_view view;
     bool answered[TOKENS_MAX + 1], cancelled[TOKENS_MAX + 1];
@@ -511,29 +511,29 @@ static void disk_works(struct world *w, struct cursor *in)
 /* The batch that was being written is on disk. */
 static void rows_are_written(struct world *w)
 {
-    if (w->flush->anew) {
+    if (w->checkpoint->anew) {
         state_rows_clear(&w->rows);
     }
-    state_rows_append(&w->rows, &w->flush->rows);
+    state_rows_append(&w->rows, &w->checkpoint->rows);
     state_rows_compact(&w->rows);
     raft_point_done(&w->mark.at);
-    w->mark = w->flush->mark;
+    w->mark = w->checkpoint->mark;
     (void)blob_ref(w->mark.at.membership);
 }
 
-static void flush(struct world *w, struct cursor *in)
+static void checkpoint(struct world *w, struct cursor *in)
 {
     uint8_t how = cursor_u8(in);
 
-    if (!w->flush && node_flush_wanted(w->node)) {
-        w->flush = node_flush_take(w->node);
-    } else if (w->flush && how & 1) {
-        w->flush = NULL;
-        node_flush_failed(w->node);
-    } else if (w->flush) {
+    if (!w->checkpoint && node_checkpoint_wanted(w->node)) {
+        w->checkpoint = node_checkpoint_take(w->node);
+    } else if (w->checkpoint && how & 1) {
+        w->checkpoint = NULL;
+        node_checkpoint_failed(w->node);
+    } else if (w->checkpoint) {
         rows_are_written(w);
-        w->flush = NULL;
-        node_flushed(w->node);
+        w->checkpoint = NULL;
+        node_checkpointed(w->node);
     }
 }
 
@@ -578,7 +578,7 @@ static void wait(struct world *w, struct cursor *in)
 typedef void operation(struct world *w, struct cursor *in);
 static operation *const operations[] = {hear_frame, hear_answer,  wait,       disk_works,
                                         ask_write,  ask,          ask_change, cancel,
-                                        flush,      link_changes, happen,     hear_piece};
+                                        checkpoint, link_changes, happen,     hear_piece};
 
 static void operate(struct world *w, struct cursor *in)
 {

@@ -63,8 +63,8 @@ static void start(struct core *c)
     for (uint32_t i = 0; i < c->disk.count; i++) {
         rd_assert(raft_restore_entry(c->r, &c->disk.entries[i]) == 0);
     }
-    if (c->flushed.index > 0) {
-        rd_assert(raft_restore_applied(c->r, &c->flushed, c->installed) == 0);
+    if (c->checkpointed.index > 0) {
+        rd_assert(raft_restore_applied(c->r, &c->checkpointed, c->installed) == 0);
     }
     raft_start(c->r, c->now);
     rules_begin(c);
@@ -116,20 +116,20 @@ static void persist_all(struct core *c)
 }
 
 /* The state thread has written what was applied up to some index, and the log may delete it. */
-static void flush_and_trim(struct core *c, struct cursor *in)
+static void checkpoint_and_trim(struct core *c, struct cursor *in)
 {
     raft_index most = c->view.commit < c->view.saved ? c->view.commit : c->view.saved;
     uint8_t back = cursor_u8(in);
     raft_index index = most > back ? most - back : most;
 
-    if (index > c->flushed.index && index >= c->view.base) {
-        raft_point_done(&c->flushed);
-        raft_point_get(c->r, index, &c->flushed);
+    if (index > c->checkpointed.index && index >= c->view.base) {
+        raft_point_done(&c->checkpointed);
+        raft_point_get(c->r, index, &c->checkpointed);
         c->installed = false;
     }
-    raft_index trim = c->flushed.index < most ? c->flushed.index : most;
+    raft_index trim = c->checkpointed.index < most ? c->checkpointed.index : most;
     /* Every log begins with a membership, unless a leader sends wrong data. */
-    if (trim > 0 && c->flushed.membership) {
+    if (trim > 0 && c->checkpointed.membership) {
         raft_trim(c->r, trim);
     }
 }
@@ -381,9 +381,9 @@ static void send_piece(struct core *c, struct cursor *in)
     uint8_t how = cursor_u8(in);
     struct blob *data = blob_copy("piece", 5);
     struct raft_piece piece = {.to = 2 + how % PEERS,
-                               .index = c->flushed.index,
-                               .term = c->flushed.term,
-                               .chain = c->flushed.chain,
+                               .index = c->checkpointed.index,
+                               .term = c->checkpointed.term,
+                               .chain = c->checkpointed.chain,
                                .offset = how & 16 ? 5 : 0,
                                .done = how & 32,
                                .data = data};
@@ -391,7 +391,7 @@ static void send_piece(struct core *c, struct cursor *in)
     if (how & 64) { /* as a node does, to a follower that needs one */
         (void)raft_snapshot_wanted(c->r, 0, &piece.to);
     }
-    if (c->flushed.index > 0) {
+    if (c->checkpointed.index > 0) {
         step(c, &(struct raft_event){.type = RAFT_EV_SNAPSHOT_SEND, .piece = &piece});
     }
     blob_unref(data);
@@ -422,16 +422,16 @@ static void install(struct core *c, struct cursor *in)
         return;
     }
     c->piece = (struct raft_msg){0};
-    if (piece.type == 0 || at.index <= c->flushed.index || at.index <= c->view.commit ||
+    if (piece.type == 0 || at.index <= c->checkpointed.index || at.index <= c->view.commit ||
         at.term == 0) {
         return;
     }
     at.membership = how < 0xf0 ? any_membership(in) : NULL;
     at.membership_index = at.index;
     if (at.membership) { /* an unreadable membership is not a state */
-        raft_point_done(&c->flushed);
-        c->flushed = at;
-        c->flushed.membership = blob_ref(at.membership);
+        raft_point_done(&c->checkpointed);
+        c->checkpointed = at;
+        c->checkpointed.membership = blob_ref(at.membership);
         c->installed = true;
     }
     step(c, &(struct raft_event){.type = RAFT_EV_INSTALLED,
@@ -582,9 +582,27 @@ static void adopt(struct core *c, struct cursor *in)
 typedef void operation(struct core *c, struct cursor *in);
 
 static operation *const operations[] = {
-    tick,       hear_anything, hear_leader, hear_answer, save_all, save,           propose,
-    read,       happen,        change,      transfer,    send_all, flush_and_trim, send_piece,
-    take_piece, install,       restart,     tell_claim,  nonsense, found,          adopt,
+    tick,
+    hear_anything,
+    hear_leader,
+    hear_answer,
+    save_all,
+    save,
+    propose,
+    read,
+    happen,
+    change,
+    transfer,
+    send_all,
+    checkpoint_and_trim,
+    send_piece,
+    take_piece,
+    install,
+    restart,
+    tell_claim,
+    nonsense,
+    found,
+    adopt,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -603,7 +621,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     save_ends(c, false);
     stop(c);
     vdisk_done(&c->disk);
-    raft_point_done(&c->flushed);
+    raft_point_done(&c->checkpointed);
     mem_free(c);
     return 0;
 }

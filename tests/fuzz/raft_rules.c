@@ -87,7 +87,7 @@ static bool has_other_term(const struct raft_msg *m)
 /* In the log, or in a state that came as a snapshot: after a restart the log begins after that. */
 static bool disk_has(const struct core *c, raft_index index)
 {
-    return vdisk_last(&c->disk) >= index || (c->installed && c->flushed.index >= index);
+    return vdisk_last(&c->disk) >= index || (c->installed && c->checkpointed.index >= index);
 }
 
 static void check_promise(const struct core *c, const struct raft_msg *m)

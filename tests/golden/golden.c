@@ -128,7 +128,7 @@ static void past_forget(struct golden_core *c, uint32_t count)
             save.base.membership = e->data;
         }
     }
-    golden_flush_set(c, &save.base, false);
+    golden_checkpoint_set(c, &save.base, false);
     (void)blob_ref(save.base.membership); /* the entry that holds it goes */
     vdisk_write(&c->disk, &save);
     raft_point_done(&save.base);

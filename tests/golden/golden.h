@@ -95,8 +95,8 @@ void golden_advance(struct golden *g, uint64_t ms); /* each core gets its ticks 
 /* ---- The state on disk, snapshots of it (states.c) ---- */
 
 /* Write the state up to this entry to the core's disk. */
-void golden_flush(struct golden *g, raft_id id, raft_index index);
-void golden_flush_set(struct golden_core *c, const struct raft_point *at, bool installed);
+void golden_checkpoint(struct golden *g, raft_id id, raft_index index);
+void golden_checkpoint_set(struct golden_core *c, const struct raft_point *at, bool installed);
 /* The core may forget entries up to this one, which are in the state. */
 void golden_trim(struct golden *g, raft_id id, raft_index index);
 /* Send a piece of the state on the sender's disk. */

@@ -32,7 +32,7 @@
  *   duplicate FROM->TO [TYPE]   the same, and the messages stay under way
  *   drop FROM->TO [TYPE]        drop all
  *   beat LEADER PEER N          N heartbeats that only this peer receives, quietly
- *   flush ID INDEX              the state up to that entry is on its disk
+ *   checkpoint ID INDEX              the state up to that entry is on its disk
  *   trim ID INDEX               entries up to that one, which are in the state, may be forgotten
  *   piece FROM->TO OFFSET SIZE [last]   a piece of the state on the sender's disk
  *   taken ID HAS [held=END] [reject]   the receiver has processed the last piece
@@ -443,9 +443,9 @@ static void run_released(struct golden *g, const struct words *w)
                 &(struct raft_event){.type = RAFT_EV_CLAIMS_RELEASED});
 }
 
-static void run_flush(struct golden *g, const struct words *w)
+static void run_checkpoint(struct golden *g, const struct words *w)
 {
-    golden_flush(g, running(g, w->word[1])->id, number(w->word[2]));
+    golden_checkpoint(g, running(g, w->word[1])->id, number(w->word[2]));
 }
 
 static void run_trim(struct golden *g, const struct words *w)
@@ -638,22 +638,30 @@ static void run_queue(struct golden *g, const struct words *w)
 }
 
 static const struct command commands[] = {
-    {"cluster", 2, run_cluster},   {"past", 3, run_past},         {"start", 2, run_start},
-    {"crash", 2, run_crash},       {"restart", 2, run_restart},   {"form", 2, run_form},
-    {"autosave", 2, run_autosave}, {"persist", 2, run_persist},   {"save", 2, run_save},
-    {"saved", 2, run_saved},       {"wait", 2, run_wait},         {"advance", 2, run_advance},
-    {"campaign", 2, run_campaign}, {"tick", 2, run_tick},         {"paused", 2, run_paused},
-    {"disk", 3, run_disk},         {"linkdown", 3, run_linkdown}, {"propose", 3, run_propose},
-    {"read", 3, run_read},         {"deliver", 2, run_deliver},   {"duplicate", 2, run_duplicate},
-    {"drop", 2, run_drop},         {"settle", 1, run_settle},     {"inject", 3, run_inject},
-    {"status", 1, run_status},     {"log", 2, run_log},           {"queue", 1, run_queue},
-    {"timer", 2, run_timer},       {"beat", 4, run_beat},         {"wipe", 2, run_wipe},
-    {"adopt", 2, run_adopt},       {"change", 4, run_change},     {"transfer", 3, run_transfer},
-    {"removed", 2, run_removed},   {"retire", 2, run_retire},     {"claimed", 3, run_claimed},
-    {"members", 2, run_members},   {"flush", 3, run_flush},       {"trim", 3, run_trim},
-    {"piece", 4, run_piece},       {"taken", 3, run_taken},       {"install", 2, run_install},
-    {"needs", 2, run_needs},       {"held", 3, run_held},         {"released", 2, run_released},
-    {"shortest", 3, run_shortest}, {"stuck", 3, run_stuck},
+    {"cluster", 2, run_cluster},     {"past", 3, run_past},
+    {"start", 2, run_start},         {"crash", 2, run_crash},
+    {"restart", 2, run_restart},     {"form", 2, run_form},
+    {"autosave", 2, run_autosave},   {"persist", 2, run_persist},
+    {"save", 2, run_save},           {"saved", 2, run_saved},
+    {"wait", 2, run_wait},           {"advance", 2, run_advance},
+    {"campaign", 2, run_campaign},   {"tick", 2, run_tick},
+    {"paused", 2, run_paused},       {"disk", 3, run_disk},
+    {"linkdown", 3, run_linkdown},   {"propose", 3, run_propose},
+    {"read", 3, run_read},           {"deliver", 2, run_deliver},
+    {"duplicate", 2, run_duplicate}, {"drop", 2, run_drop},
+    {"settle", 1, run_settle},       {"inject", 3, run_inject},
+    {"status", 1, run_status},       {"log", 2, run_log},
+    {"queue", 1, run_queue},         {"timer", 2, run_timer},
+    {"beat", 4, run_beat},           {"wipe", 2, run_wipe},
+    {"adopt", 2, run_adopt},         {"change", 4, run_change},
+    {"transfer", 3, run_transfer},   {"removed", 2, run_removed},
+    {"retire", 2, run_retire},       {"claimed", 3, run_claimed},
+    {"members", 2, run_members},     {"checkpoint", 3, run_checkpoint},
+    {"trim", 3, run_trim},           {"piece", 4, run_piece},
+    {"taken", 3, run_taken},         {"install", 2, run_install},
+    {"needs", 2, run_needs},         {"held", 3, run_held},
+    {"released", 2, run_released},   {"shortest", 3, run_shortest},
+    {"stuck", 3, run_stuck},
 };
 
 static void split(char *line, struct words *w)

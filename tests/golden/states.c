@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "golden.h"
 
-void golden_flush_set(struct golden_core *c, const struct raft_point *at, bool installed)
+void golden_checkpoint_set(struct golden_core *c, const struct raft_point *at, bool installed)
 {
     struct blob *membership = blob_ref(at->membership);
 
@@ -16,16 +16,16 @@ void golden_flush_set(struct golden_core *c, const struct raft_point *at, bool i
     c->installed = installed;
 }
 
-void golden_flush(struct golden *g, raft_id id, raft_index index)
+void golden_checkpoint(struct golden *g, raft_id id, raft_index index)
 {
     struct golden_core *c = &g->cores[id];
     struct raft_point at;
 
     rd_assert(index >= c->state.index && index <= c->view.saved);
     raft_point_get(c->raft, index, &at);
-    golden_flush_set(c, &at, false);
+    golden_checkpoint_set(c, &at, false);
     golden_say(g,
-               "%" PRIu32 " has flushed its state as of %" PRIu64 "/%" PRIu64
+               "%" PRIu32 " has checkpointed its state as of %" PRIu64 "/%" PRIu64
                " with membership %" PRIu64,
                id, at.index, at.term, at.membership_index);
     raft_point_done(&at);
@@ -89,7 +89,7 @@ void golden_install(struct golden *g, raft_id id, bool told)
     const struct raft_point *at = &g->cores[c->piece.from].state;
 
     rd_assert(at->index == c->piece.index && at->term == c->piece.log_term);
-    golden_flush_set(c, at, true);
+    golden_checkpoint_set(c, at, true);
     golden_say(g, "%" PRIu32 "'s state is the snapshot of %" PRIu64 "/%" PRIu64, id, at->index,
                at->term);
     if (told) {

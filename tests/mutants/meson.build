@@ -25,7 +25,7 @@ foreach name : ['node/contest', 'node/leases', 'node/repeats', 'node/transaction
 endforeach
 mutated_store = static_library('mutated_store', woven['store'], 'switch.c',
   dependencies: store_deps, include_directories: inc, build_by_default: false)
-foreach name : ['journal', 'ring', 'routes']
+foreach name : ['journal', 'ring', 'commit']
   unit_mutants += executable('store-' + name + '-mutants', '../unit/store/test_' + name + '.c',
     store_test_sources.get(name, []), objects: store_fixture.extract_all_objects(recursive: false),
     link_with: mutated_store, dependencies: [store_deps, cmocka], include_directories: inc, build_by_default: false)

@@ -1,5 +1,5 @@
 /* A preloaded library for scripts/bench --flush-ms. strace delays each fdatasync(), but LMDB makes
- * its second flush by a write with O_DSYNC. After such a write, this makes a call that strace
+ * its second sync by a write with O_DSYNC. After such a write, this makes a call that strace
  * delays, and that does no I/O. */
 #include <errno.h>
 #include <fcntl.h>

@@ -98,7 +98,7 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
     h->place += moves(s, h);
     *config = s->config;
     config->raft.id = h->id;
-    config->keeps_rows = s->knobs.flush_chance > 0;
+    config->keeps_rows = s->knobs.checkpoint_chance > 0;
     config->log_keep_entries = s->knobs.keep_entries;
     config->log_keep_bytes = s->knobs.keep_bytes;
     if (sim_chance(s, s->knobs.keep_apart)) {
@@ -486,8 +486,8 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
     case SIM_EV_PERSISTED:
         persisted(s, h, e->number);
         return true;
-    case SIM_EV_FLUSHED:
-        states_flushed(s, h);
+    case SIM_EV_CHECKPOINTED:
+        states_checkpointed(s, h);
         return false;
     case SIM_EV_STALL:
         if (h->batch && h->batch->seq == e->number && !h->stalled) {
@@ -552,7 +552,7 @@ void host_event(struct sim *s, struct sim_event *e)
         }
         return;
     }
-    if (e->type == SIM_EV_FLUSHED && states_crash_is_due(s, h)) {
+    if (e->type == SIM_EV_CHECKPOINTED && states_crash_is_due(s, h)) {
         host_crash(s, h, "a snapshot was just on disk, or just not");
         return;
     }

@@ -40,16 +40,16 @@ typedef uint64_t sim_us;
 /* ---- Events ---- */
 
 enum sim_event_type {
-    SIM_EV_WAKE = 1,  /* a host's deadline */
-    SIM_EV_MESSAGE,   /* arrives at `host` from `peer` */
-    SIM_EV_HELLO,     /* a changed hello arrives */
-    SIM_EV_LINK_DOWN, /* `host` learns that its link to `peer` is gone */
-    SIM_EV_REFUSAL,   /* `host` learns that `peer` refuses its hello, or the other way round */
-    SIM_EV_FAILED,    /* `host` did not reach `peer`; `number` is the error */
-    SIM_EV_WRITTEN,   /* the save in flight reached the disk */
-    SIM_EV_PERSISTED, /* the host learns that it did */
-    SIM_EV_FLUSHED,   /* the state's rows are durable */
-    SIM_EV_STALL,     /* the save in flight takes too long */
+    SIM_EV_WAKE = 1,     /* a host's deadline */
+    SIM_EV_MESSAGE,      /* arrives at `host` from `peer` */
+    SIM_EV_HELLO,        /* a changed hello arrives */
+    SIM_EV_LINK_DOWN,    /* `host` learns that its link to `peer` is gone */
+    SIM_EV_REFUSAL,      /* `host` learns that `peer` refuses its hello, or the other way round */
+    SIM_EV_FAILED,       /* `host` did not reach `peer`; `number` is the error */
+    SIM_EV_WRITTEN,      /* the save in flight reached the disk */
+    SIM_EV_PERSISTED,    /* the host learns that it did */
+    SIM_EV_CHECKPOINTED, /* the state's rows are durable */
+    SIM_EV_STALL,        /* the save in flight takes too long */
     SIM_EV_RESTART,
     SIM_EV_CLIENT, /* client `number` acts */
     SIM_EV_CANCEL, /* the client of operation `number` goes away */
@@ -106,7 +106,7 @@ enum sim_crash { /* the place in a turn where the next crash comes */
 struct sim_rows { /* the state's rows in it */
     struct sim_row *items;
     uint32_t count, capacity;
-    struct node_mark mark; /* index 0: nothing was flushed */
+    struct node_mark mark; /* index 0: nothing was checkpointed */
 };
 
 struct sim_store { /* a data directory */
@@ -224,8 +224,8 @@ struct sim_host {
     const struct node_batch *batch; /* in flight */
     bool batch_written;
     mono_ms batch_since;
-    struct stall stall;             /* as its process counts */
-    const struct node_flush *flush; /* of the state, in flight */
+    struct stall stall;                       /* as its process counts */
+    const struct node_checkpoint *checkpoint; /* of the state, in flight */
     bool stalled;
     bool low; /* its disk has no room for growth; over all lives */
     /* What the node knows to be on disk. Only that may be acknowledged. */
@@ -422,8 +422,8 @@ struct sim_knobs {
     uint32_t install_crash; /* ppm: at each step of its installation */
     uint32_t piece_bytes;   /* of a snapshot */
     uint32_t
-        flush_chance;   /* ppm: of the state, at the end of a turn in which it could be; 0: never */
-    sim_us stall_after; /* a save that takes longer is reported as a stalled disk */
+        checkpoint_chance; /* ppm: of the state, at the end of a turn in which it could be; 0: never */
+    sim_us stall_after;    /* a save that takes longer is reported as a stalled disk */
     sim_us nemesis_every;
     sim_us faults_until;
     uint32_t faults; /* bit per enum in nemesis.c */
@@ -658,9 +658,9 @@ void outcome_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
 void states_done(struct sim_rows *rows);
 void states_copy(const struct sim_rows *from, struct sim_rows *to); /* `to` is empty */
 void states_turn(struct sim *s, struct sim_host *h);
-/* Does the host crash around the end of its current flush, before it knows the result? */
+/* Does the host crash around the end of its current checkpoint, before it knows the result? */
 bool states_crash_is_due(struct sim *s, const struct sim_host *h);
-void states_flushed(struct sim *s, struct sim_host *h);
+void states_checkpointed(struct sim *s, struct sim_host *h);
 void states_crash(struct sim *s, struct sim_host *h);
 void states_restore(struct sim_host *h);                 /* before the entries */
 void states_restored(struct sim *s, struct sim_host *h); /* after them */

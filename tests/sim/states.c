@@ -82,39 +82,41 @@ static void write_row(struct sim_rows *rows, const struct state_rows *from, uint
                          .hash = hash64(0, bytes + row->key_at, row->key_size)};
 }
 
-static void write_flush(struct sim_rows *rows, const struct node_flush *flush)
+static void write_checkpoint(struct sim_rows *rows, const struct node_checkpoint *checkpoint)
 {
-    if (flush->anew) {
+    if (checkpoint->anew) {
         rows_clear(rows);
     }
-    for (uint32_t i = 0; i < flush->rows.count; i++) {
-        write_row(rows, &flush->rows, i);
+    for (uint32_t i = 0; i < checkpoint->rows.count; i++) {
+        write_row(rows, &checkpoint->rows, i);
     }
     raft_point_done(&rows->mark.at);
-    rows->mark = flush->mark;
+    rows->mark = checkpoint->mark;
     (void)blob_ref(rows->mark.at.membership);
 }
 
 void states_turn(struct sim *s, struct sim_host *h)
 {
-    bool wanted = !h->flush && node_flush_wanted(h->node);
+    bool wanted = !h->checkpoint && node_checkpoint_wanted(h->node);
 
-    if (!wanted || (!node_flush_is_urgent(h->node) && !sim_chance(s, s->knobs.flush_chance))) {
+    if (!wanted ||
+        (!node_checkpoint_is_urgent(h->node) && !sim_chance(s, s->knobs.checkpoint_chance))) {
         return;
     }
-    h->flush = node_flush_take(h->node);
-    sim_trace(s, h, "flushes its state as of %llu%s", (unsigned long long)h->flush->mark.at.index,
-              h->flush->mark.installed ? ", a snapshot" : "");
+    h->checkpoint = node_checkpoint_take(h->node);
+    sim_trace(s, h, "checkpoints its state as of %llu%s",
+              (unsigned long long)h->checkpoint->mark.at.index,
+              h->checkpoint->mark.installed ? ", a snapshot" : "");
     sim_us took = sim_range(s, s->knobs.disk_min, 4 * s->knobs.disk_max);
-    if (h->flush->mark.installed && sim_chance(s, s->knobs.install_slow)) {
+    if (h->checkpoint->mark.installed && sim_chance(s, s->knobs.install_slow)) {
         took = sim_range(s, took, sim_timeouts(s, 5)); /* long enough for an election meanwhile */
     }
-    sim_push(s, SIM_EV_FLUSHED, s->now + took, (uint8_t)(h->id - 1))->life = h->life;
+    sim_push(s, SIM_EV_CHECKPOINTED, s->now + took, (uint8_t)(h->id - 1))->life = h->life;
 }
 
 static void note_installed(struct sim *s, struct sim_host *h)
 {
-    const struct node_mark *mark = &h->flush->mark;
+    const struct node_mark *mark = &h->checkpoint->mark;
 
     if (mark->installed) {
         s->stats.snapshots++;
@@ -124,22 +126,23 @@ static void note_installed(struct sim *s, struct sim_host *h)
 
 bool states_crash_is_due(struct sim *s, const struct sim_host *h)
 {
-    return h->flush->mark.installed && !s->recovering && sim_chance(s, s->knobs.install_crash);
+    return h->checkpoint->mark.installed && !s->recovering && sim_chance(s, s->knobs.install_crash);
 }
 
-void states_flushed(struct sim *s, struct sim_host *h)
+void states_checkpointed(struct sim *s, struct sim_host *h)
 {
     bool fits = !sim_chance(s, 50000);
-    bool later = states_crash_is_due(s, h); /* the node knows of the flush, and replaces its log */
+    bool later =
+        states_crash_is_due(s, h); /* the node knows of the checkpoint, and replaces its log */
 
     sim_trace(s, h, "its state %s on disk as of %llu", fits ? "is" : "does not fit",
-              (unsigned long long)h->flush->mark.at.index);
+              (unsigned long long)h->checkpoint->mark.at.index);
     if (fits) {
-        write_flush(&h->store->rows, h->flush);
+        write_checkpoint(&h->store->rows, h->checkpoint);
         note_installed(s, h);
     }
-    h->flush = NULL;
-    (fits ? node_flushed : node_flush_failed)(h->node);
+    h->checkpoint = NULL;
+    (fits ? node_checkpointed : node_checkpoint_failed)(h->node);
     if (later && h->crash == SIM_CRASH_NONE) {
         h->crash = (enum sim_crash)sim_range(s, SIM_CRASH_AT_OUTPUT, SIM_CRASH_AT_PERSISTED + 1);
     }
@@ -147,10 +150,10 @@ void states_flushed(struct sim *s, struct sim_host *h)
 
 void states_crash(struct sim *s, struct sim_host *h)
 {
-    if (h->flush && sim_chance(s, 500000)) {
-        write_flush(&h->store->rows, h->flush);
+    if (h->checkpoint && sim_chance(s, 500000)) {
+        write_checkpoint(&h->store->rows, h->checkpoint);
     }
-    h->flush = NULL;
+    h->checkpoint = NULL;
 }
 
 void states_restore(struct sim_host *h)

@@ -72,9 +72,9 @@ static bool may_pass(int code)
 }
 
 /* Connects if that is due, takes replies, and asks. After an error the connection is closed. */
-static int converse(struct exec *x, enum lease_verdict *verdict, struct ctl_error *e)
+static int converse(struct exec *x, enum deadline_verdict *verdict, struct ctl_error *e)
 {
-    *verdict = LEASE_NONE;
+    *verdict = DEADLINE_NONE;
     if (!x->ctl->client && mono_now_ms() < x->retry_at) {
         return 0;
     }
@@ -102,7 +102,7 @@ static uint64_t converse_due(const struct exec *x)
 
 static bool has_to_wait(const struct exec *x)
 {
-    return x->holder.has_to_wait && x->holder.where[0] && !x->holder.lease.open;
+    return x->holder.has_to_wait && x->holder.where[0] && !x->holder.deadline.open;
 }
 
 static const char *why_waiting(const struct exec *x)
@@ -145,9 +145,9 @@ static int waited_enough(const struct exec *x, struct ctl_error *e)
 static int wait_to_start(struct exec *x, struct ctl_error *e)
 {
     for (;;) {
-        enum lease_verdict verdict;
+        enum deadline_verdict verdict;
         int code = converse(x, &verdict, e);
-        if (verdict == LEASE_BEGINS && (code == 0 || x->holder.kind->outlasts_connection)) {
+        if (verdict == DEADLINE_BEGINS && (code == 0 || x->holder.kind->outlasts_connection)) {
             return 0;
         }
         if (code && !may_pass(code)) {
@@ -196,7 +196,7 @@ static bool set_environment(const struct holder *h)
     } else if (set_text("RAFTD_LOCK", h->inv->args[0]) || set_text("RAFTD_LEASE", lease)) {
         return false;
     }
-    return !set_number("RAFTD_FENCE", h->lease.fence) && !set_number("RAFTD_TERM", h->term) &&
+    return !set_number("RAFTD_FENCE", h->deadline.fence) && !set_number("RAFTD_TERM", h->term) &&
            !set_number("RAFTD_NODE_ID", h->node) && !set_text("RAFTD_CLUSTER_ID", h->cluster_id);
 }
 
@@ -235,14 +235,14 @@ static int start(struct exec *x, struct ctl_error *e)
         return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s", command.argv[0],
                         err_text(-errno));
     }
-    int code = job_start(&x->job, &command, &h->lease);
+    int code = job_start(&x->job, &command, &h->deadline);
     if (code) {
         return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s", command.argv[0],
                         err_text(code));
     }
     if (x->told) {
         ctl_note(x->ctl, "raftctl: %s: %s with fence %" PRIu64 ": running %s", x->name,
-                 h->kind->holds, h->lease.fence, command.argv[0]);
+                 h->kind->holds, h->deadline.fence, command.argv[0]);
     }
     return 0;
 }
@@ -254,13 +254,13 @@ static void lose(struct exec *x, const char *why)
     }
     x->lost_at = mono_now_ms();
     (void)snprintf(x->why_lost, sizeof x->why_lost, "%s", why);
-    lease_lose(&x->holder.lease);
-    job_stop(&x->job, &x->holder.lease, x->lost_at);
+    deadline_lose(&x->holder.deadline);
+    job_stop(&x->job, &x->holder.deadline, x->lost_at);
 }
 
 static void lose_silently(struct exec *x)
 {
-    uint64_t unanswered_ms = lease_unanswered_ms(&x->holder.lease, mono_now_ms());
+    uint64_t unanswered_ms = deadline_unanswered_ms(&x->holder.deadline, mono_now_ms());
     char why[CTL_MESSAGE_SIZE] = "its lease was not renewed in time";
 
     if (!x->ctl->client) {
@@ -276,8 +276,8 @@ static void lose_silently(struct exec *x)
 /* The guardian ends the program in time if raftd stays away. */
 static void talk(struct exec *x)
 {
-    uint64_t ends_at = x->holder.lease.ends_at;
-    enum lease_verdict verdict;
+    uint64_t ends_at = x->holder.deadline.ends_at;
+    enum deadline_verdict verdict;
     struct ctl_error e;
 
     if (x->lost_at && !x->ctl->client) {
@@ -287,13 +287,13 @@ static void talk(struct exec *x)
     int code = converse(x, &verdict, &e);
     if (code && !(x->holder.kind->outlasts_connection && may_pass(code))) {
         lose(x, e.message);
-    } else if (verdict == LEASE_LOST) {
-        if (x->holder.lease.ends_at < ends_at && !x->lost_at) {
-            job_renew(&x->job, &x->holder.lease);
+    } else if (verdict == DEADLINE_LOST) {
+        if (x->holder.deadline.ends_at < ends_at && !x->lost_at) {
+            job_renew(&x->job, &x->holder.deadline);
         }
         lose(x, x->holder.where);
-    } else if (verdict == LEASE_GOES_ON) {
-        job_renew(&x->job, &x->holder.lease);
+    } else if (verdict == DEADLINE_GOES_ON) {
+        job_renew(&x->job, &x->holder.deadline);
     }
 }
 
@@ -345,7 +345,7 @@ static void follow(struct exec *x)
 static int lost(const struct exec *x, struct ctl_error *e)
 {
     (void)ctl_fail(e, -RD_ENOT_LEADER, "%s with fence %" PRIu64 " is lost: %s. %s was %s within %s",
-                   x->holder.kind->what, x->holder.lease.fence, x->why_lost, x->inv->rest[0],
+                   x->holder.kind->what, x->holder.deadline.fence, x->why_lost, x->inv->rest[0],
                    x->job.killing || x->job.forsaken ? "killed" : "stopped",
                    human_duration_text(mono_now_ms() - x->lost_at).text);
     e->status = EXEC_LOST;
@@ -424,7 +424,8 @@ static int run_as(const struct holder *holder, struct ctl_error *e)
         x.tries_once = inv->number[OPT_WAIT_TIMEOUT] == 0;
         x.give_up_at = x.began + (x.tries_once ? x.ctl->timeout_ms : inv->number[OPT_WAIT_TIMEOUT]);
     }
-    lease_init(&x.holder.lease, inv->set[OPT_GRACE] ? inv->number[OPT_GRACE] : GRACE_MS_DEFAULT);
+    deadline_init(&x.holder.deadline,
+                  inv->set[OPT_GRACE] ? inv->number[OPT_GRACE] : GRACE_MS_DEFAULT);
     return run(&x, e);
 }
 

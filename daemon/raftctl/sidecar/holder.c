@@ -20,9 +20,9 @@ void holder_close(struct holder *h)
 int holder_open(struct holder *h, struct ctl_error *e)
 {
     if (!h->kind->outlasts_connection) {
-        lease_init(&h->lease, h->lease.grace_ms);
+        deadline_init(&h->deadline, h->deadline.grace_ms);
     }
-    lease_skip_answer(&h->lease);
+    deadline_skip_answer(&h->deadline);
     h->hold_id = h->watch_id = 0;
     h->has_to_wait = false;
     h->where[0] = 0;
@@ -36,7 +36,7 @@ int holder_fd(const struct holder *h)
 
 uint64_t holder_due(const struct holder *h)
 {
-    return h->ctl->client ? lease_due(&h->lease) : UINT64_MAX;
+    return h->ctl->client ? deadline_due(&h->deadline) : UINT64_MAX;
 }
 
 /* ---- Requests and replies ---- */
@@ -49,7 +49,7 @@ int holder_send(struct holder *h, struct admin_request *request, uint64_t *id, s
     return code;
 }
 
-int holder_take_next(struct holder *h, uint64_t deadline, enum lease_verdict *out,
+int holder_take_next(struct holder *h, uint64_t deadline, enum deadline_verdict *out,
                      struct ctl_error *e)
 {
     struct admin_reply reply;
@@ -80,9 +80,9 @@ int holder_call(struct holder *h, struct admin_request *request, uint64_t deadli
     return code;
 }
 
-enum lease_verdict holder_claim(struct holder *h, const json_t *claim, const char *field)
+enum deadline_verdict holder_claim(struct holder *h, const json_t *claim, const char *field)
 {
-    const struct lease_answer a = {
+    const struct deadline_answer a = {
         .is_leader = json_is_true(json_object_get(claim, field)),
         .fence = answer_number(claim, "fence", 0),
         .remaining_ms = answer_number(claim, "lease_remaining_ms", 0),
@@ -93,22 +93,22 @@ enum lease_verdict holder_claim(struct holder *h, const json_t *claim, const cha
     h->term = answer_number(claim, "term", 0);
     h->node = (uint32_t)answer_number(claim, "node", 0);
     (void)snprintf(h->cluster_id, sizeof h->cluster_id, "%s", cluster_id ? cluster_id : "");
-    return lease_answered(&h->lease, &a, mono_now_ms());
+    return deadline_answered(&h->deadline, &a, mono_now_ms());
 }
 
-int holder_turn(struct holder *h, enum lease_verdict *out, struct ctl_error *e)
+int holder_turn(struct holder *h, enum deadline_verdict *out, struct ctl_error *e)
 {
     int code = 0;
 
-    *out = LEASE_NONE;
+    *out = DEADLINE_NONE;
     while (code == 0) {
         code = holder_take_next(h, 0, out, e);
     }
     if (code == -RD_ETIMEOUT) {
         code = 0; /* no more replies */
     }
-    if (code == 0 && mono_now_ms() >= lease_due(&h->lease)) {
-        lease_asked(&h->lease, mono_now_ms());
+    if (code == 0 && mono_now_ms() >= deadline_due(&h->deadline)) {
+        deadline_asked(&h->deadline, mono_now_ms());
         code = h->kind->ask(h, e);
     }
     return code;

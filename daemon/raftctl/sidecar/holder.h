@@ -7,13 +7,13 @@
 #define RAFTD_RAFTCTL_SIDECAR_HOLDER_H
 
 #include "raftctl/client/command.h"
-#include "raftctl/sidecar/lease.h"
+#include "raftctl/sidecar/deadline.h"
 
 struct holder;
 
 struct holder_kind { /* an error of these functions ends the connection */
     int (*ask)(struct holder *h, struct ctl_error *e); /* opens the stream, too, if none is open */
-    int (*take)(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
+    int (*take)(struct holder *h, const struct admin_reply *reply, enum deadline_verdict *out,
                 struct ctl_error *e);
     void (*release)(struct holder *h); /* no process of the program is left */
     bool outlasts_connection;
@@ -34,7 +34,7 @@ struct holder { /* the caller sets the first five fields */
     struct ctl *ctl;              /* ctl->client is the connection; borrowed */
     const struct invocation *inv; /* borrowed */
     struct holder_lock lock;
-    struct lease lease;
+    struct deadline deadline;
     uint64_t hold_id, watch_id; /* of the open question, and of the stream or 0 */
     uint64_t term;              /* in the last answer */
     uint32_t node;              /* 0: no answer yet */
@@ -51,9 +51,9 @@ void holder_close(struct holder *h);                    /* does nothing if it is
 int holder_fd(const struct holder *h);
 uint64_t holder_due(const struct holder *h);
 
-/* Take all replies, and send the next question if it is due. *out is not LEASE_NONE if there was an
- * answer that matters, even after an error. 0, or why the connection ended or was refused. */
-int holder_turn(struct holder *h, enum lease_verdict *out, struct ctl_error *e);
+/* Take all replies, and send the next question if it is due. *out is not DEADLINE_NONE if there was
+ * an answer that matters, even after an error. 0, or why the connection ended or was refused. */
+int holder_turn(struct holder *h, enum deadline_verdict *out, struct ctl_error *e);
 
 /* Tell raftd that the program has stopped, or will not start. Closes the connection. */
 void holder_release(struct holder *h);
@@ -61,13 +61,13 @@ void holder_release(struct holder *h);
 /* ---- For the kinds. Each returns 0, -RD_ETIMEOUT, or another error of raftd or the connection ---- */
 
 int holder_send(struct holder *h, struct admin_request *request, uint64_t *id, struct ctl_error *e);
-int holder_take_next(struct holder *h, uint64_t deadline, enum lease_verdict *out,
+int holder_take_next(struct holder *h, uint64_t deadline, enum deadline_verdict *out,
                      struct ctl_error *e);
 /* Sends a request and waits for its reply. Other replies are dropped. */
 int holder_call(struct holder *h, struct admin_request *request, uint64_t deadline,
                 struct ctl_error *e);
 
 /* Takes an answer that says yes or no in this field. */
-enum lease_verdict holder_claim(struct holder *h, const json_t *claim, const char *field);
+enum deadline_verdict holder_claim(struct holder *h, const json_t *claim, const char *field);
 
 #endif

@@ -11,20 +11,20 @@ enum { SWEEP_MS = 5 };
 
 /* Half of the margin before the end of the claim. If the guardian has not used SIGKILL by then,
  * raftctl does. */
-static uint64_t backstop(const struct lease *l, uint64_t kill_at)
+static uint64_t backstop(const struct deadline *d, uint64_t kill_at)
 {
-    return kill_at + lease_margin_ms(l) / 2;
+    return kill_at + deadline_margin_ms(d) / 2;
 }
 
-static struct guard_times times_of(const struct lease *l)
+static struct guard_times times_of(const struct deadline *d)
 {
-    return (struct guard_times){.term_at = lease_term_at(l), .kill_at = lease_kill_at(l)};
+    return (struct guard_times){.term_at = deadline_term_at(d), .kill_at = deadline_kill_at(d)};
 }
 
-int job_start(struct job *j, const struct spawn *command, const struct lease *l)
+int job_start(struct job *j, const struct spawn *command, const struct deadline *d)
 {
     const struct sigaction usual = {.sa_handler = SIG_DFL};
-    struct guard_times times = times_of(l);
+    struct guard_times times = times_of(d);
     int code = family_open(&j->family);
 
     if (code == 0) {
@@ -32,23 +32,23 @@ int job_start(struct job *j, const struct spawn *command, const struct lease *l)
         (void)sigaction(SIGCHLD, &usual, NULL);
         family_spare(&j->family);
         j->terminal = command->terminal;
-        j->kill_by = backstop(l, times.kill_at);
-        code = guard_start(command, &times, l->grace_ms, &j->guard);
+        j->kill_by = backstop(d, times.kill_at);
+        code = guard_start(command, &times, d->grace_ms, &j->guard);
     }
     return code;
 }
 
-void job_renew(struct job *j, const struct lease *l)
+void job_renew(struct job *j, const struct deadline *d)
 {
-    struct guard_times times = times_of(l);
+    struct guard_times times = times_of(d);
 
-    j->kill_by = backstop(l, times.kill_at);
+    j->kill_by = backstop(d, times.kill_at);
     guard_renew(&j->guard, &times);
 }
 
-void job_stop(struct job *j, const struct lease *l, uint64_t now)
+void job_stop(struct job *j, const struct deadline *d, uint64_t now)
 {
-    uint64_t by = backstop(l, now + l->grace_ms);
+    uint64_t by = backstop(d, now + d->grace_ms);
 
     j->kill_by = by < j->kill_by ? by : j->kill_by;
     guard_stop(&j->guard);

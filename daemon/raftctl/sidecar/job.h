@@ -5,9 +5,9 @@
 #ifndef RAFTD_RAFTCTL_SIDECAR_JOB_H
 #define RAFTD_RAFTCTL_SIDECAR_JOB_H
 
+#include "raftctl/sidecar/deadline.h"
 #include "raftctl/sidecar/family.h"
 #include "raftctl/sidecar/guard.h"
-#include "raftctl/sidecar/lease.h"
 
 struct job {
     struct guard guard;
@@ -28,12 +28,12 @@ struct job {
 };
 
 /* Start the guardian and the program. 0, or -errno: nothing was started. */
-int job_start(struct job *j, const struct spawn *command, const struct lease *l);
+int job_start(struct job *j, const struct spawn *command, const struct deadline *d);
 
-/* Give the guardian the new times of the lease. */
-void job_renew(struct job *j, const struct lease *l);
+/* Give the guardian the new deadline. */
+void job_renew(struct job *j, const struct deadline *d);
 /* End the program. */
-void job_stop(struct job *j, const struct lease *l, uint64_t now);
+void job_stop(struct job *j, const struct deadline *d, uint64_t now);
 /* Pass on a signal that relay_next() returned. */
 void job_signal(struct job *j, int number);
 

@@ -39,8 +39,8 @@ static int take_change(struct holder *h, const struct admin_reply *reply, struct
 
     if (change) {
         remember_where(h, change);
-        if (h->lease.fence || json_is_true(json_object_get(change, "is_leader"))) {
-            lease_wake(&h->lease);
+        if (h->deadline.fence || json_is_true(json_object_get(change, "is_leader"))) {
+            deadline_wake(&h->deadline);
         }
         json_decref(change);
     }
@@ -63,33 +63,34 @@ static void remember_loss(struct holder *h, const json_t *claim)
     }
 }
 
-static void take_claim(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out)
+static void take_claim(struct holder *h, const struct admin_reply *reply,
+                       enum deadline_verdict *out)
 {
     json_t *claim = client_json(reply);
 
     *out = holder_claim(h, claim, "is_leader");
-    if (*out == LEASE_LOST) {
+    if (*out == DEADLINE_LOST) {
         remember_loss(h, claim);
     }
     json_decref(claim);
 }
 
 /* raftd is stopping and renews no claim. The connection stays open for the release. */
-static enum lease_verdict refused(struct holder *h, const struct admin_reply *reply)
+static enum deadline_verdict refused(struct holder *h, const struct admin_reply *reply)
 {
     struct ctl_error why;
 
     (void)command_refused(h->inv->command, reply, &why);
     (void)snprintf(h->where, sizeof h->where, "%.*s", (int)sizeof h->where - 1, why.message);
-    h->lease.open = false;
-    lease_lose(&h->lease);
-    return LEASE_LOST;
+    h->deadline.open = false;
+    deadline_lose(&h->deadline);
+    return DEADLINE_LOST;
 }
 
-static int take_reply(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
+static int take_reply(struct holder *h, const struct admin_reply *reply, enum deadline_verdict *out,
                       struct ctl_error *e)
 {
-    if (reply->code && reply->id == h->hold_id && h->lease.fence) {
+    if (reply->code && reply->id == h->hold_id && h->deadline.fence) {
         *out = refused(h, reply);
         return 0;
     }
@@ -99,7 +100,7 @@ static int take_reply(struct holder *h, const struct admin_reply *reply, enum le
     if (reply->id == h->watch_id) {
         return take_change(h, reply, e);
     }
-    if (reply->id == h->hold_id && h->lease.open) {
+    if (reply->id == h->hold_id && h->deadline.open) {
         take_claim(h, reply, out);
     }
     return 0;
@@ -109,13 +110,13 @@ static int take_reply(struct holder *h, const struct admin_reply *reply, enum le
  * does not wait for this client either. */
 static void release(struct holder *h)
 {
-    uint64_t expiry = mono_earlier(h->lease.ends_at, ctl_deadline(CTL_TIMEOUT_DEFAULT_MS));
-    enum lease_verdict verdict = LEASE_NONE;
+    uint64_t expiry = mono_earlier(h->deadline.ends_at, ctl_deadline(CTL_TIMEOUT_DEFAULT_MS));
+    enum deadline_verdict verdict = DEADLINE_NONE;
     struct ctl_error ignored;
-    int code = h->ctl->client && h->lease.fence ? 0 : -RD_EDAEMON;
+    int code = h->ctl->client && h->deadline.fence ? 0 : -RD_EDAEMON;
 
-    lease_lose(&h->lease);
-    while (code == 0 && h->lease.open) {
+    deadline_lose(&h->deadline);
+    while (code == 0 && h->deadline.open) {
         code = holder_take_next(h, expiry, &verdict, &ignored);
     }
     if (code == 0) {

@@ -24,47 +24,47 @@ enum {
 
 /* ---- Answers. Each returns the verdict ---- */
 
-static enum lease_verdict take_lease(struct holder *h, const json_t *answer)
+static enum deadline_verdict take_lease(struct holder *h, const json_t *answer)
 {
     const char *id = answer_text(answer, "lease");
 
     (void)units_parse_hex_id(id ? id : "", &h->lock.lease);
     lease_note_ttl(h->ctl, h->inv, answer);
-    lease_skip_answer(&h->lease);
-    return LEASE_NONE;
+    deadline_skip_answer(&h->deadline);
+    return DEADLINE_NONE;
 }
 
-static enum lease_verdict take_entry(struct holder *h, const json_t *answer)
+static enum deadline_verdict take_entry(struct holder *h, const json_t *answer)
 {
     (void)answer;
     h->lock.has_entered = true;
-    lease_skip_answer(&h->lease);
-    return LEASE_NONE;
+    deadline_skip_answer(&h->deadline);
+    return DEADLINE_NONE;
 }
 
 /* A contestant whose lease is gone begins again at the end of the line. */
-static enum lease_verdict take_loss(struct holder *h, const char *why)
+static enum deadline_verdict take_loss(struct holder *h, const char *why)
 {
     (void)snprintf(h->where, sizeof h->where, "%.*s", (int)sizeof h->where - 1, why);
-    lease_skip_answer(&h->lease);
-    if (h->lease.fence) {
-        lease_lose(&h->lease);
-        return LEASE_LOST;
+    deadline_skip_answer(&h->deadline);
+    if (h->deadline.fence) {
+        deadline_lose(&h->deadline);
+        return DEADLINE_LOST;
     }
     h->lock.lease = 0;
     h->lock.has_entered = h->has_to_wait = false;
-    return LEASE_NONE;
+    return DEADLINE_NONE;
 }
 
-static enum lease_verdict take_claim(struct holder *h, const json_t *claim)
+static enum deadline_verdict take_claim(struct holder *h, const json_t *claim)
 {
     const char *value = answer_text(claim, "value"), *cluster = answer_text(claim, "cluster_id");
 
-    if (h->lease.fence && cluster && strcmp(cluster, h->cluster_id) != 0) {
+    if (h->deadline.fence && cluster && strcmp(cluster, h->cluster_id) != 0) {
         return take_loss(h, "raftd is in another cluster now"); /* a backup has the lease, too */
     }
-    enum lease_verdict verdict = holder_claim(h, claim, "holds");
-    lease_keep_alive(&h->lease, answer_number(claim, "lease_remaining_ms", 0), mono_now_ms());
+    enum deadline_verdict verdict = holder_claim(h, claim, "holds");
+    deadline_keep_alive(&h->deadline, answer_number(claim, "lease_remaining_ms", 0), mono_now_ms());
     (void)snprintf(h->where, sizeof h->where, "%.100s holds %.*s with fence %" PRIu64,
                    value && value[0] ? value : "another client", (int)h->lock.name->size,
                    (const char *)h->lock.name->data, answer_number(claim, "fence", 0));
@@ -104,10 +104,10 @@ static int ask(struct holder *h, struct ctl_error *e)
     return code;
 }
 
-static int take_answer(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
-                       struct ctl_error *e)
+static int take_answer(struct holder *h, const struct admin_reply *reply,
+                       enum deadline_verdict *out, struct ctl_error *e)
 {
-    static enum lease_verdict (*const takers[])(struct holder *, const json_t *) = {
+    static enum deadline_verdict (*const takers[])(struct holder *, const json_t *) = {
         [GRANT] = take_lease, [ENTER] = take_entry, [HOLD] = take_claim};
 
     if (reply->code == 0) {
@@ -120,26 +120,26 @@ static int take_answer(struct holder *h, const struct admin_reply *reply, enum l
     } else {
         return reply->code;
     }
-    if (*out == LEASE_LOST) {
-        h->lease.ends_at =
-            mono_earlier(h->lease.ends_at, ctl_deadline(EVICTED_MS + lease_margin_ms(&h->lease)));
+    if (*out == DEADLINE_LOST) {
+        h->deadline.ends_at = mono_earlier(
+            h->deadline.ends_at, ctl_deadline(EVICTED_MS + deadline_margin_ms(&h->deadline)));
     }
     return 0;
 }
 
 /* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait for
  * the next renewal: until then no change of the holder would be noticed. */
-static int take(struct holder *h, const struct admin_reply *reply, enum lease_verdict *out,
+static int take(struct holder *h, const struct admin_reply *reply, enum deadline_verdict *out,
                 struct ctl_error *e)
 {
     if (reply->id == h->hold_id || client_is_refusal(reply)) {
         return take_answer(h, reply, out, e);
     }
     if (reply->more) {
-        lease_wake(&h->lease);
+        deadline_wake(&h->deadline);
     } else {
         h->watch_id = 0;
-        lease_ask_by(&h->lease, ctl_deadline(RETRY_MS));
+        deadline_ask_by(&h->deadline, ctl_deadline(RETRY_MS));
     }
     return 0;
 }
@@ -158,7 +158,7 @@ static int remove_lease(struct holder *h, uint64_t deadline, struct ctl_error *e
 
 static void release(struct holder *h)
 {
-    bool holds = h->lease.fence && !h->lease.lost;
+    bool holds = h->deadline.fence && !h->deadline.lost;
     uint64_t deadline = ctl_deadline(holds ? RELEASE_MS : LEAVE_MS);
     struct ctl_error e;
     int code = h->lock.lease ? remove_lease(h, deadline, &e) : 0;
@@ -167,7 +167,7 @@ static void release(struct holder *h)
         (void)poll(NULL, 0, RETRY_MS);
         code = remove_lease(h, deadline, &e);
     }
-    if (code && h->lock.has_entered && !h->lease.lost) {
+    if (code && h->lock.has_entered && !h->deadline.lost) {
         ctl_warn("lock", "the next holder may have to wait until lease %" PRIx64 " expires: %s",
                  h->lock.lease, e.message);
     }

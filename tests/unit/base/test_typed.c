@@ -106,7 +106,7 @@ static void marks_without_a_blank(void **state)
     assert_reads(TEXT, &(struct row){"node #1 # main", "node #1", "is read as \"node #1\""});
 }
 
-/* Texts that raftd.conf of version 0.1.0 (November 2026) accepted, the value at that time, and
+/* Texts that raftd.conf of version 0.1.0 accepted, the value at that time, and
  * the value now. They differ only in comments and in quotes around the whole value. */
 static const struct released {
     const char *typed, *then, *now; /* now NULL: unchanged */

@@ -114,16 +114,16 @@ static void put(struct rig_disk *d, const struct state_rows *rows, const struct 
                                                  blob_copy(bytes + row->value_at, row->value_size)};
 }
 
-void disk_flush(struct rig_disk *d, const struct node_flush *flush)
+void disk_checkpoint(struct rig_disk *d, const struct node_checkpoint *checkpoint)
 {
-    if (flush->anew) {
+    if (checkpoint->anew) {
         rows_clear(d);
     }
-    for (uint32_t i = 0; i < flush->rows.count; i++) {
-        put(d, &flush->rows, &flush->rows.rows[i]);
+    for (uint32_t i = 0; i < checkpoint->rows.count; i++) {
+        put(d, &checkpoint->rows, &checkpoint->rows.rows[i]);
     }
     raft_point_done(&d->mark.at);
-    d->mark = flush->mark;
+    d->mark = checkpoint->mark;
     (void)blob_ref(d->mark.at.membership);
 }
 

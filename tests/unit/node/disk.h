@@ -28,7 +28,7 @@ struct rig_disk {
 
 void disk_clear(struct rig_disk *d);
 void disk_write(struct rig_disk *d, const struct raft_save *save);
-void disk_flush(struct rig_disk *d, const struct node_flush *flush);
+void disk_checkpoint(struct rig_disk *d, const struct node_checkpoint *checkpoint);
 /* Restores a node from the disk before its start. 0, or the result of restoring the state. */
 int disk_restore(const struct rig_disk *d, struct node *n);
 void disk_source(struct rig_disk *d, struct node *n);

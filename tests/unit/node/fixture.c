@@ -297,7 +297,7 @@ void rig_kill(struct rig *g, raft_id id)
 {
     g->dead[id] = true;
     g->batches[id] = NULL;
-    g->flushing[id] = NULL;
+    g->checkpointing[id] = NULL;
     for (raft_id other = 1; other <= g->count; other++) {
         link_close(g, id, other);
         link_close(g, other, id);
@@ -472,31 +472,31 @@ static void deliver(struct rig *g, raft_id id)
     g->queue_count = kept;
 }
 
-static void flush_take(struct rig *g, raft_id id)
+static void checkpoint_take(struct rig *g, raft_id id)
 {
-    bool due = g->now >= g->flush_at[id] || node_flush_is_urgent(g->nodes[id]);
+    bool due = g->now >= g->checkpoint_at[id] || node_checkpoint_is_urgent(g->nodes[id]);
 
-    if (g->flushes && due && node_flush_wanted(g->nodes[id])) {
-        g->flushing[id] = node_flush_take(g->nodes[id]);
-        g->flush_at[id] = g->now + 50;
+    if (g->checkpoints && due && node_checkpoint_wanted(g->nodes[id])) {
+        g->checkpointing[id] = node_checkpoint_take(g->nodes[id]);
+        g->checkpoint_at[id] = g->now + 50;
     }
 }
 
-static bool flush_is_over(const struct rig *g, raft_id id)
+static bool checkpoint_is_over(const struct rig *g, raft_id id)
 {
-    return g->flushing[id] && !g->flush_held[id];
+    return g->checkpointing[id] && !g->checkpoint_held[id];
 }
 
-static void flush_end(struct rig *g, raft_id id)
+static void checkpoint_end(struct rig *g, raft_id id)
 {
-    const struct node_flush *flush = g->flushing[id];
+    const struct node_checkpoint *checkpoint = g->checkpointing[id];
 
-    g->flushing[id] = NULL;
-    if (g->flush_fails[id]) {
-        node_flush_failed(g->nodes[id]);
+    g->checkpointing[id] = NULL;
+    if (g->checkpoint_fails[id]) {
+        node_checkpoint_failed(g->nodes[id]);
     } else {
-        disk_flush(&g->disks[id], flush);
-        node_flushed(g->nodes[id]);
+        disk_checkpoint(&g->disks[id], checkpoint);
+        node_checkpointed(g->nodes[id]);
     }
 }
 
@@ -511,11 +511,11 @@ static void turn(struct rig *g, raft_id id)
         disk_write(&g->disks[id], &batch->save);
         node_persisted(g->nodes[id], batch->seq);
     }
-    if (flush_is_over(g, id)) {
-        flush_end(g, id);
+    if (checkpoint_is_over(g, id)) {
+        checkpoint_end(g, id);
     }
     end_turn(g, id);
-    flush_take(g, id);
+    checkpoint_take(g, id);
 }
 
 /* Like a process: another turn while the node says that it has work. This has to end. */
@@ -539,9 +539,10 @@ static bool is_due(const struct rig *g, raft_id id)
         const struct rig_link *l = &g->links[id][g->targets[id][i].id];
         dials = dials || (!l->up && g->now >= l->dial_at);
     }
-    bool flushes = flush_is_over(g, id) ||
-                   (g->flushes && g->now >= g->flush_at[id] && node_flush_wanted(g->nodes[id]));
-    return g->woken[id] || saved || dials || flushes || node_deadline(g->nodes[id]) <= g->now;
+    bool checkpoints =
+        checkpoint_is_over(g, id) ||
+        (g->checkpoints && g->now >= g->checkpoint_at[id] && node_checkpoint_wanted(g->nodes[id]));
+    return g->woken[id] || saved || dials || checkpoints || node_deadline(g->nodes[id]) <= g->now;
 }
 
 static bool runs(const struct rig *g, raft_id id)

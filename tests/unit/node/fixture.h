@@ -47,11 +47,11 @@ struct rig {
                         1]; /* the election timeout after its next start; 0: the default */
     bool disk_held[RIG_NODES_MAX + 1];                   /* its batches are not completed */
     const struct node_batch *batches[RIG_NODES_MAX + 1]; /* being written */
-    bool flushes;                                        /* its state is flushed every 50 ms */
-    bool flush_held[RIG_NODES_MAX + 1];                  /* its flush is not completed */
-    bool flush_fails[RIG_NODES_MAX + 1];                 /* its flush fails */
-    const struct node_flush *flushing[RIG_NODES_MAX + 1];
-    mono_ms flush_at[RIG_NODES_MAX + 1];
+    bool checkpoints;                                    /* its state is checkpointed every 50 ms */
+    bool checkpoint_held[RIG_NODES_MAX + 1];             /* its checkpoint is not completed */
+    bool checkpoint_fails[RIG_NODES_MAX + 1];            /* its checkpoint fails */
+    const struct node_checkpoint *checkpointing[RIG_NODES_MAX + 1];
+    mono_ms checkpoint_at[RIG_NODES_MAX + 1];
     struct rig_link links[RIG_NODES_MAX + 1][RIG_NODES_MAX + 1]; /* from one node to another */
     struct node_target targets[RIG_NODES_MAX + 1][NODE_TARGETS_MAX];
     uint32_t targets_count[RIG_NODES_MAX + 1];

@@ -22,7 +22,7 @@ static void configure(raft_id id, struct node_config *c)
     (void)id;
     c->state_bytes_max = 1 << 26;
     c->history_bytes = 1 << 20;
-    c->log_keep_entries = 8; /* the log is trimmed only after a flush */
+    c->log_keep_entries = 8; /* the log is trimmed only after a checkpoint */
 }
 
 struct rig *cluster(void **state, uint32_t count, uint32_t voters)
@@ -144,7 +144,7 @@ void trim_log(struct rig *g)
 {
     raft_index last = rig_view(g, 1).last;
 
-    g->flushes = true;
+    g->checkpoints = true;
     for (int i = 0; i < 60; i++) {
         succeeds(g, submit(g, 1, state_txn_of(NULL, NULL)));
     }

@@ -454,7 +454,7 @@ static void an_outdated_address_does_not_delay_the_recovery(void **state)
     rig_done(&g);
 }
 
-/* All processes end before the first change is flushed, so it is committed again after their
+/* All processes end before the first change is checkpointed, so it is committed again after their
  * start. */
 static void a_second_move_after_a_crash(void **state)
 {
@@ -462,10 +462,10 @@ static void a_second_move_after_a_crash(void **state)
     struct rig g;
 
     begin(&g);
-    g.flushes = true;
+    g.checkpoints = true;
     rig_run(&g, 1000);
     for (raft_id id = 1; id <= 3; id++) {
-        g.flush_held[id] = true;
+        g.checkpoint_held[id] = true;
     }
     wall(0, "h3:7400");
     restart_saying(&g, 3, "h3.new:7400");
@@ -478,7 +478,7 @@ static void a_second_move_after_a_crash(void **state)
     said[3] = "h3.newer:7400";
     for (raft_id id = 1; id <= 3; id++) {
         rig_restart(&g, id);
-        g.flush_held[id] = false;
+        g.checkpoint_held[id] = false;
     }
     rig_run(&g, 10000);
     assert_listed(&g, 3, "h3.newer:7400");

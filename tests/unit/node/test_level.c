@@ -159,8 +159,8 @@ static void the_protocol_rises_with_a_snapshot(void **state)
     rig_run(g, 200);
     assert_int_equal(protocol_min(g, 3), 2);
     rig_cut(g, 3, false);
-    run_until(g, g->flushing[3]);
-    assert_int_equal(g->flushing[3]->level, 2);
+    run_until(g, g->checkpointing[3]);
+    assert_int_equal(g->checkpointing[3]->level, 2);
     rig_run(g, 100);
     assert_int_equal(g->disks[3].entries_count, 0);
     assert_int_equal(protocol_min(g, 3), 4);

@@ -23,8 +23,8 @@ static void write_keys(struct rig *g, raft_id via, int count)
     assert_code(rig_answer(g, last_token), 0);
 }
 
-/* A cluster in which node 1 leads and flushes its state. `away` is cut off until the leader's log
- * no longer has the entries that it needs. */
+/* A cluster in which node 1 leads and checkpoints its state. `away` is cut off until the leader's
+ * log no longer has the entries that it needs. */
 static void leave_behind(struct rig *g, raft_id away)
 {
     raft_index had = rig_view(g, away).last;
@@ -38,7 +38,7 @@ static void begin(struct rig *g, uint32_t count, uint32_t voters)
 {
     rig_keep(8, 1 << 20, 1 << 20, 200);
     rig_grow(g, count, voters);
-    g->flushes = true;
+    g->checkpoints = true;
     rig_run(g, 200);
 }
 
@@ -263,14 +263,14 @@ static void a_snapshot_that_does_not_fit_changes_nothing(void **state)
     leave_behind(&g, 3);
     raft_index had = state_index(node_state(g.nodes[3]));
     raft_index last = rig_view(&g, 3).last;
-    g.flush_fails[3] = true;
+    g.checkpoint_fails[3] = true;
     rig_cut(&g, 3, false);
     rig_run(&g, 3000);
     assert_int_equal(state_index(node_state(g.nodes[3])), had);
     assert_int_equal(rig_view(&g, 3).last, last);
     assert_int_equal(rig_view(&g, 3).base, g.disks[3].base.index);
     assert_in_range(g.disks[1].opened, 2, 3); /* after each refusal, the next attempt comes later */
-    g.flush_fails[3] = false;
+    g.checkpoint_fails[3] = false;
     rig_run(&g, 8000);
     assert_same_state(&g, 1, 3);
     rig_done(&g);
@@ -491,10 +491,10 @@ static void the_leader_waits_for_a_slow_disk(void **state)
 
     begin(&g, 3, 3);
     leave_behind(&g, 3);
-    g.flush_held[3] = true;
+    g.checkpoint_held[3] = true;
     rig_cut(&g, 3, false);
     rig_run(&g, 20000);
-    g.flush_held[3] = false;
+    g.checkpoint_held[3] = false;
     run_until_installed(&g, 3, 100);
     assert_int_equal(g.disks[1].opened, 1);
     rig_run(&g, 300);
@@ -526,10 +526,10 @@ static void the_next_leader_sends_its_own_snapshot_at_once(void **state)
 
 /* ---- Crashes ---- */
 
-static void run_until_flushing(struct rig *g, raft_id id)
+static void run_until_checkpointing(struct rig *g, raft_id id)
 {
     for (int i = 0; i < 5000; i++) {
-        if (g->flushing[id] && g->flushing[id]->mark.installed) {
+        if (g->checkpointing[id] && g->checkpointing[id]->mark.installed) {
             return;
         }
         rig_run(g, 1);
@@ -545,11 +545,11 @@ static void a_crash_after_the_state_was_written(void **state)
 
     begin(&g, 3, 3);
     leave_behind(&g, 3);
-    g.flush_held[3] = true;
+    g.checkpoint_held[3] = true;
     rig_cut(&g, 3, false);
-    run_until_flushing(&g, 3);
-    disk_flush(&g.disks[3], g.flushing[3]);
-    g.flush_held[3] = false;
+    run_until_checkpointing(&g, 3);
+    disk_checkpoint(&g.disks[3], g.checkpointing[3]);
+    g.checkpoint_held[3] = false;
     rig_restart(&g, 3);
     assert_int_equal(rig_view(&g, 3).commit, g.disks[3].mark.at.index);
     assert_int_equal(rig_view(&g, 3).base, g.disks[3].mark.at.index);
@@ -566,11 +566,11 @@ static void a_crash_before_the_state_was_written(void **state)
 
     begin(&g, 3, 3);
     leave_behind(&g, 3);
-    g.flush_held[3] = true;
+    g.checkpoint_held[3] = true;
     rig_cut(&g, 3, false);
-    run_until_flushing(&g, 3);
+    run_until_checkpointing(&g, 3);
     raft_index had = rig_view(&g, 3).last;
-    g.flush_held[3] = false;
+    g.checkpoint_held[3] = false;
     rig_restart(&g, 3);
     assert_int_equal(rig_view(&g, 3).last, had);
     rig_run(&g, 1500);
@@ -587,11 +587,11 @@ static void a_crash_before_the_log_was_reset(void **state)
 
     begin(&g, 3, 3);
     leave_behind(&g, 3);
-    g.flush_held[3] = true;
+    g.checkpoint_held[3] = true;
     rig_cut(&g, 3, false);
-    run_until_flushing(&g, 3);
+    run_until_checkpointing(&g, 3);
     g.disk_held[3] = true;
-    g.flush_held[3] = false;
+    g.checkpoint_held[3] = false;
     rig_run(&g, 50);
     assert_true(rig_view(&g, 3).base > g.disks[3].base.index);
     g.disk_held[3] = false;
@@ -676,13 +676,13 @@ static void reads_wait_for_the_snapshot(void **state)
 
     begin(&g, 3, 3);
     leave_behind(&g, 3);
-    g.flush_held[3] = true;
+    g.checkpoint_held[3] = true;
     rig_cut(&g, 3, false);
-    run_until_flushing(&g, 3);
+    run_until_checkpointing(&g, 3);
     rig_read(&g, 3, 1, 10000);
     rig_run(&g, 500);
     assert_null(rig_answer(&g, 1)); /* this node's state is older than the request */
-    g.flush_held[3] = false;
+    g.checkpoint_held[3] = false;
     assert_code(rig_wait(&g, 1), 0);
     assert_true(state_get(node_state(g.nodes[3]), "key59", 5, &kv));
     rig_done(&g);

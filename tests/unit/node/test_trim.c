@@ -34,13 +34,13 @@ static void the_configured_number_of_entries_stays(void **state)
     rig_keep(64, 1 << 30, 1 << 30, 1000);
     rig_grow(&g, 1, 1);
     write_some(&g, 500, 10);
-    assert_int_equal(rig_view(&g, 1).base, 0); /* nothing is flushed, so nothing is deleted */
-    g.flushes = true;
+    assert_int_equal(rig_view(&g, 1).base, 0); /* nothing is checkpointed, so nothing is deleted */
+    g.checkpoints = true;
     rig_run(&g, 200);
     assert_in_range(entries_left(&g, 1), 64, 64 + 4);
     write_some(&g, 200, 10);
     assert_in_range(entries_left(&g, 1), 64,
-                    64 + 4 + 30); /* and the entries after the last flush */
+                    64 + 4 + 30); /* and the entries after the last checkpoint */
     assert_int_equal(g.disks[1].base.index, rig_view(&g, 1).base);
     rig_done(&g);
 }
@@ -52,26 +52,26 @@ static void the_configured_size_of_entries_stays(void **state)
 
     rig_keep(1000000, 64 * 1024, 1 << 30, 1000);
     rig_grow(&g, 1, 1);
-    g.flushes = true;
+    g.checkpoints = true;
     write_some(&g, 200, 1000);
     /* Each entry takes a little more than its value. */
     assert_in_range(entries_left(&g, 1), 64 * 1024 / 1200, 64 * 1024 / 1000 + 4 + 30);
     rig_done(&g);
 }
 
-static void entries_that_are_not_flushed_stay(void **state)
+static void entries_that_are_not_checkpointed_stay(void **state)
 {
     (void)state;
     struct rig g;
 
     rig_keep(16, 1 << 30, 1 << 30, 1000);
     rig_grow(&g, 1, 1);
-    g.flushes = true;
+    g.checkpoints = true;
     write_some(&g, 50, 10);
-    raft_index flushed = g.disks[1].mark.at.index;
-    g.flush_fails[1] = true;
+    raft_index checkpointed = g.disks[1].mark.at.index;
+    g.checkpoint_fails[1] = true;
     write_some(&g, 100, 10);
-    assert_in_range(rig_view(&g, 1).base, 1, flushed);
+    assert_in_range(rig_view(&g, 1).base, 1, checkpointed);
     assert_true(entries_left(&g, 1) >= 100);
     rig_done(&g);
 }
@@ -91,7 +91,7 @@ static void more_entries_stay_for_a_member_that_lags(void **state)
 
     rig_keep(16, 1 << 30, 30 * 1024, 1000);
     rig_grow(&g, 3, 3);
-    g.flushes = true;
+    g.checkpoints = true;
     write_some(&g, 50, 10);
     g.drop = no_appends_to_3;
     raft_index had = rig_view(&g, 3).last;
@@ -115,7 +115,7 @@ static void nothing_stays_for_a_member_that_is_down(void **state)
 
     rig_keep(16, 1 << 30, 1 << 30, 1000);
     rig_grow(&g, 3, 3);
-    g.flushes = true;
+    g.checkpoints = true;
     rig_cut(&g, 3, true);
     write_some(&g, 200, 10);
     assert_in_range(entries_left(&g, 1), 16, 16 + 30);
@@ -130,7 +130,7 @@ static void a_log_near_its_limit_keeps_nothing_for_others(void **state)
 
     rig_keep(16, 1 << 30, 1 << 30, 1000);
     rig_grow(&g, 3, 3);
-    g.flushes = true;
+    g.checkpoints = true;
     g.drop = no_appends_to_3;
     node_set_log_use(g.nodes[1], 600, 1000000);
     raft_index had = rig_view(&g, 3).last;
@@ -149,7 +149,7 @@ static void a_restart_counts_the_entries_of_the_log(void **state)
 
     rig_keep(64, 1 << 30, 1 << 30, 1000);
     rig_grow(&g, 1, 1);
-    g.flushes = true;
+    g.checkpoints = true;
     write_some(&g, 300, 10);
     for (int i = 0; i < 3; i++) {
         rig_restart(&g, 1);
@@ -170,7 +170,7 @@ static void the_log_may_be_empty(void **state)
 
     rig_keep(0, 0, 1 << 20, 1000);
     rig_grow(&g, 1, 1);
-    g.flushes = true;
+    g.checkpoints = true;
     write_some(&g, 100, 10);
     assert_in_range(entries_left(&g, 1), 0, 1);
     rig_restart(&g, 1);
@@ -187,7 +187,7 @@ static void a_low_disk_keeps_nothing(void **state)
 
     rig_keep(1000, 1 << 20, 1 << 20, 1000);
     rig_grow(&g, 1, 1);
-    g.flushes = true;
+    g.checkpoints = true;
     write_some(&g, 100, 10);
     assert_true(entries_left(&g, 1) > 90);
     node_set_space(g.nodes[1], &(struct node_space){.low = true, .path = "/"});
@@ -234,7 +234,7 @@ static void an_acknowledgement_does_not_wait_for_deletions(void **state)
     }
     rig_run(&g, 300);
     g.disk_held[2] = true;
-    g.flushes = true;
+    g.checkpoints = true;
     rig_run(&g, 100); /* the first step is being written */
     assert_in_range(rig_view(&g, 2).base, 1, 3000);
     late.wanted = rig_view(&g, 1).last + 1;
@@ -256,7 +256,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_configured_number_of_entries_stays),
         cmocka_unit_test(the_configured_size_of_entries_stays),
-        cmocka_unit_test(entries_that_are_not_flushed_stay),
+        cmocka_unit_test(entries_that_are_not_checkpointed_stay),
         cmocka_unit_test(more_entries_stay_for_a_member_that_lags),
         cmocka_unit_test(nothing_stays_for_a_member_that_is_down),
         cmocka_unit_test(a_log_near_its_limit_keeps_nothing_for_others),

@@ -22,23 +22,23 @@ static void a_lease_that_ends_is_lost_although_the_guardian_hangs(void **state)
     static char sleep[] = "sleep", time[] = "1000";
     char *argv[] = {sleep, time, NULL};
     struct spawn command = {.argv = argv, .child_action = {.sa_handler = SIG_DFL}};
-    const struct lease_answer leads = {.is_leader = true, .fence = 7, .remaining_ms = LONG_MS};
+    const struct deadline_answer leads = {.is_leader = true, .fence = 7, .remaining_ms = LONG_MS};
     uint64_t now = mono_now_ms();
-    struct lease lease;
+    struct deadline deadline;
     struct job job = {0};
 
     (void)state;
     (void)sigemptyset(&command.mask);
-    lease_init(&lease, 1000);
-    lease_asked(&lease, now);
-    assert_int_equal(lease_answered(&lease, &leads, now), LEASE_BEGINS);
-    assert_int_equal(job_start(&job, &command, &lease), 0);
+    deadline_init(&deadline, 1000);
+    deadline_asked(&deadline, now);
+    assert_int_equal(deadline_answered(&deadline, &leads, now), DEADLINE_BEGINS);
+    assert_int_equal(job_start(&job, &command, &deadline), 0);
     assert_int_equal(kill(job.guard.pid, SIGSTOP), 0);
     job_turn(&job, now);
     assert_false(job.silent || job.gone);
     while (!job.gone) {
         assert_true(mono_now_ms() < now + GIVE_UP_MS);
-        job_turn(&job, lease.ends_at);
+        job_turn(&job, deadline.ends_at);
         (void)poll(NULL, 0, 2);
     }
     assert_true(job.silent && job.forsaken);

@@ -1,4 +1,4 @@
-foreach file : ['census', 'evlog', 'holders', 'metrics', 'report', 'requests', 'stall', 'stop', 'systemd']
+foreach file : ['lock_list', 'evlog', 'holders', 'metrics', 'report', 'requests', 'stall', 'stop', 'systemd']
   test('raftd/' + file,
     executable('test_raftd_' + file, 'test_' + file + '.c',
       dependencies: [raftd_parts, cmocka], include_directories: inc, c_args: warnings),

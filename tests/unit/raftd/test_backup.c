@@ -12,7 +12,7 @@
 
 static struct {
     struct slot slot;
-    raft_index applied, flushed;
+    raft_index applied, checkpointed;
     bool is_read; /* the rows on disk were opened */
     bool is_answered;
     int code; /* of the answer */
@@ -77,10 +77,10 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
     (void)deadline;
 }
 
-raft_index node_flushed_to(const struct node *n)
+raft_index node_checkpointed_to(const struct node *n)
 {
     (void)n;
-    return fake.flushed;
+    return fake.checkpointed;
 }
 
 const struct state *node_state(const struct node *n)
@@ -109,7 +109,7 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
 
 /* ---- The rows on disk, and the stream ---- */
 
-void server_flush_want(struct server *s, raft_index index)
+void server_checkpoint_want(struct server *s, raft_index index)
 {
     (void)s;
     assert_int_equal(index, fake.applied);
@@ -192,7 +192,7 @@ static void done(struct server *s)
     buf_done(&s->json);
 }
 
-static void it_begins_when_the_state_is_flushed(void **state)
+static void it_begins_when_the_state_is_checkpointed(void **state)
 {
     struct server s;
 
@@ -200,24 +200,24 @@ static void it_begins_when_the_state_is_flushed(void **state)
     ask(&s);
     server_backups_turn(&s);
     read_ends(&s, 10);
-    fake.flushed = 9;
+    fake.checkpointed = 9;
     server_backups_turn(&s);
     assert_false(fake.is_read);
-    fake.flushed = 10;
+    fake.checkpointed = 10;
     server_backups_turn(&s);
     assert_true(fake.is_read);
     assert_false(fake.is_answered);
     done(&s);
 }
 
-static void it_fails_with_the_flush_that_it_waits_for(void **state)
+static void it_fails_with_the_checkpoint_that_it_waits_for(void **state)
 {
     struct server s;
 
     (void)state;
     ask(&s);
     read_ends(&s, 10);
-    s.flush_failures++;
+    s.checkpoint_failures++;
     server_backups_turn(&s);
     assert_true(fake.is_answered);
     assert_int_equal(fake.code, -RD_ENO_SPACE);
@@ -226,17 +226,17 @@ static void it_fails_with_the_flush_that_it_waits_for(void **state)
 }
 
 /* The disk may have space again by the time when the leader answers. */
-static void it_does_not_fail_with_an_earlier_flush(void **state)
+static void it_does_not_fail_with_an_earlier_checkpoint(void **state)
 {
     struct server s;
 
     (void)state;
     ask(&s);
-    s.flush_failures++;
+    s.checkpoint_failures++;
     read_ends(&s, 10);
     server_backups_turn(&s);
     assert_false(fake.is_answered);
-    fake.flushed = 10;
+    fake.checkpointed = 10;
     server_backups_turn(&s);
     assert_true(fake.is_read);
     done(&s);
@@ -245,9 +245,9 @@ static void it_does_not_fail_with_an_earlier_flush(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_begins_when_the_state_is_flushed),
-        cmocka_unit_test(it_fails_with_the_flush_that_it_waits_for),
-        cmocka_unit_test(it_does_not_fail_with_an_earlier_flush),
+        cmocka_unit_test(it_begins_when_the_state_is_checkpointed),
+        cmocka_unit_test(it_fails_with_the_checkpoint_that_it_waits_for),
+        cmocka_unit_test(it_does_not_fail_with_an_earlier_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

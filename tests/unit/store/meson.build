@@ -1,9 +1,9 @@
 # unit tests of store: one binary per source file, a shared fixture
 store_fixture = static_library('store_fixture', 'fixture.c',
   dependencies: [store, cmocka], include_directories: inc, c_args: warnings)
-store_test_sources = {'journal': files('rig.c'), 'routes': files('rig.c')}
+store_test_sources = {'journal': files('rig.c'), 'commit': files('rig.c')}
 foreach file : ['base', 'dir', 'env', 'fault', 'files', 'journal', 'offline', 'offline_make', 'pages', 'preload',
-  'record', 'reserve', 'ring', 'rlog', 'routes', 'rows', 'snapshot', 'stats', 'store', 'tail', 'unfinished', 'worker',
+  'record', 'reserve', 'ring', 'rlog', 'commit', 'rows', 'snapshot', 'stats', 'store', 'tail', 'unfinished', 'worker',
   'writer']
   test('store/' + file,
     executable('test_store_' + file, 'test_' + file + '.c', store_test_sources.get(file, []), link_with: store_fixture,

@@ -16,14 +16,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "store/store.c" /* for the routes of a store */
+#include "store/store.c" /* for the committer of a store */
 
 enum { WAIT_MS = 60000 };
 
 struct rig rig;
-static sem_t may_flush, may_commit;
+static sem_t may_sync, may_commit;
 static _Atomic bool is_stopping;
-static struct buf flushed; /* the journal as of its last flush */
+static struct buf synced; /* the journal as of its last sync */
 
 /* ---- These replace the functions of libc ---- */
 
@@ -46,16 +46,16 @@ int statvfs(const char *path, struct statvfs *out)
 
 static void remember_journal(int fd)
 {
-    flushed.size = 0;
-    buf_reserve(&flushed, rig.journal_bytes);
-    ssize_t size = pread(fd, flushed.data, rig.journal_bytes, 0);
+    synced.size = 0;
+    buf_reserve(&synced, rig.journal_bytes);
+    ssize_t size = pread(fd, synced.data, rig.journal_bytes, 0);
     rd_assert(size >= 0);
-    flushed.size = (size_t)size;
+    synced.size = (size_t)size;
 }
 
 int fsync(int fd)
 {
-    if (rig.routes && fd == rig.routes->journal.fd) {
+    if (rig.committer && fd == rig.committer->journal.fd) {
         remember_journal(fd);
     }
     errno = rig.fsync_error;
@@ -71,7 +71,7 @@ int fdatasync(int fd)
     if (!is_stopping && strcmp(thread, "raftd-log") == 0) {
         (void)sem_wait(&may_commit);
     } else if (!is_stopping && strcmp(thread, "raftd-journal") == 0) {
-        (void)sem_wait(&may_flush);
+        (void)sem_wait(&may_sync);
         remember_journal(fd);
     }
     return 0;
@@ -97,7 +97,7 @@ int rig_teardown(void **state)
     if (rig.store) {
         rig_stop();
     }
-    buf_done(&flushed);
+    buf_done(&synced);
     fixture_story_done(&rig.story);
     return fixture_teardown(state);
 }
@@ -128,9 +128,9 @@ static int ignore_entry(void *arg, const struct raft_entry *entry)
 void rig_open(void)
 {
     is_stopping = false;
-    assert_true(sem_init(&may_flush, 0, 0) == 0 && sem_init(&may_commit, 0, 0) == 0);
+    assert_true(sem_init(&may_sync, 0, 0) == 0 && sem_init(&may_commit, 0, 0) == 0);
     assert_int_equal(store_open(&rig.config, &rig.store, &rig.info), 0);
-    rig.routes = &rig.store->routes;
+    rig.committer = &rig.store->committer;
     assert_int_equal(rig.info.term, rig.story.term);
     assert_int_equal(rig.info.vote, rig.story.term ? FIXTURE_NODE : 0);
     assert_int_equal(rig.info.last, rig.story.log.count);
@@ -149,19 +149,19 @@ void rig_start(void)
 void rig_stop(void)
 {
     is_stopping = true;
-    assert_true(sem_post(&may_flush) == 0 && sem_post(&may_commit) == 0);
+    assert_true(sem_post(&may_sync) == 0 && sem_post(&may_commit) == 0);
     store_close(rig.store);
     rig.store = NULL;
-    rig.routes = NULL;
+    rig.committer = NULL;
 }
 
 /* A commit that waits has not written its meta page, so the copy does not have it. */
 void rig_crash(void)
 {
-    bool has_journal = rig.routes->journal.fd >= 0;
-    struct buf journal = flushed;
+    bool has_journal = rig.committer->journal.fd >= 0;
+    struct buf journal = synced;
 
-    flushed = (struct buf)BUF_INIT;
+    synced = (struct buf)BUF_INIT;
     rig_copy("log/data.mdb", "../crashed");
     rig_stop();
     rig_copy("../crashed", "log/data.mdb");
@@ -198,9 +198,9 @@ void rig_submit(struct store_batch batch)
     store_submit(rig.store, &batch);
 }
 
-static int end_job(const struct store_worker *worker, sem_t *gate, enum store_route completes)
+static int end_job(const struct store_worker *worker, sem_t *gate, enum store_way completes)
 {
-    uint64_t seq = 0, want = rig.routes->route == completes ? rig.routes->batch.seq : 0;
+    uint64_t seq = 0, want = rig.committer->way == completes ? rig.committer->batch.seq : 0;
 
     assert_int_equal(sem_post(gate), 0);
     assert_int_equal(poll(&(struct pollfd){worker->event_fd, POLLIN, 0}, 1, WAIT_MS), 1);
@@ -210,25 +210,25 @@ static int end_job(const struct store_worker *worker, sem_t *gate, enum store_ro
     return code;
 }
 
-void rig_end_flush(void)
+void rig_end_sync(void)
 {
-    assert_int_equal(rig.routes->route, STORE_BY_JOURNAL);
-    assert_int_equal(end_job(&rig.routes->flusher, &may_flush, STORE_BY_JOURNAL), 0);
+    assert_int_equal(rig.committer->way, STORE_BY_JOURNAL);
+    assert_int_equal(end_job(&rig.committer->syncer, &may_sync, STORE_BY_JOURNAL), 0);
 }
 
 int rig_end_commit(void)
 {
-    assert_true(rig.routes->is_committing);
-    return end_job(&rig.routes->writer.worker, &may_commit, STORE_DIRECT);
+    assert_true(rig.committer->is_committing);
+    return end_job(&rig.committer->writer.worker, &may_commit, STORE_DIRECT);
 }
 
 bool rig_complete(void)
 {
-    if (rig.routes->route == STORE_BY_JOURNAL) {
-        rig_end_flush();
+    if (rig.committer->way == STORE_BY_JOURNAL) {
+        rig_end_sync();
         return true;
     }
-    while (rig.routes->route != STORE_NO_BATCH) {
+    while (rig.committer->way != STORE_NO_BATCH) {
         assert_int_equal(rig_end_commit(), 0);
     }
     return false;

@@ -1,14 +1,14 @@
 /* rig.h - one store, with a disk and a clock that the test controls.
  *
- * A flush of the journal and a commit of LMDB each wait until the test ends them. The clock stands
- * still. A crash leaves only what was flushed. The journal has 1 MiB. */
+ * A sync of the journal and a commit of LMDB each wait until the test ends them. The clock stands
+ * still. A crash leaves only what was synced. The journal has 1 MiB. */
 #ifndef RAFTD_TESTS_STORE_RIG_H
 #define RAFTD_TESTS_STORE_RIG_H
 
 #include <limits.h>
 
 #include "fixture.h"
-#include "store/routes.h"
+#include "store/commit.h"
 
 extern struct rig {
     char dir[PATH_MAX]; /* the data directory */
@@ -17,7 +17,7 @@ extern struct rig {
     int fsync_error;                       /* for the next call */
     _Atomic mono_ms now;
     struct store *store;
-    const struct store_routes *routes;
+    const struct store_committer *committer;
     struct store_info info;
     struct fixture_story story; /* what the store has to contain */
 } rig;
@@ -37,7 +37,7 @@ struct store_batch rig_entry(size_t payload_size); /* in a new term */
 struct store_batch rig_trim(raft_index base);
 
 void rig_submit(struct store_batch batch);
-void rig_end_flush(void);
+void rig_end_sync(void);
 int rig_end_commit(void); /* the code of store_completed() */
 bool rig_complete(void);  /* ends what the batch waits for. true: it took the journal */
 bool rig_write(struct store_batch batch); /* submits and completes it */

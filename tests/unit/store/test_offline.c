@@ -126,11 +126,11 @@ static void missing_files_are_found(void **state)
 
 /* ---- The state beside the log ---- */
 
-static void flush(struct store *s, const struct store_mark *mark)
+static void checkpoint(struct store *s, const struct store_mark *mark)
 {
     const struct store_row row = {.key = "k", .key_size = 1, .value = "v", .value_size = 1};
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    const struct store_flush f = {.anew = true, .rows = &row, .rows_count = 1, .mark = *mark};
+    const struct store_checkpoint f = {.anew = true, .rows = &row, .rows_count = 1, .mark = *mark};
     int code;
 
     store_state_submit(s, &f);
@@ -156,7 +156,7 @@ static uint64_t fill(const char *dir, struct store_mark mark, bool right_chain)
     struct store_batch batch = fixture_batch(&log, 1, 1);
     fixture_write(s, &batch);
     mark.at.chain = mark.at.index == 2 && right_chain ? log.entries[1].chain : 77;
-    flush(s, &mark);
+    checkpoint(s, &mark);
     uint64_t chain = log.entries[2].chain;
     store_close(s);
     fixture_log_done(&log);

@@ -178,13 +178,13 @@ static int start(const char *dir)
 static void put_rows(const char *dir)
 {
     static const struct store_row rows[] = {{"a", 1, "1", 1, false}, {"b", 1, "2", 1, false}};
-    const struct store_flush flush = {
+    const struct store_checkpoint checkpoint = {
         .rows = rows, .rows_count = 2, .mark = {.at = {.index = 1, .term = 1}}};
     struct store_info info;
     struct store *s = fixture_open(dir, &info);
 
     assert_int_equal(store_start(s), 0);
-    store_state_submit(s, &flush);
+    store_state_submit(s, &checkpoint);
     store_close(s); /* waits for it */
 }
 

@@ -38,7 +38,7 @@ static struct store_row row(const char *key, const char *value)
                               .deleted = !value};
 }
 
-static void wait_flush(struct store *s)
+static void wait_checkpoint(struct store *s)
 {
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
     int code;
@@ -49,10 +49,10 @@ static void wait_flush(struct store *s)
     assert_false(store_state_completed(s, &code));
 }
 
-static void flush(struct store *s, bool anew, const struct store_row *rows, uint32_t count,
-                  raft_index index)
+static void checkpoint(struct store *s, bool anew, const struct store_row *rows, uint32_t count,
+                       raft_index index)
 {
-    const struct store_flush f = {
+    const struct store_checkpoint f = {
         .anew = anew,
         .rows = rows,
         .rows_count = count,
@@ -60,7 +60,7 @@ static void flush(struct store *s, bool anew, const struct store_row *rows, uint
 
     assert_true(store_state_is_idle(s));
     store_state_submit(s, &f);
-    wait_flush(s);
+    wait_checkpoint(s);
 }
 
 static raft_index load(const char *dir, struct seen *seen)
@@ -94,14 +94,14 @@ static void rows_are_kept_changed_and_deleted(void **state)
     assert_string_equal(seen.text, "");
     struct store *s = fixture_open(*state, &info);
     assert_int_equal(store_start(s), 0);
-    flush(s, true, first, 3, 7);
-    flush(s, false, second, 4, 9);
+    checkpoint(s, true, first, 3, 7);
+    checkpoint(s, false, second, 4, 9);
     store_close(s);
     assert_int_equal(load(*state, &seen), 9);
     assert_string_equal(seen.text, "b=5 c=3 ");
 }
 
-static void a_complete_flush_replaces_all_rows(void **state)
+static void a_complete_checkpoint_replaces_all_rows(void **state)
 {
     struct store_info info;
     struct seen seen;
@@ -109,20 +109,20 @@ static void a_complete_flush_replaces_all_rows(void **state)
 
     struct store *s = fixture_open(*state, &info);
     assert_int_equal(store_start(s), 0);
-    flush(s, true, rows, 2, 7);
-    flush(s, true, rows + 1, 1, 8);
-    flush(s, false, NULL, 0, 9); /* only the mark changes */
+    checkpoint(s, true, rows, 2, 7);
+    checkpoint(s, true, rows + 1, 1, 8);
+    checkpoint(s, false, NULL, 0, 9); /* only the mark changes */
     store_close(s);
     assert_int_equal(load(*state, &seen), 9);
     assert_string_equal(seen.text, "b=2 ");
 }
 
-static void the_running_flush_is_finished_at_the_end(void **state)
+static void the_running_checkpoint_is_finished_at_the_end(void **state)
 {
     struct store_info info;
     struct seen seen;
     const struct store_row rows[] = {row("a", "1")};
-    const struct store_flush f = {
+    const struct store_checkpoint f = {
         .anew = true,
         .rows = rows,
         .rows_count = 1,
@@ -137,7 +137,7 @@ static void the_running_flush_is_finished_at_the_end(void **state)
     assert_string_equal(seen.text, "a=1 ");
 }
 
-static void a_flush_that_does_not_fit_changes_nothing(void **state)
+static void a_checkpoint_that_does_not_fit_changes_nothing(void **state)
 {
     struct store_info info;
     struct seen seen;
@@ -146,7 +146,8 @@ static void a_flush_that_does_not_fit_changes_nothing(void **state)
     struct store_row large[] = {
         {.key = "a", .key_size = 1, .deleted = true},
         {.key = "b", .key_size = 1, .value = big, .value_size = sizeof big}};
-    const struct store_flush f = {.rows = large, .rows_count = 2, .mark = {.at = {.index = 9}}};
+    const struct store_checkpoint f = {
+        .rows = large, .rows_count = 2, .mark = {.at = {.index = 9}}};
     struct store_config config = fixture_config(*state);
     struct store *s;
     int code = 0;
@@ -154,7 +155,7 @@ static void a_flush_that_does_not_fit_changes_nothing(void **state)
     config.map_size = 1024 * 1024;
     assert_int_equal(store_open(&config, &s, &info), 0);
     assert_int_equal(store_start(s), 0);
-    flush(s, true, small, 1, 7);
+    checkpoint(s, true, small, 1, 7);
     fixture_capture_begin();
     store_state_submit(s, &f);
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
@@ -162,7 +163,7 @@ static void a_flush_that_does_not_fit_changes_nothing(void **state)
     assert_true(store_state_completed(s, &code));
     assert_int_equal(code, -RD_EMAP_FULL);
     assert_non_null(strstr(fixture_capture_end(), "the state does not fit into map_size"));
-    flush(s, false, NULL, 0, 8); /* later flushes work */
+    checkpoint(s, false, NULL, 0, 8); /* later checkpoints work */
     store_close(s);
     assert_int_equal(load(*state, &seen), 8);
     assert_string_equal(seen.text, "a=1 ");
@@ -200,7 +201,7 @@ static void damage_is_found_out(const char *dir, fixture_edit_cb *damage)
 
     struct store *s = fixture_open(dir, &info);
     assert_int_equal(store_start(s), 0);
-    flush(s, true, rows, 1, 7);
+    checkpoint(s, true, rows, 1, 7);
     store_close(s);
     fixture_edit(dir, "state", damage, (char[]){STORE_NAME_MARK});
     s = fixture_open(dir, &info);
@@ -221,10 +222,11 @@ static void a_lost_mark_is_found(void **state)
 }
 
 /* It opens state/ alone, because a store would refuse the directory. */
-static void flush_in_format_2(void *dir)
+static void checkpoint_in_format_2(void *dir)
 {
     const struct store_row one = row("a", "1");
-    const struct store_flush f = {.format = 2, .rows = &one, .rows_count = 1, .mark.at.index = 7};
+    const struct store_checkpoint f = {
+        .format = 2, .rows = &one, .rows_count = 1, .mark.at.index = 7};
     struct store_env env;
     struct store_rows rows;
 
@@ -237,7 +239,7 @@ static void assert_format_is_not_raised(char *dir, fixture_edit_cb *damage)
 {
     fixture_edit(dir, STORE_ENV_STATE, damage, (char[]){STORE_NAME_FMT});
     fixture_capture_begin();
-    int status = fixture_child(flush_in_format_2, dir);
+    int status = fixture_child(checkpoint_in_format_2, dir);
     assert_non_null(strstr(fixture_capture_end(), "the state cannot be written"));
     assert_int_equal(status, err_exit_daemon(-RD_ECORRUPT));
 }
@@ -268,7 +270,7 @@ static void write_until_killed(void *arg)
         (void)snprintf(a, sizeof a, "%llu", (unsigned long long)i);
         (void)snprintf(b, sizeof b, "%llu", (unsigned long long)i);
         const struct store_row rows[] = {row("x", a), row("y", b)};
-        flush(s, i == 1, rows, 2, i);
+        checkpoint(s, i == 1, rows, 2, i);
         if (i == 20) {
             (void)raise(SIGKILL);
         }
@@ -293,12 +295,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rows_are_kept_changed_and_deleted, fixture_setup,
                                         fixture_teardown),
-        cmocka_unit_test_setup_teardown(a_complete_flush_replaces_all_rows, fixture_setup,
+        cmocka_unit_test_setup_teardown(a_complete_checkpoint_replaces_all_rows, fixture_setup,
                                         fixture_teardown),
-        cmocka_unit_test_setup_teardown(the_running_flush_is_finished_at_the_end, fixture_setup,
-                                        fixture_teardown),
-        cmocka_unit_test_setup_teardown(a_flush_that_does_not_fit_changes_nothing, fixture_setup,
-                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(the_running_checkpoint_is_finished_at_the_end,
+                                        fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(a_checkpoint_that_does_not_fit_changes_nothing,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_is_found, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(a_damaged_mark_is_found, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(no_row_is_written_if_the_format_cannot_be_raised,

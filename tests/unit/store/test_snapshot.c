@@ -1,4 +1,4 @@
-/* Snapshots of the rows, through store.h: they do not change with later flushes, and may not
+/* Snapshots of the rows, through store.h: they do not change with later checkpoints, and may not
  * stay open for ever. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,11 +21,11 @@ static char keys[ROWS][16];
 static char values[ROWS][VALUE_SIZE];
 static struct store_row rows[ROWS];
 
-/* Every value contains the number of its flush. */
-static void flush(struct store *s, raft_index index, uint32_t from, uint32_t count, bool anew)
+/* Every value contains the number of its checkpoint. */
+static void checkpoint(struct store *s, raft_index index, uint32_t from, uint32_t count, bool anew)
 {
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    struct store_flush f = {.anew = anew, .rows = rows + from, .rows_count = count};
+    struct store_checkpoint f = {.anew = anew, .rows = rows + from, .rows_count = count};
     int code;
 
     f.mark.at = (struct raft_point){.index = index, .term = 2, .chain = 7, .membership_index = 1};
@@ -46,11 +46,11 @@ static void flush(struct store *s, raft_index index, uint32_t from, uint32_t cou
 }
 
 /* About 28 MB, all rows replaced. */
-static void flush_large(struct store *s, raft_index index)
+static void checkpoint_large(struct store *s, raft_index index)
 {
     static uint8_t value[90000];
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    struct store_flush f = {.rows = rows, .rows_count = ROWS, .mark = {.revision = index}};
+    struct store_checkpoint f = {.rows = rows, .rows_count = ROWS, .mark = {.revision = index}};
     int code;
 
     f.mark.at = (struct raft_point){.index = index, .term = 2, .chain = 7};
@@ -73,7 +73,7 @@ static struct store *start(const char *dir)
     return s;
 }
 
-static void no_snapshot_without_a_flush(void **state)
+static void no_snapshot_without_a_checkpoint(void **state)
 {
     struct store *s = start(*state);
     struct store_mark mark;
@@ -90,7 +90,7 @@ static void a_snapshot_does_not_change(void **state)
     struct store_mark mark;
     struct store_row row;
 
-    flush(s, 10, 0, ROWS, true);
+    checkpoint(s, 10, 0, ROWS, true);
     for (uint32_t i = 0; i < 3; i++) { /* several at once, of different moments */
         snapshots[i] = store_snapshot_open(s, &mark);
         assert_non_null(snapshots[i]);
@@ -102,23 +102,23 @@ static void a_snapshot_does_not_change(void **state)
         assert_int_equal(mark.revision, 10 + i);
         assert_int_equal(mark.installed, (10 + i) % 2);
         raft_point_done(&mark.at);
-        flush(s, 11 + i, 0, ROWS, false);
+        checkpoint(s, 11 + i, 0, ROWS, false);
     }
-    flush(s, 20, 0, 5, true); /* nearly all rows are deleted */
+    checkpoint(s, 20, 0, 5, true); /* nearly all rows are deleted */
     for (uint32_t i = 0; i < 3; i++) {
         uint32_t count = 0;
         int code;
         while ((code = store_snapshot_next(snapshots[i], &row)) == 1) {
-            raft_index flushed_in;
+            raft_index checkpointed_in;
             assert_int_equal(row.key_size, strlen(keys[count]));
             /* In order, and none is missing. */
             assert_memory_equal(row.key, keys[count], row.key_size);
             assert_int_equal(row.value_size, VALUE_SIZE);
-            memcpy(&flushed_in, row.value, sizeof flushed_in);
-            assert_int_equal(flushed_in, 10 + i);
+            memcpy(&checkpointed_in, row.value, sizeof checkpointed_in);
+            assert_int_equal(checkpointed_in, 10 + i);
             count++;
             if (count == ROWS / 2) {
-                flush(s, 21 + i, 0, 7, false); /* while they are read */
+                checkpoint(s, 21 + i, 0, 7, false); /* while they are read */
             }
         }
         assert_int_equal(code, 0);
@@ -139,13 +139,13 @@ static void a_snapshot_has_to_be_closed_when_the_file_grows(void **state)
     raft_index index = 2;
     int code = 1;
 
-    flush(s, 1, 0, ROWS, true);
+    checkpoint(s, 1, 0, ROWS, true);
     struct store_snapshot *snapshot = store_snapshot_open(s, &mark);
     assert_non_null(snapshot);
     raft_point_done(&mark.at);
     while (code == 1 && index < 250) {
         code = store_snapshot_next(snapshot, &row);
-        flush(s, index++, 0, ROWS, false);
+        checkpoint(s, index++, 0, ROWS, false);
     }
     assert_int_equal(code, -RD_ENOT_READY);
     assert_int_equal(store_snapshot_next(snapshot, &row), -RD_ENOT_READY);
@@ -159,19 +159,19 @@ static void a_snapshot_has_to_be_closed_when_the_file_grows(void **state)
     store_close(s);
 }
 
-/* Over a slow link a snapshot is open during several flushes, and each may replace all rows. */
+/* Over a slow link a snapshot is open during several checkpoints, and each may replace all rows. */
 static void a_large_state_may_be_read_for_longer(void **state)
 {
     struct store *s = start(*state);
     struct store_mark mark;
     struct store_row row;
 
-    flush_large(s, 1);
+    checkpoint_large(s, 1);
     struct store_snapshot *snapshot = store_snapshot_open(s, &mark);
     assert_non_null(snapshot);
     for (raft_index index = 2; index < 5; index++) {
         assert_int_equal(store_snapshot_next(snapshot, &row), 1);
-        flush_large(s, index);
+        checkpoint_large(s, index);
     }
     assert_int_equal(store_snapshot_next(snapshot, &row), 1);
     store_snapshot_close(snapshot);
@@ -181,7 +181,7 @@ static void a_large_state_may_be_read_for_longer(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(no_snapshot_without_a_flush, fixture_setup,
+        cmocka_unit_test_setup_teardown(no_snapshot_without_a_checkpoint, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(a_snapshot_does_not_change, fixture_setup,
                                         fixture_teardown),

@@ -1,4 +1,4 @@
-#include "raftd/census.h"
+#include "raftd/lock_list.h"
 
 #include <stdlib.h>
 
@@ -19,7 +19,7 @@ static void budget_next(struct budget *b)
 
 static bool budget_take(struct budget *b)
 {
-    b->is_short = b->steps++ >= CENSUS_STEPS_MAX || b->keys++ >= CENSUS_KEYS_MAX;
+    b->is_short = b->steps++ >= LOCK_LIST_STEPS_MAX || b->keys++ >= LOCK_LIST_KEYS_MAX;
     return !b->is_short;
 }
 
@@ -97,7 +97,7 @@ static void search_locks(struct search *s, const struct state *state)
 {
     const struct state_lease *lease = state_lease_from(state, 0);
 
-    for (; lease && s->budget.steps < CENSUS_STEPS_MAX; lease = lease_after(state, lease)) {
+    for (; lease && s->budget.steps < LOCK_LIST_STEPS_MAX; lease = lease_after(state, lease)) {
         budget_next(&s->budget);
         state_each_leased(state, lease->id, search_key, s);
     }
@@ -157,12 +157,12 @@ static void line_find(struct line *l, const struct state *state, const struct se
 /* The cut does not split a character of UTF-8. */
 static size_t cut_size(const struct state_kv *kv)
 {
-    size_t size = CENSUS_VALUE_MAX;
+    size_t size = LOCK_LIST_VALUE_MAX;
 
     if (kv->value_size <= size) {
         return kv->value_size;
     }
-    while (size > CENSUS_VALUE_MAX - 3 && (kv->value[size] & 0xc0) == 0x80) {
+    while (size > LOCK_LIST_VALUE_MAX - 3 && (kv->value[size] & 0xc0) == 0x80) {
         size--;
     }
     return size;
@@ -182,7 +182,7 @@ static void put_lock(struct jw *j, const struct state *state, const struct line 
     put_number(j, "fence", is_known, l->holder.create_revision);
     put_lease(j, is_known ? state_lease(state, l->holder.lease) : NULL, with_id);
     put_number(j, "waiting", is_known, l->contestants - 1);
-    if (is_known && l->holder.value_size > CENSUS_VALUE_MAX) {
+    if (is_known && l->holder.value_size > LOCK_LIST_VALUE_MAX) {
         jw_bool(j, "value_cut", true);
     }
     jw_object_end(j);
@@ -192,9 +192,9 @@ static void put_lock(struct jw *j, const struct state *state, const struct line 
 
 static uint32_t put_locks(struct jw *j, const struct state *state, bool with_ids)
 {
-    struct search s = {.found = mem_alloc(CENSUS_STEPS_MAX * sizeof *s.found)};
+    struct search s = {.found = mem_alloc(LOCK_LIST_STEPS_MAX * sizeof *s.found)};
     struct line line = {0};
-    size_t end = j->out->size + CENSUS_BYTES_MAX;
+    size_t end = j->out->size + LOCK_LIST_BYTES_MAX;
     uint32_t count = 0;
 
     search_locks(&s, state);
@@ -202,7 +202,7 @@ static uint32_t put_locks(struct jw *j, const struct state *state, bool with_ids
     for (uint32_t i = 0; i < s.count; i++) {
         bool is_new = i == 0 || by_name(&s.found[i - 1], &s.found[i]) != 0;
 
-        if (is_new && count < CENSUS_ROWS_MAX && j->out->size < end) {
+        if (is_new && count < LOCK_LIST_ROWS_MAX && j->out->size < end) {
             line_find(&line, state, &s, i);
             put_lock(j, state, &line, with_ids);
         }
@@ -227,7 +227,7 @@ static uint32_t put_leases(struct jw *j, const struct state *state)
     struct budget budget = {0};
 
     jw_array(j, "leases");
-    for (uint32_t i = 0; lease && i < CENSUS_ROWS_MAX; i++, lease = lease_after(state, lease)) {
+    for (uint32_t i = 0; lease && i < LOCK_LIST_ROWS_MAX; i++, lease = lease_after(state, lease)) {
         budget_next(&budget);
         state_each_leased(state, lease->id, count_key, &budget);
         jw_object(j, NULL);
@@ -239,19 +239,19 @@ static uint32_t put_leases(struct jw *j, const struct state *state)
     return budget.steps;
 }
 
-uint32_t census_put(struct buf *out, const struct state *state, enum census_access access)
+uint32_t lock_list_put(struct buf *out, const struct state *state, enum lock_list_access access)
 {
     struct jw j = jw_begin(out);
     uint32_t steps = 0;
 
-    if (access == CENSUS_NOTHING) {
+    if (access == LOCK_LIST_NOTHING) {
         jw_null(&j, "locks");
         jw_null(&j, "locks_count");
         jw_bool(&j, "locks_partial", false);
     } else {
-        steps += put_locks(&j, state, access == CENSUS_ALL);
+        steps += put_locks(&j, state, access == LOCK_LIST_ALL);
     }
-    if (access == CENSUS_ALL) {
+    if (access == LOCK_LIST_ALL) {
         steps += put_leases(&j, state);
     } else {
         jw_null(&j, "leases");

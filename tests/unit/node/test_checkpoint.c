@@ -1,4 +1,4 @@
-/* The flushed state: the content of a flush, and a node that starts with it. */
+/* The checkpointed state: the content of a checkpoint, and a node that starts with it. */
 #include "fixture.h"
 
 #include <inttypes.h>
@@ -23,7 +23,7 @@ static struct node *born(void)
     return node_new(&c, rig_no_load, NULL);
 }
 
-static int restore(struct rig *g, struct node *n, const struct node_flush *f, raft_index last)
+static int restore(struct rig *g, struct node *n, const struct node_checkpoint *f, raft_index last)
 {
     const struct rig_disk *disk = &g->disks[1];
 
@@ -40,7 +40,7 @@ static int restore(struct rig *g, struct node *n, const struct node_flush *f, ra
     return node_restore_applied(n, &f->mark);
 }
 
-static void a_node_with_a_flushed_state_replays_nothing(void **state)
+static void a_node_with_a_checkpointed_state_replays_nothing(void **state)
 {
     (void)state;
     struct rig g;
@@ -49,11 +49,11 @@ static void a_node_with_a_flushed_state_replays_nothing(void **state)
 
     rig_grow(&g, 1, 1);
     write_some(&g, 0, 10);
-    assert_true(node_flush_wanted(g.nodes[1]));
-    assert_true(node_flush_bytes(g.nodes[1]) > 0);
-    const struct node_flush *f = node_flush_take(g.nodes[1]);
+    assert_true(node_checkpoint_wanted(g.nodes[1]));
+    assert_true(node_checkpoint_bytes(g.nodes[1]) > 0);
+    const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
     assert_true(f->anew);
-    assert_false(node_flush_wanted(g.nodes[1]));
+    assert_false(node_checkpoint_wanted(g.nodes[1]));
     struct node *n = born();
     assert_int_equal(restore(&g, n, f, g.disks[1].entries_count), 0);
     node_start(n, g.now, &fresh);
@@ -61,20 +61,20 @@ static void a_node_with_a_flushed_state_replays_nothing(void **state)
     assert_int_equal(view.commit, f->mark.at.index);
     assert_int_equal(state_index(node_state(n)), f->mark.at.index);
     assert_true(state_digest(node_state(n)) == state_digest(node_state(g.nodes[1])));
-    assert_false(node_flush_wanted(n)); /* it is on disk already */
+    assert_false(node_checkpoint_wanted(n)); /* it is on disk already */
     assert_int_equal(raft_membership_committed(node_raft(n))->members_count, 1);
     node_free(n);
     rig_done(&g);
 }
 
-static void a_flush_that_is_not_of_this_log_is_refused(void **state)
+static void a_checkpoint_that_is_not_of_this_log_is_refused(void **state)
 {
     (void)state;
     struct rig g;
 
     rig_grow(&g, 1, 1);
     write_some(&g, 0, 10);
-    struct node_flush f = *node_flush_take(g.nodes[1]);
+    struct node_checkpoint f = *node_checkpoint_take(g.nodes[1]);
     struct node *n = born();
     assert_int_equal(restore(&g, n, &f, f.mark.at.index - 1),
                      -RD_ECORRUPT); /* the log is shorter */
@@ -117,7 +117,7 @@ static void a_command_of_a_later_version_is_not_skipped(void **state)
 
     rig_grow(&g, 1, 1);
     write_some(&g, 0, 10);
-    const struct node_flush f = *node_flush_take(g.nodes[1]);
+    const struct node_checkpoint f = *node_checkpoint_take(g.nodes[1]);
     raft_index known = f.mark.at.index + 1;
     write_some(&g, 10, 13);
     const struct rig_disk *disk = &g.disks[1];
@@ -134,41 +134,41 @@ static void a_command_of_a_later_version_is_not_skipped(void **state)
     rig_done(&g);
 }
 
-static void entries_that_the_own_log_lacks_are_not_flushed(void **state)
+static void entries_that_the_own_log_lacks_are_not_checkpointed(void **state)
 {
     (void)state;
     struct rig g;
 
     rig_grow(&g, 3, 3);
     rig_run(&g, 300);
-    (void)node_flush_take(g.nodes[1]);
-    node_flushed(g.nodes[1]);
+    (void)node_checkpoint_take(g.nodes[1]);
+    node_checkpointed(g.nodes[1]);
     g.disk_held[1] = true; /* the others commit without this node */
     rig_write(&g, 1, 1, "k", "v", 3000);
     rig_run(&g, 50);
     assert_int_equal(rig_answer(&g, 1)->code, 0);
-    assert_false(node_flush_wanted(g.nodes[1]));
+    assert_false(node_checkpoint_wanted(g.nodes[1]));
     g.disk_held[1] = false;
     rig_run(&g, 50);
-    assert_true(node_flush_wanted(g.nodes[1]));
-    const struct node_flush *f = node_flush_take(g.nodes[1]);
+    assert_true(node_checkpoint_wanted(g.nodes[1]));
+    const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
     assert_false(f->anew);
     assert_in_range(f->rows.count, 2, 3); /* the key, the request */
     rig_done(&g);
 }
 
-static void the_next_flush_has_what_a_failed_one_had(void **state)
+static void the_next_checkpoint_has_what_a_failed_one_had(void **state)
 {
     (void)state;
     struct rig g;
 
     rig_grow(&g, 1, 1);
     write_some(&g, 0, 5);
-    (void)node_flush_take(g.nodes[1]);
+    (void)node_checkpoint_take(g.nodes[1]);
     write_some(&g, 3, 8);
-    node_flush_failed(g.nodes[1]);
+    node_checkpoint_failed(g.nodes[1]);
     struct node *n = born();
-    const struct node_flush *f = node_flush_take(g.nodes[1]);
+    const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
     assert_true(f->anew);
     assert_int_equal(restore(&g, n, f, g.disks[1].entries_count),
                      0); /* each key once, with its current value */
@@ -180,11 +180,11 @@ static void the_next_flush_has_what_a_failed_one_had(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_with_a_flushed_state_replays_nothing),
-        cmocka_unit_test(a_flush_that_is_not_of_this_log_is_refused),
+        cmocka_unit_test(a_node_with_a_checkpointed_state_replays_nothing),
+        cmocka_unit_test(a_checkpoint_that_is_not_of_this_log_is_refused),
         cmocka_unit_test(a_command_of_a_later_version_is_not_skipped),
-        cmocka_unit_test(entries_that_the_own_log_lacks_are_not_flushed),
-        cmocka_unit_test(the_next_flush_has_what_a_failed_one_had),
+        cmocka_unit_test(entries_that_the_own_log_lacks_are_not_checkpointed),
+        cmocka_unit_test(the_next_checkpoint_has_what_a_failed_one_had),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

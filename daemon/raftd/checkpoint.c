@@ -1,5 +1,5 @@
-/* The state on disk. It is read at the start, flushed while the node runs, and flushed once more
- * at a clean stop. What it lacks is in the log. */
+/* The state on disk. It is read at the start. Checkpoints write it while the node runs, and once
+ * more at a clean stop. What it lacks is in the log. */
 #include <poll.h>
 
 #include "base/check.h"
@@ -9,12 +9,12 @@
 #include "state/stream.h"
 
 enum {
-    FLUSH_EVERY_MS = 1000,
-    FLUSH_AGAIN_MS = 60000,        /* after a flush that did not fit into the map */
-    FLUSH_SPACE_MS = 5000,         /* or that did not fit on the file system */
-    FLUSH_BYTES = 8 * 1024 * 1024, /* flush earlier when there are this many changes */
-    FLUSH_READERS_MS = 30000,      /* flush later while the rows are being read */
-    FLUSH_LAST_MS = 5000,          /* time of a clean stop for a flush under way */
+    CHECKPOINT_EVERY_MS = 1000,
+    CHECKPOINT_AGAIN_MS = 60000,        /* after a checkpoint that did not fit into the map */
+    CHECKPOINT_SPACE_MS = 5000,         /* or that did not fit on the file system */
+    CHECKPOINT_BYTES = 8 * 1024 * 1024, /* checkpoint earlier when there are this many changes */
+    CHECKPOINT_READERS_MS = 30000,      /* checkpoint later while the rows are being read */
+    CHECKPOINT_LAST_MS = 5000,          /* time of a clean stop for a checkpoint under way */
 };
 
 /* ---- Start ---- */
@@ -68,7 +68,7 @@ int server_state_restore(struct server *s)
     const struct node_mark mark = {s->mark.at, s->mark.revision, s->mark.digest, s->mark.installed};
 
     if (mark.at.index == 0) {
-        return s->info.base.index ? rebuild(s, "nothing was flushed to it") : 0;
+        return s->info.base.index ? rebuild(s, "it has no checkpoint") : 0;
     }
     if (!mark.installed && mark.at.index > s->info.last) {
         return refuse_short_log(s);
@@ -151,111 +151,113 @@ void server_set_source(struct server *s)
 
 static void rows_reserve(struct server *s, uint32_t count)
 {
-    if (count > s->flush_capacity) {
-        s->flush_capacity = count;
-        s->flush_rows = mem_realloc(s->flush_rows, count * sizeof *s->flush_rows);
+    if (count > s->checkpoint_capacity) {
+        s->checkpoint_capacity = count;
+        s->checkpoint_rows = mem_realloc(s->checkpoint_rows, count * sizeof *s->checkpoint_rows);
     }
 }
 
 static void submit(struct server *s)
 {
-    const struct node_flush *f = node_flush_take(s->node);
+    const struct node_checkpoint *f = node_checkpoint_take(s->node);
 
-    s->flush_snapshot = f->mark.installed ? f->mark.at.index : 0;
-    s->flush_format = f->level;
+    s->checkpoint_snapshot = f->mark.installed ? f->mark.at.index : 0;
+    s->checkpoint_format = f->level;
     rows_reserve(s, f->rows.count);
     for (uint32_t i = 0; i < f->rows.count; i++) {
         const struct state_row *row = &f->rows.rows[i];
-        s->flush_rows[i] = (struct store_row){.key = f->rows.bytes.data + row->key_at,
-                                              .key_size = row->key_size,
-                                              .value = f->rows.bytes.data + row->value_at,
-                                              .value_size = row->value_size,
-                                              .deleted = row->deleted};
+        s->checkpoint_rows[i] = (struct store_row){.key = f->rows.bytes.data + row->key_at,
+                                                   .key_size = row->key_size,
+                                                   .value = f->rows.bytes.data + row->value_at,
+                                                   .value_size = row->value_size,
+                                                   .deleted = row->deleted};
     }
-    const struct store_flush flush = {
+    const struct store_checkpoint checkpoint = {
         .format = f->level,
         .anew = f->anew,
-        .rows = s->flush_rows,
+        .rows = s->checkpoint_rows,
         .rows_count = f->rows.count,
         .mark = {f->mark.at, f->mark.revision, f->mark.digest, f->mark.installed}};
-    store_state_submit(s->store, &flush);
-    s->flush_at = s->now + FLUSH_EVERY_MS;
+    store_state_submit(s->store, &checkpoint);
+    s->checkpoint_at = s->now + CHECKPOINT_EVERY_MS;
 }
 
 static void note_format(struct server *s)
 {
-    if (s->flush_format > s->info.format) {
-        s->info.format = s->flush_format;
+    if (s->checkpoint_format > s->info.format) {
+        s->info.format = s->checkpoint_format;
         log_notice("raftd",
                    "the cluster is at level 2: a raftd without leases cannot use this data",
                    LOG_U64("format", s->info.format));
     }
 }
 
-void server_flush_take(struct server *s)
+void server_checkpoint_take(struct server *s)
 {
     int code;
 
     if (!store_state_completed(s->store, &code)) {
         return;
     }
-    s->flush_failed = code != 0;
+    s->checkpoint_failed = code != 0;
     if (code) {
-        node_flush_failed(s->node); /* store/ has logged the reason */
-        s->flush_at = s->now + (code == -RD_EDISK_FULL ? FLUSH_SPACE_MS : FLUSH_AGAIN_MS);
-        s->flush_failures++;
-        s->flush_wanted = 0;
+        node_checkpoint_failed(s->node); /* store/ has logged the reason */
+        s->checkpoint_at =
+            s->now + (code == -RD_EDISK_FULL ? CHECKPOINT_SPACE_MS : CHECKPOINT_AGAIN_MS);
+        s->checkpoint_failures++;
+        s->checkpoint_wanted = 0;
     } else {
-        node_flushed(s->node);
+        node_checkpointed(s->node);
         note_format(s);
     }
-    if (s->flush_snapshot && code == 0) {
+    if (s->checkpoint_snapshot && code == 0) {
         s->counts.snapshots_received++;
         log_notice("raftd", "installed a snapshot: the log begins after it",
-                   LOG_U64("index", s->flush_snapshot),
+                   LOG_U64("index", s->checkpoint_snapshot),
                    LOG_U64("revision", state_revision(node_state(s->node))));
     }
 }
 
-/* While rows are read, a flush needs twice the disk space. So it waits, but not for long, and
+/* While rows are read, a checkpoint needs twice the disk space. So it waits, but not for long, and
  * not if the log gets long. On a low disk it waits until the rows are read. */
 static bool waits_for_readers(const struct server *s)
 {
-    bool soon = s->now < s->flush_at + FLUSH_READERS_MS && !node_log_is_long(s->node);
+    bool soon = s->now < s->checkpoint_at + CHECKPOINT_READERS_MS && !node_log_is_long(s->node);
 
     return s->rows_readers > 0 && (soon || s->disk_low);
 }
 
-mono_ms server_flush_due(const struct server *s)
+mono_ms server_checkpoint_due(const struct server *s)
 {
-    bool much = node_flush_bytes(s->node) >= FLUSH_BYTES && !s->flush_failed;
+    bool much = node_checkpoint_bytes(s->node) >= CHECKPOINT_BYTES && !s->checkpoint_failed;
 
-    if (!node_flush_wanted(s->node)) {
+    if (!node_checkpoint_wanted(s->node)) {
         return UINT64_MAX;
     }
-    if (node_flush_is_urgent(s->node)) {
-        return s->flush_failed ? s->flush_at : s->now;
+    if (node_checkpoint_is_urgent(s->node)) {
+        return s->checkpoint_failed ? s->checkpoint_at : s->now;
     }
-    if (s->flush_wanted > node_flushed_to(s->node)) {
+    if (s->checkpoint_wanted > node_checkpointed_to(s->node)) {
         return s->now;
     }
     if (s->has_resumers) {
         return UINT64_MAX;
     }
     if (waits_for_readers(s)) { /* a reader that ends causes a turn */
-        return s->disk_low ? s->now + FLUSH_EVERY_MS : s->flush_at + FLUSH_READERS_MS;
+        return s->disk_low ? s->now + CHECKPOINT_EVERY_MS
+                           : s->checkpoint_at + CHECKPOINT_READERS_MS;
     }
-    return much ? s->now : s->flush_at;
+    return much ? s->now : s->checkpoint_at;
 }
 
-void server_flush_want(struct server *s, raft_index index)
+void server_checkpoint_want(struct server *s, raft_index index)
 {
-    s->flush_wanted = index > s->flush_wanted ? index : s->flush_wanted;
+    s->checkpoint_wanted = index > s->checkpoint_wanted ? index : s->checkpoint_wanted;
 }
 
-bool server_flush_turn(struct server *s)
+bool server_checkpoint_turn(struct server *s)
 {
-    bool is_due = server_flush_due(s) <= s->now;
+    bool is_due = server_checkpoint_due(s) <= s->now;
 
     if (is_due) {
         submit(s);
@@ -265,15 +267,15 @@ bool server_flush_turn(struct server *s)
 
 /* ---- A clean stop: nothing is left to replay, unless streams will resume (api.h) ---- */
 
-void server_flush_last(struct server *s)
+void server_checkpoint_last(struct server *s)
 {
     struct pollfd ready = {.fd = store_state_event_fd(s->store), .events = POLLIN};
 
     if (!store_state_is_idle(s->store)) {
-        (void)poll(&ready, 1, FLUSH_LAST_MS);
+        (void)poll(&ready, 1, CHECKPOINT_LAST_MS);
     }
-    server_flush_take(s);
-    if (store_state_is_idle(s->store) && server_flush_due(s) != UINT64_MAX) {
+    server_checkpoint_take(s);
+    if (store_state_is_idle(s->store) && server_checkpoint_due(s) != UINT64_MAX) {
         submit(s); /* store_close() waits for it */
     }
 }

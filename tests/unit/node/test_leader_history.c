@@ -5,28 +5,28 @@
 
 #include <cmocka.h>
 
-#include "node/chronicle.h"
+#include "node/leader_history.h"
 
 enum { T = 500, SELF = 3, EPOCH = 1000000 };
 
 static const struct uuid cluster = {{1}};
-static struct chronicle c;
-static struct chronicle_facts f;
+static struct leader_history c;
+static struct leader_history_facts f;
 
-static const struct chronicle_change *newest(void)
+static const struct leader_history_change *newest(void)
 {
-    return chronicle_get(&c, c.count - 1);
+    return leader_history_get(&c, c.count - 1);
 }
 
 /* A turn, `ms` after the last one. Returns the newest cause. */
-static enum chronicle_cause turn(mono_ms ms, raft_id leader, raft_term term)
+static enum leader_history_cause turn(mono_ms ms, raft_id leader, raft_term term)
 {
     f.now += ms;
     f.wall_ms += ms;
     f.leader = leader;
     f.term = term;
     f.heard = leader && leader != SELF ? f.now : f.heard;
-    chronicle_note(&c, &f);
+    leader_history_note(&c, &f);
     f.late_ms = 0;
     return newest()->cause;
 }
@@ -34,10 +34,10 @@ static enum chronicle_cause turn(mono_ms ms, raft_id leader, raft_term term)
 /* This leader has led term 5 for a while. */
 static void begin(raft_id leader)
 {
-    c = (struct chronicle){0};
-    f = (struct chronicle_facts){
+    c = (struct leader_history){0};
+    f = (struct leader_history_facts){
         .wall_ms = EPOCH, .timeout_ms = T, .self = SELF, .is_linked = true};
-    assert_int_equal(turn(1, 0, 5), CHRONICLE_STARTED);
+    assert_int_equal(turn(1, 0, 5), LEADER_HISTORY_STARTED);
     turn(9, leader, 5);
     turn(90, leader, 5);
 }
@@ -46,10 +46,10 @@ static void restart(void)
 {
     struct buf bytes = BUF_INIT;
 
-    chronicle_encode(&c, &cluster, &bytes);
+    leader_history_encode(&c, &cluster, &bytes);
     buf_put_str(&bytes, "old bytes");
-    c = (struct chronicle){0};
-    assert_true(chronicle_decode(&c, &cluster, bytes.data, bytes.size));
+    c = (struct leader_history){0};
+    assert_true(leader_history_decode(&c, &cluster, bytes.data, bytes.size));
     buf_done(&bytes);
 }
 
@@ -60,10 +60,10 @@ static void test_a_loss_counts_from_the_last_heartbeat(void **state)
         begin(1);
         f.is_linked = is_linked;
         turn(T, 0, 5);
-        assert_int_equal(turn(0, 0, 5), is_linked ? CHRONICLE_SILENT : CHRONICLE_LOST);
+        assert_int_equal(turn(0, 0, 5), is_linked ? LEADER_HISTORY_SILENT : LEADER_HISTORY_LOST);
         assert_int_equal(newest()->at_ms, EPOCH + 100);
         turn(50, 0, 6);
-        assert_int_equal(turn(50, 2, 6), CHRONICLE_ELECTED);
+        assert_int_equal(turn(50, 2, 6), LEADER_HISTORY_ELECTED);
         assert_int_equal(newest()->gap_ms, T + 100);
         assert_int_equal(newest()->previous, 1);
         assert_int_equal(c.count, 4);
@@ -76,22 +76,22 @@ static void test_only_the_offered_election_is_a_hand_over(void **state)
         raft_id from, leader;
         raft_term offered, term;
         enum peer_disk disk;
-        enum chronicle_cause cause;
+        enum leader_history_cause cause;
     } cases[] = {
-        {1, 2, 5, 6, PEER_DISK_OK, CHRONICLE_HANDED},
-        {SELF, 2, 5, 6, PEER_DISK_OK, CHRONICLE_HANDED_TO_STOP},
-        {1, 2, 5, 6, PEER_DISK_LOW, CHRONICLE_HANDED_LOW},
-        {1, 2, 5, 6, PEER_DISK_STALLED, CHRONICLE_HANDED_STALLED},
-        {1, 1, 5, 6, PEER_DISK_OK, CHRONICLE_NOT_HANDED},
-        {1, 4, 5, 6, PEER_DISK_OK, CHRONICLE_REPLACED},
-        {1, 2, 5, 7, PEER_DISK_OK, CHRONICLE_REPLACED},
-        {1, 2, 4, 6, PEER_DISK_OK, CHRONICLE_REPLACED},
+        {1, 2, 5, 6, PEER_DISK_OK, LEADER_HISTORY_HANDED},
+        {SELF, 2, 5, 6, PEER_DISK_OK, LEADER_HISTORY_HANDED_TO_STOP},
+        {1, 2, 5, 6, PEER_DISK_LOW, LEADER_HISTORY_HANDED_LOW},
+        {1, 2, 5, 6, PEER_DISK_STALLED, LEADER_HISTORY_HANDED_STALLED},
+        {1, 1, 5, 6, PEER_DISK_OK, LEADER_HISTORY_NOT_HANDED},
+        {1, 4, 5, 6, PEER_DISK_OK, LEADER_HISTORY_REPLACED},
+        {1, 2, 5, 7, PEER_DISK_OK, LEADER_HISTORY_REPLACED},
+        {1, 2, 4, 6, PEER_DISK_OK, LEADER_HISTORY_REPLACED},
     };
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         begin(cases[i].from);
-        f.offer = (struct chronicle_offer){.term = cases[i].offered, .to = 2};
+        f.offer = (struct leader_history_offer){.term = cases[i].offered, .to = 2};
         f.disk = cases[i].disk;
         f.is_stopping = true;
         turn(80, 0, 6);
@@ -105,17 +105,18 @@ static void test_a_slow_hand_over_and_a_leader_that_leaves(void **state)
 {
     (void)state;
     for (mono_ms late = 0; late <= 1; late++) {
-        mono_ms wait = CHRONICLE_LEAVE_MS - 1 + late;
+        mono_ms wait = LEADER_HISTORY_LEAVE_MS - 1 + late;
 
         begin(1);
-        f.offer = (struct chronicle_offer){.term = 5, .to = 2};
+        f.offer = (struct leader_history_offer){.term = 5, .to = 2};
         turn(1, 0, 6);
-        assert_int_equal(turn(T, 0, 6), CHRONICLE_ELECTING);
-        assert_int_equal(turn(T, 2, 6), CHRONICLE_HANDED);
-        assert_int_equal(chronicle_subject(&c, f.now + wait, 2), late ? 2 : 1);
-        assert_int_equal(chronicle_subject(&c, f.now + wait, 0), 2);
+        assert_int_equal(turn(T, 0, 6), LEADER_HISTORY_ELECTING);
+        assert_int_equal(turn(T, 2, 6), LEADER_HISTORY_HANDED);
+        assert_int_equal(leader_history_subject(&c, f.now + wait, 2), late ? 2 : 1);
+        assert_int_equal(leader_history_subject(&c, f.now + wait, 0), 2);
         f.is_linked = false;
-        assert_int_equal(turn(wait, 2, 6), late ? CHRONICLE_HANDED : CHRONICLE_HANDED_AND_LEFT);
+        assert_int_equal(turn(wait, 2, 6),
+                         late ? LEADER_HISTORY_HANDED : LEADER_HISTORY_HANDED_AND_LEFT);
     }
 }
 
@@ -125,13 +126,13 @@ static void test_a_leader_is_cut_off(void **state)
     for (int has_voted = 0; has_voted <= 1; has_voted++) {
         begin(SELF);
         f.has_expired = true;
-        assert_int_equal(turn(10, 0, 5), CHRONICLE_EXPIRED);
+        assert_int_equal(turn(10, 0, 5), LEADER_HISTORY_EXPIRED);
         f.lacks_quorum = true;
         turn(10, 0, 5);
-        assert_int_equal(turn(10, 0, 5), CHRONICLE_NO_QUORUM);
+        assert_int_equal(turn(10, 0, 5), LEADER_HISTORY_NO_QUORUM);
         assert_int_equal(c.count, 4);
         f.has_voted = has_voted;
-        assert_int_equal(turn(10, 1, 6), has_voted ? CHRONICLE_ELECTED : CHRONICLE_FOUND);
+        assert_int_equal(turn(10, 1, 6), has_voted ? LEADER_HISTORY_ELECTED : LEADER_HISTORY_FOUND);
     }
 }
 
@@ -146,13 +147,13 @@ static void test_a_pause_does_not_blame_the_leader(void **state)
     begin(1);
     f.late_ms = T / 2 + 1;
     f.lacks_quorum = true;
-    assert_int_equal(turn(T + f.late_ms, 0, 5), CHRONICLE_PAUSED);
+    assert_int_equal(turn(T + f.late_ms, 0, 5), LEADER_HISTORY_PAUSED);
     assert_int_equal(newest()->at_ms, EPOCH + 100);
-    assert_int_equal(turn(10, 1, 5), CHRONICLE_RESUMED);
-    assert_true(newest()->gap_ms == CHRONICLE_NO_GAP);
+    assert_int_equal(turn(10, 1, 5), LEADER_HISTORY_RESUMED);
+    assert_true(newest()->gap_ms == LEADER_HISTORY_NO_GAP);
     f.is_removed = true;
     turn(T, 0, 5);
-    assert_int_equal(turn(T, 0, 5), CHRONICLE_REMOVED);
+    assert_int_equal(turn(T, 0, 5), LEADER_HISTORY_REMOVED);
     assert_int_equal(c.count, 5);
 }
 
@@ -160,17 +161,17 @@ static void test_restarts(void **state)
 {
     (void)state;
     begin(1);
-    chronicle_stop(&c, f.wall_ms);
+    leader_history_stop(&c, f.wall_ms);
     restart();
     f.lacks_quorum = true;
-    assert_int_equal(turn(T, 0, 5), CHRONICLE_STARTED);
-    assert_int_equal(turn(3 * T - 1, 0, 5), CHRONICLE_STARTED);
-    assert_int_equal(turn(1, 0, 5), CHRONICLE_NO_QUORUM);
+    assert_int_equal(turn(T, 0, 5), LEADER_HISTORY_STARTED);
+    assert_int_equal(turn(3 * T - 1, 0, 5), LEADER_HISTORY_STARTED);
+    assert_int_equal(turn(1, 0, 5), LEADER_HISTORY_NO_QUORUM);
     restart();
-    assert_int_equal(turn(T, 0, 5), CHRONICLE_STARTED_UNCLEAN);
-    assert_int_equal(turn(1, 2, 6), CHRONICLE_FOUND);
+    assert_int_equal(turn(T, 0, 5), LEADER_HISTORY_STARTED_UNCLEAN);
+    assert_int_equal(turn(1, 2, 6), LEADER_HISTORY_FOUND);
     assert_int_equal(newest()->previous, 1);
-    assert_true(newest()->gap_ms == CHRONICLE_NO_GAP);
+    assert_true(newest()->gap_ms == LEADER_HISTORY_NO_GAP);
 }
 
 static void test_the_newest_changes_are_kept(void **state)
@@ -181,9 +182,9 @@ static void test_the_newest_changes_are_kept(void **state)
         turn(1, 1, term);
     }
     restart();
-    assert_int_equal(c.count, CHRONICLE_MAX);
+    assert_int_equal(c.count, LEADER_HISTORY_MAX);
     for (uint32_t i = 0; i < c.count; i++) {
-        assert_int_equal(chronicle_get(&c, i)->term, 1000 - CHRONICLE_MAX + i);
+        assert_int_equal(leader_history_get(&c, i)->term, 1000 - LEADER_HISTORY_MAX + i);
     }
 }
 
@@ -194,16 +195,16 @@ static void test_wrong_bytes_are_refused(void **state)
 
     (void)state;
     begin(1);
-    chronicle_encode(&c, &cluster, &bytes);
-    c.ring[1].cause = CHRONICLE_CAUSES;
-    chronicle_encode(&c, &cluster, &later);
-    c = (struct chronicle){0};
-    assert_false(chronicle_decode(&c, &cluster, later.data, later.size));
-    assert_false(chronicle_decode(&c, &(struct uuid){{2}}, bytes.data, bytes.size));
+    leader_history_encode(&c, &cluster, &bytes);
+    c.ring[1].cause = LEADER_HISTORY_CAUSES;
+    leader_history_encode(&c, &cluster, &later);
+    c = (struct leader_history){0};
+    assert_false(leader_history_decode(&c, &cluster, later.data, later.size));
+    assert_false(leader_history_decode(&c, &(struct uuid){{2}}, bytes.data, bytes.size));
     for (size_t i = 0; i < bytes.size; i++) {
-        assert_false(chronicle_decode(&c, &cluster, bytes.data, i));
+        assert_false(leader_history_decode(&c, &cluster, bytes.data, i));
         bytes.data[i] ^= 2;
-        assert_false(chronicle_decode(&c, &cluster, bytes.data, bytes.size));
+        assert_false(leader_history_decode(&c, &cluster, bytes.data, bytes.size));
         bytes.data[i] ^= 2;
     }
     assert_int_equal(c.count, 0);
@@ -214,12 +215,13 @@ static void test_wrong_bytes_are_refused(void **state)
 static void test_each_cause_has_words(void **state)
 {
     (void)state;
-    for (struct chronicle_change change = {0}; change.cause < CHRONICLE_CAUSES; change.cause++) {
+    for (struct leader_history_change change = {0}; change.cause < LEADER_HISTORY_CAUSES;
+         change.cause++) {
         struct buf reason = BUF_INIT;
 
-        chronicle_put_reason(&change, &reason);
+        leader_history_put_reason(&change, &reason);
         assert_in_range(reason.size, 1, 45);
-        assert_non_null(chronicle_word(&change));
+        assert_non_null(leader_history_word(&change));
         buf_done(&reason);
     }
 }

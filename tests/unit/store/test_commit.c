@@ -1,4 +1,4 @@
-/* Tests of routes.h, through store.h: the route of each batch, and what a crash leaves. */
+/* Tests of commit.h, through store.h: the way of each batch, and what a crash leaves. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -42,7 +42,7 @@ static void a_batch_is_durable_without_a_commit(void **state)
     rig_start();
     uint64_t bytes = store_log_bytes(rig.store);
     write_by_journal(3, 100);
-    assert_false(rig.routes->is_committing);
+    assert_false(rig.committer->is_committing);
     assert_int_equal(store_log_bytes(rig.store), bytes + 3 * (STORE_ENTRY_HEADER_SIZE + 100));
     assert_survives_a_crash();
 }
@@ -55,7 +55,7 @@ static void the_timer_makes_a_tail_due(void **state)
     write_by_journal(1, 10);
     rig_pass(STORE_TAIL_MS - 1);
     write_by_journal(1, 10);
-    assert_false(rig.routes->is_committing);
+    assert_false(rig.committer->is_committing);
     assert_int_equal(poll(&event, 1, 60000), 1);
     rig_pass(1);
     assert_int_equal(rig_end_commit(), 0);
@@ -68,9 +68,9 @@ static void a_large_tail_is_due(void **state)
     rig.journal_bytes = 4 << 20;
     rig_start();
     write_by_journal(4, QUARTER);
-    assert_false(rig.routes->is_committing);
+    assert_false(rig.committer->is_committing);
     write_by_journal(1, QUARTER);
-    assert_true(rig.routes->is_committing);
+    assert_true(rig.committer->is_committing);
 }
 
 static void a_commit_leaves_the_batch_in_flight_to_the_journal(void **state)
@@ -80,7 +80,7 @@ static void a_commit_leaves_the_batch_in_flight_to_the_journal(void **state)
     write_by_journal(1, 10);
     rig_submit(rig_entry(10));
     rig_commit_tail();
-    rig_end_flush();
+    rig_end_sync();
     assert_survives_a_crash();
 }
 
@@ -150,7 +150,7 @@ static void assert_stalls(void)
     assert_int_equal(stats.outstanding_ms, 0);
 }
 
-static void a_hanging_flush_is_a_stall(void **state)
+static void a_hanging_sync_is_a_stall(void **state)
 {
     (void)state;
     rig_start();
@@ -176,7 +176,7 @@ static void pages_are_free_only_after_their_commit(void **state)
     rig_start();
     write_by_journal(4, QUARTER);
     rig_submit(rig_entry(10));
-    assert_int_equal(rig.routes->route, STORE_DIRECT_WAITS);
+    assert_int_equal(rig.committer->way, STORE_DIRECT_WAITS);
     rig_crash();
     forget_entry();
     rig_start();
@@ -243,10 +243,10 @@ static uint64_t write_until_direct(void)
 
     for (uint64_t bytes = 0;; bytes += PAYLOAD) {
         rig_submit(rig_entry(PAYLOAD));
-        if (rig.routes->route != STORE_BY_JOURNAL) {
+        if (rig.committer->way != STORE_BY_JOURNAL) {
             return bytes;
         }
-        rig_end_flush();
+        rig_end_sync();
     }
 }
 
@@ -310,7 +310,7 @@ static void move_lmdb_at_random(void)
     if (one_in(15)) {
         rig_pass(STORE_TAIL_MS);
     }
-    if (one_in(8) && rig.routes->is_committing) {
+    if (one_in(8) && rig.committer->is_committing) {
         assert_int_equal(rig_end_commit(), 0);
     }
 }
@@ -348,7 +348,7 @@ int main(void)
         WITH_RIG(a_batch_wraps_around_the_end_of_the_file),
         WITH_RIG(a_trim_that_empties_the_tail_keeps_its_cut),
         WITH_RIG(loads_cross_lmdb_and_both_tails),
-        WITH_RIG(a_hanging_flush_is_a_stall),
+        WITH_RIG(a_hanging_sync_is_a_stall),
         WITH_RIG(a_batch_above_a_quarter_is_direct),
         WITH_RIG(pages_are_free_only_after_their_commit),
         WITH_RIG(a_snapshot_is_direct),

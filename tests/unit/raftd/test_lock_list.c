@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "raftd/census.h"
+#include "raftd/lock_list.h"
 #include "state/txn.h"
 
 static struct state *s;
@@ -65,10 +65,11 @@ static void put(const char *name, uint64_t lease, const char *value)
 }
 
 /* With ' for ". */
-static const char *census(enum census_access access)
+static const char *lock_list(enum lock_list_access access)
 {
     json.size = 0;
-    assert_true(census_put(&json, s, access) <= 3 * (CENSUS_STEPS_MAX + 2 * CENSUS_ROWS_MAX));
+    assert_true(lock_list_put(&json, s, access) <=
+                3 * (LOCK_LIST_STEPS_MAX + 2 * LOCK_LIST_ROWS_MAX));
     for (size_t i = 0; i < json.size; i++) {
         json.data[i] = json.data[i] == '"' ? '\'' : json.data[i];
     }
@@ -81,16 +82,16 @@ static void test_each_access(void **state)
     put("db/", 0xb0, "first");
     put("db/", 0xa, "second");
     assert_string_equal(
-        census(CENSUS_ALL),
+        lock_list(LOCK_LIST_ALL),
         "'locks':[{'name':'db','value':'first','fence':2,'lease':'b0','ttl_ms':9000,"
         "'waiting':1}],'locks_count':1,'locks_partial':false,'leases':["
         "{'lease':'a','ttl_ms':9000,'keys':1},{'lease':'b0','ttl_ms':9000,'keys':1}],"
         "'leases_count':2");
     assert_string_equal(
-        census(CENSUS_LOCKS),
+        lock_list(LOCK_LIST_LOCKS),
         "'locks':[{'name':'db','value':'first','fence':2,'ttl_ms':9000,'waiting':1}],"
         "'locks_count':1,'locks_partial':false,'leases':null,'leases_count':2");
-    assert_string_equal(census(CENSUS_NOTHING),
+    assert_string_equal(lock_list(LOCK_LIST_NOTHING),
                         "'locks':null,'locks_count':null,"
                         "'locks_partial':false,'leases':null,'leases_count':2");
 }
@@ -106,8 +107,8 @@ static void test_other_keys_are_never_shown(void **state)
     put("a", 0xa, "secret");
     put("db/b/", 0xa, "inner");
     put("db/", 0xa, "outer");
-    assert_null(strstr(census(CENSUS_ALL), "secret"));
-    assert_non_null(strstr(census(CENSUS_LOCKS),
+    assert_null(strstr(lock_list(LOCK_LIST_ALL), "secret"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
                            "[{'name':'db','value':'outer','fence':9,'ttl_ms':9000,'waiting':0},"
                            "{'name':'db/b','value':'inner'"));
 }
@@ -117,12 +118,12 @@ static void test_a_value_is_cut_between_characters(void **state)
     char value[200];
 
     (void)state;
-    (void)snprintf(value, sizeof value, "%*s\xe2\x82\xac", CENSUS_VALUE_MAX - 2, "end");
+    (void)snprintf(value, sizeof value, "%*s\xe2\x82\xac", LOCK_LIST_VALUE_MAX - 2, "end");
     put("db/", 1, value);
-    assert_non_null(strstr(census(CENSUS_LOCKS), " end','fence'"));
-    assert_non_null(strstr(census(CENSUS_LOCKS), "'value_cut':true"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), " end','fence'"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'value_cut':true"));
     put("db/", 1, value + 1);
-    assert_null(strstr(census(CENSUS_LOCKS), "value_cut"));
+    assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "value_cut"));
 }
 
 static void test_100000_leases(void **state)
@@ -134,11 +135,11 @@ static void test_100000_leases(void **state)
         (void)snprintf(name, sizeof name, "%u/", lease % 2 * lease);
         put(name, lease, "v");
     }
-    assert_non_null(strstr(census(CENSUS_ALL), "'locks_partial':true"));
-    assert_non_null(strstr(census(CENSUS_LOCKS),
+    assert_non_null(strstr(lock_list(LOCK_LIST_ALL), "'locks_partial':true"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
                            "[{'name':'0','value':null,'fence':null,"
                            "'ttl_ms':null,'waiting':null},{'name':'1','value':'v'"));
-    assert_true(json.size < CENSUS_BYTES_MAX);
+    assert_true(json.size < LOCK_LIST_BYTES_MAX);
 }
 
 static void test_one_lease_with_many_long_names(void **state)
@@ -146,16 +147,16 @@ static void test_one_lease_with_many_long_names(void **state)
     char name[STATE_KEY_MAX];
 
     (void)state;
-    for (unsigned i = 0; i <= CENSUS_KEYS_MAX; i++) {
+    for (unsigned i = 0; i <= LOCK_LIST_KEYS_MAX; i++) {
         (void)snprintf(name, sizeof name, "z%400u/", i);
         put(name, 1, "");
     }
     put("db/", 2, "v");
     assert_non_null(
-        strstr(census(CENSUS_ALL),
+        strstr(lock_list(LOCK_LIST_ALL),
                "'locks_partial':true,'leases':[{'lease':'1','ttl_ms':9000,'keys':null}"));
-    assert_non_null(strstr(census(CENSUS_LOCKS), "[{'name':'db','value':'v'"));
-    assert_true(json.size < CENSUS_BYTES_MAX + 1000);
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "[{'name':'db','value':'v'"));
+    assert_true(json.size < LOCK_LIST_BYTES_MAX + 1000);
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-#include "store/routes.h"
+#include "store/commit.h"
 
 #include <errno.h>
 #include <sys/epoll.h>
@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "store/stats.h"
 
-static bool has_journal(const struct store_routes *r)
+static bool has_journal(const struct store_committer *r)
 {
     return r->identity.format == STORE_FORMAT_JOURNAL;
 }
@@ -18,14 +18,14 @@ static bool has_journal(const struct store_routes *r)
 /* ---- Commits to LMDB ---- */
 
 /* 0 stops it. In each case it is no longer readable. */
-static void set_timer(const struct store_routes *r, long ms)
+static void set_timer(const struct store_committer *r, long ms)
 {
     const struct itimerspec time = {.it_value = {ms / 1000, ms % 1000 * 1000000}};
 
     rd_assert(timerfd_settime(r->timer_fd, 0, &time, NULL) == 0);
 }
 
-static void commit_tail(struct store_routes *r, struct store_commit commit)
+static void commit_tail(struct store_committer *r, struct store_commit commit)
 {
     r->writing = r->gathering;
     r->gathering = (struct store_backlog){0};
@@ -38,7 +38,7 @@ static void commit_tail(struct store_routes *r, struct store_commit commit)
 }
 
 /* Acknowledged entries that do not fit into LMDB would prevent the next start. */
-static bool fits_lmdb(const struct store_routes *r)
+static bool fits_lmdb(const struct store_committer *r)
 {
     uint64_t need =
         r->writing.need + r->gathering.need + r->need + (uint64_t)2 * STORE_RESERVE_COMMIT;
@@ -48,18 +48,18 @@ static bool fits_lmdb(const struct store_routes *r)
 
 /* The number of a direct batch is never in the journal. So the replay of an older data.mdb stops
  * there, and leaves no hole. If space is short, the tail goes first, because its trims free pages. */
-static void commit_direct(struct store_routes *r)
+static void commit_direct(struct store_committer *r)
 {
     if (r->gathering.tail.has_changes && !fits_lmdb(r)) {
         commit_tail(r, (struct store_commit){0});
         return;
     }
     r->next.number++;
-    r->route = STORE_DIRECT;
+    r->way = STORE_DIRECT;
     commit_tail(r, (struct store_commit){.batch = r->batch});
 }
 
-static void commit_if_due(struct store_routes *r)
+static void commit_if_due(struct store_committer *r)
 {
     if (r->due && mono_now_ms() >= r->due) {
         r->due = 0;
@@ -68,7 +68,7 @@ static void commit_if_due(struct store_routes *r)
     if (r->is_committing || r->failure) {
         return;
     }
-    if (r->route == STORE_DIRECT_WAITS) {
+    if (r->way == STORE_DIRECT_WAITS) {
         commit_direct(r);
     } else if (r->due == 0 || r->gathering.tail.bytes >= STORE_TAIL_BYTES ||
                r->gathering.pages > r->next.pages / 2) {
@@ -79,16 +79,16 @@ static void commit_if_due(struct store_routes *r)
 /* ---- Batches ---- */
 
 /* On the journal thread. The loop thread changes `next` only when no batch is here. A batch that
- * only trims is flushed like any other, because the node judges its disk by the time of each. */
-static int flush(void *routes, const void *batch)
+ * only trims is synced like any other, because the node judges its disk by the time of each. */
+static int sync_journal(void *committer, const void *batch)
 {
-    struct store_routes *r = routes;
+    struct store_committer *r = committer;
 
     store_journal_write(&r->journal, &r->next, batch);
     return 0;
 }
 
-static bool fits_journal(const struct store_routes *r)
+static bool fits_journal(const struct store_committer *r)
 {
     uint32_t free_pages = r->next.pages - r->writing.pages - r->gathering.pages;
 
@@ -96,14 +96,14 @@ static bool fits_journal(const struct store_routes *r)
 }
 
 /* A replay has no trims, so the log has to be whole without this one. */
-static bool needs_its_base(const struct store_routes *r, const struct store_batch *batch)
+static bool needs_its_base(const struct store_committer *r, const struct store_batch *batch)
 {
     return batch->base && (batch->reset || batch->base->index > r->shape.last ||
                            batch->first == batch->base->index + 1);
 }
 
 /* A batch that breaks a promise of this node must never reach the disk. */
-static void advance(struct store_routes *r, const struct store_batch *batch)
+static void advance(struct store_committer *r, const struct store_batch *batch)
 {
     const char *broken_promise = store_shape_advance(&r->shape, batch);
 
@@ -114,13 +114,13 @@ static void advance(struct store_routes *r, const struct store_batch *batch)
     rd_assert(!broken_promise);
 }
 
-void store_routes_submit(struct store_routes *r, const struct store_batch *batch)
+void store_committer_submit(struct store_committer *r, const struct store_batch *batch)
 {
     struct store_need need = {0};
     bool is_direct = needs_its_base(r, batch);
 
     rd_assert(batch->seq != 0);
-    rd_assert(r->route == STORE_NO_BATCH);
+    rd_assert(r->way == STORE_NO_BATCH);
     advance(r, batch);
     store_writer_need(batch, &need);
     r->batch = *batch;
@@ -128,26 +128,26 @@ void store_routes_submit(struct store_routes *r, const struct store_batch *batch
     r->need = need.bytes + need.pages_bytes;
     r->submitted = mono_now_ms();
     if (is_direct || !fits_journal(r) || !fits_lmdb(r)) {
-        r->route = STORE_DIRECT_WAITS;
+        r->way = STORE_DIRECT_WAITS;
         commit_if_due(r);
     } else {
-        r->route = STORE_BY_JOURNAL;
-        store_worker_submit(&r->flusher, &r->batch);
+        r->way = STORE_BY_JOURNAL;
+        store_worker_submit(&r->syncer, &r->batch);
     }
 }
 
-static void complete(struct store_routes *r, uint64_t took_us, struct store_result *out)
+static void complete(struct store_committer *r, uint64_t took_us, struct store_result *out)
 {
     *out = (struct store_result){r->batch.seq, r->batch.entries_count, took_us};
-    r->route = STORE_NO_BATCH;
+    r->way = STORE_NO_BATCH;
 }
 
-static void take_flushed(struct store_routes *r, struct store_result *out)
+static void take_synced(struct store_committer *r, struct store_result *out)
 {
     uint64_t took_us;
     int code;
 
-    if (!store_worker_take(&r->flusher, &code, &took_us)) {
+    if (!store_worker_take(&r->syncer, &code, &took_us)) {
         return;
     }
     if (!r->gathering.tail.has_changes) {
@@ -163,7 +163,7 @@ static void take_flushed(struct store_routes *r, struct store_result *out)
 }
 
 /* The pages of the journal are free only now. */
-static void take_committed(struct store_routes *r, struct store_result *out)
+static void take_committed(struct store_committer *r, struct store_result *out)
 {
     uint64_t took_us;
 
@@ -176,56 +176,56 @@ static void take_committed(struct store_routes *r, struct store_result *out)
     }
     store_tail_done(&r->writing.tail);
     r->writing = (struct store_backlog){0};
-    if (r->route == STORE_DIRECT) {
+    if (r->way == STORE_DIRECT) {
         complete(r, took_us, out);
     }
 }
 
-int store_routes_take(struct store_routes *r, struct store_result *out)
+int store_committer_take(struct store_committer *r, struct store_result *out)
 {
     *out = (struct store_result){0};
-    take_flushed(r, out);
+    take_synced(r, out);
     take_committed(r, out);
     commit_if_due(r);
     return r->failure;
 }
 
-uint64_t store_routes_outstanding_ms(struct store_routes *r)
+uint64_t store_committer_outstanding_ms(struct store_committer *r)
 {
-    struct store_worker *worker = r->route == STORE_BY_JOURNAL ? &r->flusher : &r->writer.worker;
+    struct store_worker *worker = r->way == STORE_BY_JOURNAL ? &r->syncer : &r->writer.worker;
 
-    return store_outstanding_ms(r->route != STORE_NO_BATCH && store_worker_is_busy(worker),
+    return store_outstanding_ms(r->way != STORE_NO_BATCH && store_worker_is_busy(worker),
                                 r->submitted, mono_now_ms());
 }
 
 /* ---- Reading ---- */
 
-raft_index store_routes_first(const struct store_routes *r)
+raft_index store_committer_first(const struct store_committer *r)
 {
     raft_index first = r->writing.tail.first ? r->writing.tail.first : UINT64_MAX;
 
     return store_tail_decides(&r->gathering.tail, first) ? r->gathering.tail.first : first;
 }
 
-const struct raft_entry *store_routes_entry(const struct store_routes *r, raft_index index)
+const struct raft_entry *store_committer_entry(const struct store_committer *r, raft_index index)
 {
     bool is_newest = store_tail_decides(&r->gathering.tail, index);
 
     return store_tail_entry(is_newest ? &r->gathering.tail : &r->writing.tail, index);
 }
 
-uint64_t store_routes_bytes(const struct store_routes *r)
+uint64_t store_committer_bytes(const struct store_committer *r)
 {
     return r->gathering.tail.bytes + r->writing.tail.bytes;
 }
 
 /* ---- Life ---- */
 
-static int open_events(struct store_routes *r)
+static int open_events(struct store_committer *r)
 {
     r->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     r->event_fd = r->timer_fd < 0 ? -1 : epoll_create1(EPOLL_CLOEXEC);
-    const int fds[] = {r->timer_fd, r->flusher.event_fd, r->writer.worker.event_fd};
+    const int fds[] = {r->timer_fd, r->syncer.event_fd, r->writer.worker.event_fd};
 
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) {
         if (r->event_fd < 0 || epoll_ctl(r->event_fd, EPOLL_CTL_ADD, fds[i],
@@ -236,20 +236,20 @@ static int open_events(struct store_routes *r)
     return 0;
 }
 
-int store_routes_init(struct store_routes *r, const struct store_files *files,
-                      const struct store_contents *c)
+int store_committer_init(struct store_committer *r, const struct store_files *files,
+                         const struct store_contents *c)
 {
-    *r = (struct store_routes){.identity = c->identity,
-                               .is_sound = files->replay.is_sound,
-                               .shape = {c->hard, c->base.index, c->last},
-                               .next = files->replay.position,
-                               .due = UINT64_MAX};
+    *r = (struct store_committer){.identity = c->identity,
+                                  .is_sound = files->replay.is_sound,
+                                  .shape = {c->hard, c->base.index, c->last},
+                                  .next = files->replay.position,
+                                  .due = UINT64_MAX};
     r->identity.format = STORE_FORMAT_MIN;
     int code = store_writer_init(&r->writer, &files->log, files->dbi);
     if (code) {
         return code;
     }
-    code = store_worker_init(&r->flusher, "raftd-journal", files->log.path, flush, NULL, r);
+    code = store_worker_init(&r->syncer, "raftd-journal", files->log.path, sync_journal, NULL, r);
     if (code) {
         store_worker_done(&r->writer.worker);
         return code;
@@ -257,18 +257,18 @@ int store_routes_init(struct store_routes *r, const struct store_files *files,
     store_journal_init(&r->journal, &files->dir, &c->identity.store);
     code = open_events(r);
     if (code) {
-        store_routes_done(r);
+        store_committer_done(r);
     }
     return code;
 }
 
-int store_routes_write_now(struct store_routes *r, const struct store_batch *batch)
+int store_committer_write_now(struct store_committer *r, const struct store_batch *batch)
 {
     advance(r, batch);
     return store_writer_now(&r->writer, &(struct store_commit){.batch = *batch});
 }
 
-int store_routes_open_journal(struct store_routes *r, const struct store_dir *dir)
+int store_committer_open_journal(struct store_committer *r, const struct store_dir *dir)
 {
     struct store_commit commit = {.identity = r->identity, .position = r->next};
 
@@ -288,22 +288,22 @@ int store_routes_open_journal(struct store_routes *r, const struct store_dir *di
     return code;
 }
 
-int store_routes_start(struct store_routes *r)
+int store_committer_start(struct store_committer *r)
 {
     int code = store_worker_start(&r->writer.worker);
 
-    return code ? code : store_worker_start(&r->flusher);
+    return code ? code : store_worker_start(&r->syncer);
 }
 
 /* A batch that waits for space is dropped. If a tail cannot be written, the journal stays needed. */
-static void finish(struct store_routes *r)
+static void finish(struct store_committer *r)
 {
     struct store_result ignored;
 
-    store_worker_finish(&r->flusher);
+    store_worker_finish(&r->syncer);
     do {
         store_worker_finish(&r->writer.worker);
-        (void)store_routes_take(r, &ignored);
+        (void)store_committer_take(r, &ignored);
     } while (r->is_committing);
     if (has_journal(r) && !r->writing.tail.has_changes && r->failure != -RD_EMAP_FULL) {
         r->identity.format = STORE_FORMAT_MIN;
@@ -311,12 +311,12 @@ static void finish(struct store_routes *r)
     }
 }
 
-void store_routes_done(struct store_routes *r)
+void store_committer_done(struct store_committer *r)
 {
     if (r->writer.worker.started) {
         finish(r);
     }
-    store_worker_done(&r->flusher);
+    store_worker_done(&r->syncer);
     store_worker_done(&r->writer.worker);
     store_tail_done(&r->writing.tail);
     store_tail_done(&r->gathering.tail);
