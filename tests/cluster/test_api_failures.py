@@ -9,7 +9,7 @@ from gateway import Client, Stream, b64, failure, named, watching
 from harness import BUILD, CALM, RAFTD, SLOWDOWN, WITH_PARENT, wait_until
 from test_api import contestant, grant, is_cut, stored, until_metric
 from test_http_limits import metrics
-from test_upgrade import _old, change_to, each_version  # noqa: F401 (a fixture)
+from test_upgrade import _old, change_to, first_version  # noqa: F401 (a fixture)
 
 TIMED_OUT = (503, "request timed out")
 
@@ -129,7 +129,7 @@ def test_connections_wait_in_an_inherited_socket(make_cluster):
             node.stop()
 
 
-@each_version
+@first_version
 @pytest.mark.parametrize("leads", [1, 2], ids=["new-leader", "old-leader"])
 def test_not_capable_beside_an_old_member(make_cluster, old, leads):
     cluster = make_cluster(2, options={"http.listen": ""})

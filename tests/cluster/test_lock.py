@@ -15,7 +15,7 @@ from harness import CALM, RAFTCTL, Conversation, as_nobody, wait_until
 from proxy import behind_proxies, isolated
 from test_exec import STUBBORN
 from test_exec import run as run_exec
-from test_upgrade import _old, each_version, make_old  # noqa: F401 (a fixture)
+from test_upgrade import _old, first_version, make_old  # noqa: F401 (a fixture)
 
 LONG = ("--ttl", "1h", "--grace", "1h")  # no renewal, expiry or grace time helps a test to pass
 ONCE = ("--wait-timeout", "0")
@@ -204,7 +204,7 @@ def test_locks_need_rights(node):
         assert done.returncode == status and b"permission_denied" in done.stdout, done
 
 
-@each_version
+@first_version
 def test_a_released_raftd_does_not_take_the_fence_for_a_term(make_cluster, old):
     cluster = make_cluster(1, options=CALM)
     make_old(cluster, old)

@@ -10,7 +10,7 @@ from inject import Attached
 from test_access import request
 from test_quick_hand_over import leader_of
 from test_recovery import needs_strace
-from test_upgrade import _old, each_version, make_old  # noqa: F401
+from test_upgrade import _old, first_version, make_old  # noqa: F401
 from viewing import changes, contend, viewers
 
 FILE = "log/leaders"
@@ -124,7 +124,7 @@ def test_the_history_of_another_cluster_is_not_shown(alone):
     assert causes(alone) == ["started", "election"]
 
 
-@each_version
+@first_version
 def test_an_earlier_version_ignores_the_file(alone, old):
     alone.stop()
     make_old([alone], old)

@@ -1,7 +1,7 @@
 """Clusters of two versions: an earlier raftd of tests/upgrade/versions and this one work together.
 
-Each test runs with every version, built from the history of the repository. An upgrade restarts one node after
-the other under load, and a downgrade does the same. No request may fail, and no write may be lost.
+The releases are built from the history of the repository. An upgrade restarts one node after the other under
+load, and a downgrade does the same. No request may fail, and no write may be lost.
 """
 import contextlib
 import subprocess
@@ -24,6 +24,7 @@ PROTOCOL = 4  # the highest that this raftd speaks
 
 
 class Version(NamedTuple):
+    name: str
     commit: str
     protocol: int
 
@@ -31,7 +32,7 @@ class Version(NamedTuple):
 def versions():
     lines = (ROOT / "tests/upgrade/versions").read_text().splitlines()
     words = [line.split() for line in lines if line and not line.startswith("#")]
-    return [Version(commit, int(protocol)) for commit, protocol in words]
+    return [Version(name, commit, int(protocol)) for name, commit, protocol in words]
 
 
 VERSIONS = versions()
@@ -41,7 +42,7 @@ PROTOCOLS = {v.commit: v.protocol for v in VERSIONS}
 @pytest.fixture(name="old")
 def _old(request):
     """The build directory of a version."""
-    done = subprocess.run([ROOT / "tests/upgrade/build", request.param.commit], capture_output=True, text=True,
+    done = subprocess.run([ROOT / "tests/upgrade/build", request.param.name], capture_output=True, text=True,
                           check=False)
     if done.returncode == 77:
         pytest.skip(done.stdout.strip())
@@ -51,7 +52,15 @@ def _old(request):
     return build
 
 
-each_version = pytest.mark.parametrize("old", VERSIONS, indirect=True, ids=lambda v: v.commit[:7])
+def with_each(chosen):
+    """Runs a test once with each of these versions as `old`."""
+    return pytest.mark.parametrize("old", [pytest.param(v, id=v.name, marks=pytest.mark.upgrade) for v in chosen],
+                                   indirect=True)
+
+
+each_version = with_each(VERSIONS)
+first_version = with_each(VERSIONS[:1])  # 0.1.0 has no leases, no journal, and no comments behind values
+later_versions = with_each(VERSIONS[1:])
 
 
 def make_old(nodes, old):
@@ -107,7 +116,40 @@ def up_and_down(cluster, old):
 
 @each_version
 def test_a_rolling_upgrade_and_downgrade(make_cluster, old):
-    """Earlier versions read quotes and comments as a part of the value."""
+    cluster = make_cluster(3)
+    make_old(cluster, old)
+    up_and_down(cluster, old)
+
+
+@later_versions
+def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, old):
+    """The holder and the waiting client are processes of the old raftctl, and run during all restarts."""
+    cluster = make_cluster(3)
+    make_old(cluster, old)
+    cluster.formed().linked()
+    lease = cluster[1].ok("put", "leased", "v", "--ttl", "1h")["lease"]
+    lock = {"lock": "m", "options": ("--ttl", "20s"), "program": old / RAFTCTL.relative_to(BUILD)}
+    with Exec(cluster[1], "sleep", "1d", **lock) as holder:
+        held = holder.running(seconds=30)
+        with Exec(cluster[2], "sleep", "1d", **lock) as waiter:
+            wait_until(lambda: len(cluster[3].ok("list", "m/")["kvs"]) == 2, 30, "the second client waits")
+            for name, build in (("up", BUILD), ("down", old), ("again", BUILD)):
+                with Load(cluster.running, 6, name=name) as cluster.load:
+                    roll(cluster, build)
+                cluster.load.check(cluster)
+                assert holder.commands() == held and not waiter.commands()
+                for node in cluster:
+                    assert node.ok("holder", "m")["fence"] == held[0].fence
+                    assert node.ok("renew-lease", lease)["ttl_ms"] == 3600000
+            holder.process.terminate()
+            assert waiter.running(seconds=30)[0].fence > held[0].fence
+    assert cluster[3].ok("remove-lease", lease)["deleted"] == 1
+    cluster.settled()
+
+
+@first_version
+def test_a_rolling_upgrade_with_quotes_and_comments(make_cluster, old):
+    """The old version reads quotes and comments as a part of the value."""
     cluster = make_cluster(3)
     make_old(cluster, old)
     for node in cluster:
@@ -169,7 +211,7 @@ def test_up_and_down_and_then_to_level_2(make_cluster, old):
     print(f"to level 2: {written} writes, 0 failed, each member's watch saw all {len(revisions)} revisions")
 
 
-@each_version
+@first_version
 def test_an_old_member_keeps_level_1_and_is_refused_at_level_2(make_cluster, old):
     cluster = make_cluster(3, options=CALM)
     make_old(cluster, BUILD)
@@ -395,7 +437,7 @@ def assert_refused_after_a_crash(node, old):
 
 
 @needs_strace
-@each_version
+@first_version
 def test_after_a_crash_the_way_back_is_a_clean_stop(make_cluster, old):
     """In the second round, the journal is older than what the old version has written."""
     cluster = make_cluster(1)
@@ -415,9 +457,9 @@ def test_after_a_crash_the_way_back_is_a_clean_stop(make_cluster, old):
         assert data_of(node) == done
 
 
-@each_version
+@first_version
 def test_a_data_directory_with_a_comment_in_its_name(make_cluster, old):
-    """The first versions created it for `data_dir = /srv/raftd # fast disk`. The steps are those of
+    """0.1.0 created it for `data_dir = /srv/raftd # fast disk`. The steps are those of
     docs/upgrading.md."""
     cluster = make_cluster(1)
     make_old(cluster, old)

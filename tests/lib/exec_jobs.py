@@ -87,7 +87,8 @@ class Exec:
     count = 0
     marks = set()  # of all of them
 
-    def __init__(self, node, *command, options=(), prefix=(), mark=None, env=None, lock=None, **popen):
+    def __init__(self, node, *command, options=(), prefix=(), mark=None, env=None, lock=None,
+                 program=harness.RAFTCTL, **popen):
         Exec.count += 1
         self.node = node
         self.mark = mark or uuid.uuid4().hex
@@ -97,7 +98,7 @@ class Exec:
         popen = {"stdin": subprocess.DEVNULL, **popen}
         with open(self.err_path, "wb") as err, open(self.out_path, "wb") as out:
             self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *prefix, harness.RAFTCTL, "-s", node.sock,
+                ["setpriv", "--pdeathsig", "KILL", *prefix, program, "-s", node.sock,
                  *(["exec"] if lock is None else ["lock", lock]), *options, "--", *command],
                 env={**os.environ, **(env or {}), MARK: self.mark}, **{"stdout": out, "stderr": err, **popen})
         self.pid = self.process.pid
