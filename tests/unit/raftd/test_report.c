@@ -130,7 +130,7 @@ static void test_status_of_a_leader(void **state)
     (void)state;
     report_status(&out, &s);
     expect(&out,
-           "{\"schema\":\"raftd/1\",\"version\":\"0.1.0\","
+           "{\"schema\":\"raftd/1\",\"version\":\"" RAFTD_VERSION "\","
            "\"cluster\":{\"id\":\"abababababababababababababababab\",\"name\":\"prod\"},"
            "\"node\":{\"id\":1,\"name\":\"n1\",\"store_id\":\"01010101010101010101010101010101\","
            "\"address\":\"10.0.0.1:7400\",\"listen\":null,\"only_local\":false,\"uri\":\"amqp://"
@@ -189,7 +189,8 @@ static void test_status_of_an_unconfigured_node(void **state)
     report_status(&out, &s);
     expect(
         &out,
-        "{\"schema\":\"raftd/1\",\"version\":\"0.1.0\",\"cluster\":{\"id\":null,\"name\":null},"
+        "{\"schema\":\"raftd/1\",\"version\":\"" RAFTD_VERSION
+        "\",\"cluster\":{\"id\":null,\"name\":null},"
         "\"node\":{\"id\":3,\"name\":\"n3\",\"store_id\":\"03030303030303030303030303030303\","
         "\"address\":null,\"listen\":null,\"only_local\":false,\"uri\":null,\"http\":[],"
         "\"protocol\":{\"min\":2,\"max\":4}},"
