@@ -1,0 +1,104 @@
+"""scripts/tidy, scripts/rules and the linters that they run find mistakes in a small repository."""
+import shutil
+import subprocess
+
+import pytest
+
+from harness import ROOT
+
+# A repository with one rule, two traps and one invariant.
+TREE = {
+    "daemon/raft/raft.c": "/* The core (rule 1, traps 1 and 2). */\n",
+    "tests/golden/meson.build": "foreach script : ['rule-one', 'trap-01-one']\n",
+    "tests/golden/rule-one.txt": "# Rule 1: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\ncluster 1\n",
+    "tests/golden/trap-01-one.txt": "# Trap 1: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\ncluster 1\n",
+    "tests/untraced-traps.txt": "# Trap 2: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\n"
+                                "# Test: tests/sim/check.c\n",
+    "tests/sim/invariants.c": 'const char *const sim_invariants[] = {\n    [1] = "It holds.",\n};\n',
+    "tests/sim/check.c": 'void f(void)\n{\n    sim_breaks(s, h, 1, "it fails");\n}\n',
+}
+
+
+@pytest.fixture
+def tree(tmp_path):
+    """A small repository in which scripts/tidy finds nothing."""
+    (tmp_path / "docs").mkdir()
+    for name, text in TREE.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    subprocess.run([ROOT / "scripts/rules", "--root", tmp_path], check=True, timeout=60)
+    assert tidy(tmp_path) == []
+    return tmp_path
+
+
+def tidy(root, *options):
+    """What scripts/tidy finds in a tree."""
+    done = subprocess.run([ROOT / "scripts/tidy", "--root", root, *options], check=False, capture_output=True,
+                          text=True, timeout=60)
+    found = done.stdout.splitlines()[:-1]
+    assert done.returncode == (1 if found else 0), done
+    return found
+
+
+def test_a_cited_number_needs_a_row(tree):
+    """For each kind, also if there are several numbers, or if the number is on the next line of a
+    comment."""
+    kinds = ("trap", "rule", "invariant")
+    forms = ("({} 999)", "{}s 1 and 999", "{}s 999 to 999", "see {}\n * 999")
+    planted = [f"/* {form.format(kind)} */" for kind in kinds for form in forms]
+    (tree / "daemon/planted.c").write_text("\n".join(planted) + "\n")
+    found = tidy(tree)
+    for kind in kinds:
+        assert sum(f": {kind} 999 is cited and has no row in docs/rules.md" in line for line in found) == len(forms)
+    assert len(found) == len(planted)
+
+
+def test_a_checked_invariant_needs_a_row(tree):
+    check = tree / "tests/sim/check.c"
+    check.write_text(check.read_text().replace("h, 1,", "h, 2,"))
+    found = tidy(tree)
+    assert "tests/sim/check.c:3: invariant 2 has no row in tests/sim/invariants.c" in found
+    assert "tests/sim/invariants.c:1: no file of tests/sim checks invariant 1" in found
+
+
+def test_a_trace_has_to_be_in_the_build(tree):
+    (tree / "tests/golden/meson.build").write_text("foreach script : ['trap-01-one']\n")
+    assert tidy(tree) == ["tests/golden/rule-one.txt:1: tests/golden/meson.build does not run this trace"]
+
+
+@pytest.mark.parametrize("old, new, expected", [
+    ("Otherwise:", "Else:", "the first comment has another form"),
+    ("raft/raft.c", "raft/absent.c", "daemon/raft/absent.c does not exist")])
+def test_a_trace_begins_with_its_rule_and_its_code(tree, old, new, expected):
+    trace = tree / "tests/golden/rule-one.txt"
+    trace.write_text(trace.read_text().replace(old, new))
+    assert any(line.startswith(f"tests/golden/rule-one.txt:1: {expected}") for line in tidy(tree))
+
+
+def test_the_page_of_rules_is_what_the_script_writes(tree):
+    page = tree / "docs/rules.md"
+    written = page.read_text()
+    page.write_text(written + "more\n")
+    assert tidy(tree) == ["docs/rules.md:1: is outdated: run scripts/rules"]
+    subprocess.run([ROOT / "scripts/rules", "--root", tree], check=True, timeout=60)
+    assert page.read_text() == written
+
+
+def test_a_cited_document_has_to_be_in_the_repository(tree):
+    document = "docs/absent" + ".md"  # scripts/tidy would find it here if it were in one piece
+    (tree / "daemon/planted.c").write_text(f"/* See docs/rules.md and {document}. */\n")
+    assert tidy(tree) == [f"daemon/planted.c:1: {document} is not in this repository: cite a page that is, or none"]
+
+
+@pytest.mark.parametrize("name, text, expected", [
+    ("debian/planted.postinst", "#!/bin/sh\nset -e\nrm -rf $1\n", ":3: note: Double quote to prevent globbing"),
+    ("tests/planted.py", "import os\n", ":1: F401 'os' imported but unused"),
+    ("scripts/planted", "#!/usr/bin/python3\nlines: int = 'two'\n", ":2: error: Incompatible types in assignment")])
+def test_scripts_are_checked_in_each_language(tree, name, text, expected):
+    (tree / "scripts").mkdir()
+    shutil.copy(ROOT / "scripts/python.cfg", tree / "scripts")
+    assert tidy(tree, "--scripts") == []
+    (tree / name).parent.mkdir(exist_ok=True)
+    (tree / name).write_text(text)
+    found = tidy(tree, "--scripts")
+    assert len(found) == 1 and found[0].startswith(name + expected)
