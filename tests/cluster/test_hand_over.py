@@ -68,6 +68,7 @@ def test_to_a_paused_target(trio):
 
 
 @pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
+@pytest.mark.no_sanitizer("writing 50,000 entries takes too long")
 def test_to_a_target_that_lags_by_50000_entries(make_cluster):
     """The target was away while the entries were written. It answers again, and its disk is slow. The leader keeps
     all of the log, because a snapshot would arrive too soon. A silent target counts as reachable for three heartbeats,

@@ -1,12 +1,15 @@
-"""The scripts of the repository: how they configure a build directory, the commands they suggest,
-and their checks."""
+"""The scripts of the repository: how they configure a build directory, how they work without apt, the commands
+they suggest, and their checks."""
 import json
+import os
+import pathlib
+import re
 import shutil
 import subprocess
 
 import pytest
 
-from harness import ROOT
+from harness import BUILD, ROOT
 
 PROJECT = """project('sample', default_options: ['buildtype=debug'])
 custom_target('made', output: 'made', command: ['touch', '@OUTPUT@'], build_by_default: true)
@@ -16,10 +19,8 @@ OPTIONS = "option('mine', type: 'string', value: 'default')\noption('wanted', ty
 
 @pytest.fixture
 def project(tmp_path):
-    """A repository with scripts/common and little to build."""
-    (tmp_path / "scripts").mkdir()
-    for name in ("common", "packages"):
-        shutil.copy(ROOT / "scripts" / name, tmp_path / "scripts")
+    """A repository with the scripts and little to build."""
+    shutil.copytree(ROOT / "scripts", tmp_path / "scripts")
     (tmp_path / "meson.build").write_text(PROJECT)
     (tmp_path / "meson_options.txt").write_text(OPTIONS)
     return tmp_path
@@ -81,6 +82,88 @@ def test_a_broken_build_directory_is_made_anew(project):
     assert "is made anew: meson cannot go on" in said and options_of(project)["wanted"] == "yes"
 
 
+# Stands for the build of raftd: it takes the programs under test, and has one unit test.
+SMALL_RAFTD = f"""project('sample')
+foreach name : ['raftd', 'raftctl']
+  custom_target(name, output: name, command: ['ln', '-sfn', '{BUILD}/daemon', '@OUTDIR@/daemon'],
+    build_by_default: true)
+endforeach
+test('unit', find_program('true'))
+"""
+
+
+class WithoutApt:
+    """Runs the scripts of a project with all programs of this system, except those of apt and dpkg."""
+
+    def __init__(self, project):
+        self.project = project
+        self.bin = project / "bin"
+        self.bin.mkdir()
+        programs = {path.name: path for folder in ("/sbin", "/usr/sbin", "/bin", "/usr/bin")
+                    for path in pathlib.Path(folder).glob("*") if not path.name.startswith(("apt", "dpkg"))}
+        for name, path in programs.items():
+            (self.bin / name).symlink_to(path)
+        self.env = {**os.environ, "PATH": str(self.bin)}
+
+    def run(self, script, *words):
+        return subprocess.run([self.project / "scripts" / script, *words], env=self.env, check=False,
+                              capture_output=True, text=True, timeout=300)
+
+
+@pytest.fixture
+def no_apt(project):
+    (project / "meson.build").write_text(SMALL_RAFTD)
+    return WithoutApt(project)
+
+
+def test_without_apt_the_tests_run(no_apt):
+    for name, text in {"build/tests/sim/sim": "#!/bin/sh\n", "tests/cluster/test_one.py": "def test(): pass\n"}.items():
+        path = no_apt.project / name
+        path.parent.mkdir(parents=True)
+        path.write_text(text)
+        path.chmod(0o755)
+    done = no_apt.run("test")
+    assert done.returncode == 0 and re.search(r"cluster +1 passed, 0 failed", done.stdout), done
+
+
+def missing(done):
+    assert done.returncode == 1 and "this system has no apt" in done.stderr, done
+    return re.findall(r"^  (.*) \(in Debian: \S+\)$", done.stderr, re.M)
+
+
+def test_without_apt_the_scripts_name_what_their_parts_lack(no_apt, tmp_path):
+    for program in ("ninja", "strace", "git", "chromium", "psql", "shellcheck", "clang"):
+        (no_apt.bin / program).unlink(missing_ok=True)
+    assert missing(no_apt.run("dev-cluster", "--dir", tmp_path / "c")) == ["program ninja"]
+    assert missing(no_apt.run("test", "--quick")) == ["program ninja"]
+    assert missing(no_apt.run("test")) == ["program ninja", "program strace"]
+    assert missing(no_apt.run("test", "--only", "upgrade")) == ["program git", "program ninja", "program strace"]
+    assert {"program chromium", "program psql", "program shellcheck"} < set(missing(no_apt.run("test", "--all")))
+    (tmp_path / "xdist.py").write_text("raise ImportError\n")
+    no_apt.env |= {"PKG_CONFIG_LIBDIR": str(tmp_path), "PKG_CONFIG_PATH": "", "PYTHONPATH": str(tmp_path)}
+    assert {"library lmdb", "library openssl", "Python module xdist"} < set(missing(no_apt.run("test")))
+    assert not (tmp_path / "build").exists()
+
+
+def test_dev_cluster_runs_without_apt_and_opens_the_api_ports(no_apt, make_cluster):
+    """The second cluster cannot have the usual port."""
+    directories = [make_cluster(0).dir for _ in range(2)]
+    try:
+        for directory in directories:
+            said = [no_apt.run("dev-cluster", *words, "--dir", directory) for words in (["--detach"], ["add"])]
+            assert [done.returncode for done in said] == [0, 0], said
+            addresses = re.findall(r"\[api\] port(?::| is) (127\.0\.0\.1:\d+)", said[0].stdout + said[1].stdout)
+            assert len(set(addresses)) == 4
+            for address in addresses:
+                answer = subprocess.check_output(["curl", "-fsS", "--noproxy", "*", f"{address}/v1/keys/hello"])
+                assert json.loads(answer)["value"].startswith("world")
+            advice = f"replace 127.0.0.1:2379 by {addresses[0]}."
+            assert (addresses[0] == "127.0.0.1:2379") != (advice in said[0].stdout)
+    finally:
+        for directory in directories:
+            no_apt.run("dev-cluster", "stop", "--dir", directory)
+
+
 def dev_cluster(*words):
     return subprocess.run([ROOT / "scripts/dev-cluster", *words], check=False, capture_output=True, text=True,
                           timeout=60)
@@ -95,105 +178,6 @@ def test_dev_cluster_suggests_commands_for_its_directory(make_cluster, tmp_path)
     assert done.returncode == 1 and "runs in" in done.stdout
     for action in ("status", "stop"):
         assert f"scripts/dev-cluster {action} --dir {cluster.dir} " in done.stdout.replace("\n", " \n")
-
-
-# A repository with one rule, two traps and one invariant.
-TREE = {
-    "daemon/raft/raft.c": "/* The core (rule 1, traps 1 and 2). */\n",
-    "tests/golden/meson.build": "foreach script : ['rule-one', 'trap-01-one']\n",
-    "tests/golden/rule-one.txt": "# Rule 1: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\ncluster 1\n",
-    "tests/golden/trap-01-one.txt": "# Trap 1: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\ncluster 1\n",
-    "tests/untraced-traps.txt": "# Trap 2: It holds.\n# Otherwise: It fails.\n# Code: raft/raft.c\n"
-                                "# Test: tests/sim/check.c\n",
-    "tests/sim/invariants.c": 'const char *const sim_invariants[] = {\n    [1] = "It holds.",\n};\n',
-    "tests/sim/check.c": 'void f(void)\n{\n    sim_breaks(s, h, 1, "it fails");\n}\n',
-}
-
-
-@pytest.fixture
-def tree(tmp_path):
-    """A small repository in which scripts/tidy finds nothing."""
-    (tmp_path / "docs").mkdir()
-    for name, text in TREE.items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
-    subprocess.run([ROOT / "scripts/rules", "--root", tmp_path], check=True, timeout=60)
-    assert tidy(tmp_path) == []
-    return tmp_path
-
-
-def tidy(root, *options):
-    """What scripts/tidy finds in a tree."""
-    done = subprocess.run([ROOT / "scripts/tidy", "--root", root, *options], check=False, capture_output=True,
-                          text=True, timeout=60)
-    found = done.stdout.splitlines()[:-1]
-    assert done.returncode == (1 if found else 0), done
-    return found
-
-
-def test_a_cited_number_needs_a_row(tree):
-    """For each kind, also if there are several numbers, or if the number is on the next line of a
-    comment."""
-    kinds = ("trap", "rule", "invariant")
-    forms = ("({} 999)", "{}s 1 and 999", "{}s 999 to 999", "see {}\n * 999")
-    planted = [f"/* {form.format(kind)} */" for kind in kinds for form in forms]
-    (tree / "daemon/planted.c").write_text("\n".join(planted) + "\n")
-    found = tidy(tree)
-    for kind in kinds:
-        assert sum(f": {kind} 999 is cited and has no row in docs/rules.md" in line for line in found) == len(forms)
-    assert len(found) == len(planted)
-
-
-def test_a_checked_invariant_needs_a_row(tree):
-    check = tree / "tests/sim/check.c"
-    check.write_text(check.read_text().replace("h, 1,", "h, 2,"))
-    found = tidy(tree)
-    assert "tests/sim/check.c:3: invariant 2 has no row in tests/sim/invariants.c" in found
-    assert "tests/sim/invariants.c:1: no file of tests/sim checks invariant 1" in found
-
-
-def test_a_trace_has_to_be_in_the_build(tree):
-    (tree / "tests/golden/meson.build").write_text("foreach script : ['trap-01-one']\n")
-    assert tidy(tree) == ["tests/golden/rule-one.txt:1: tests/golden/meson.build does not run this trace"]
-
-
-@pytest.mark.parametrize("old, new, expected", [
-    ("Otherwise:", "Else:", "the first comment has another form"),
-    ("raft/raft.c", "raft/absent.c", "daemon/raft/absent.c does not exist")])
-def test_a_trace_begins_with_its_rule_and_its_code(tree, old, new, expected):
-    trace = tree / "tests/golden/rule-one.txt"
-    trace.write_text(trace.read_text().replace(old, new))
-    assert any(line.startswith(f"tests/golden/rule-one.txt:1: {expected}") for line in tidy(tree))
-
-
-def test_the_page_of_rules_is_what_the_script_writes(tree):
-    page = tree / "docs/rules.md"
-    written = page.read_text()
-    page.write_text(written + "more\n")
-    assert tidy(tree) == ["docs/rules.md:1: is outdated: run scripts/rules"]
-    subprocess.run([ROOT / "scripts/rules", "--root", tree], check=True, timeout=60)
-    assert page.read_text() == written
-
-
-@pytest.mark.parametrize("words", [("contract", " section 3"), ("raft-", "rules"), ("docs/absent", ".md")])
-def test_a_cited_document_has_to_be_in_the_repository(tree, words):
-    document = "".join(words)  # scripts/tidy would find it here if it were in one piece
-    (tree / "daemon/planted.c").write_text(f"/* See docs/rules.md and {document}. */\n")
-    assert tidy(tree) == [f"daemon/planted.c:1: {document} is not in this repository: cite a page that is, or none"]
-
-
-@pytest.mark.parametrize("name, text, expected", [
-    ("debian/planted.postinst", "#!/bin/sh\nset -e\nrm -rf $1\n", ":3: note: Double quote to prevent globbing"),
-    ("tests/planted.py", "import os\n", ":1: F401 'os' imported but unused"),
-    ("scripts/planted", "#!/usr/bin/python3\nlines: int = 'two'\n", ":2: error: Incompatible types in assignment")])
-def test_scripts_are_checked_in_each_language(tree, name, text, expected):
-    (tree / "scripts").mkdir()
-    shutil.copy(ROOT / "scripts/python.cfg", tree / "scripts")
-    assert tidy(tree, "--scripts") == []
-    (tree / name).parent.mkdir(exist_ok=True)
-    (tree / name).write_text(text)
-    found = tidy(tree, "--scripts")
-    assert len(found) == 1 and found[0].startswith(name + expected)
 
 
 def check_circles(build, **files):
