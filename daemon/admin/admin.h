@@ -11,6 +11,7 @@
  *              raftd stops reading from the connection until some are answered. 4 watches per
  *              connection. A turn takes 256 requests, an equal share from each connection; what
  *              one does not use is for the others. Frames: wire/frame.h.
+ * Order:       the writes of a connection go to the node in the order in which they were sent.
  * Memory:      of each client's input, raftd keeps less than one frame and 64 KiB. A client that
  *              leaves 8 MiB of replies unread is disconnected.
  * End:         if a client closes its sending side, its open requests are still answered. Then the
@@ -26,6 +27,7 @@
 
 #include "admin/credentials.h"
 #include "base/buf.h"
+#include "call/call.h"
 #include "wire/admin.h"
 
 struct admin;
@@ -51,10 +53,15 @@ struct admin_command {
      * replies with admin_answer_more(). May take blobs out of the request. Its timeout_ms is
      * never 0. */
     void (*run)(void *server, struct admin_call *call, struct admin_request *request);
+    const struct method *method; /* instead of `run`: the engine answers the call */
 };
+extern const struct admin_command admin_native_commands[]; /* keys, leases and locks */
+
+struct entrance *admin_add_entrance(struct calls *calls);
 
 struct admin_ops {
     void *server;
+    struct entrance *entrance; /* of admin_add_entrance(), for the commands with a method */
     const struct admin_command *const *tables; /* NULL after the last */
     /* Does this client (admin_call_client()) have a claim that it has not released yet? */
     bool (*holds)(void *server, uint64_t client);
@@ -109,7 +116,7 @@ bool admin_call_is_holders(const struct admin_call *call); /* was that called fo
 void admin_call_set(struct admin_call *call, uint64_t token);
 uint64_t admin_call_get(const struct admin_call *call);
 
-/* Once per turn: takes requests that were read, and runs their commands. */
+/* Once per turn, after calls_begin(): takes requests that were read, and runs their commands. */
 void admin_take(struct admin *a);
 /* Requests wait, so the next turn has to start at once. */
 bool admin_has_work(const struct admin *a);

@@ -124,5 +124,10 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
         return;
     }
     request->timeout_ms = timeout_of(request);
-    command->run(c->admin->ops.server, admin_call_open(c, request->id, command->kind), request);
+    struct admin_call *call = admin_call_open(c, request->id, command->kind);
+    if (command->method) {
+        admin_native_run(call, command->method, request);
+    } else {
+        command->run(c->admin->ops.server, call, request);
+    }
 }

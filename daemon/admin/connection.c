@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "call/calls.h"
 
 static bool is_answered(const struct admin_conn *c)
 {
@@ -157,7 +158,11 @@ static void conn_free(struct admin_conn *c)
     struct admin_call *call;
 
     while ((call = LIST_FIRST(&c->calls)) != NULL) {
-        a->ops.cancel(a->ops.server, call);
+        if (call->native) {
+            calls_drop(call->native);
+        } else {
+            a->ops.cancel(a->ops.server, call);
+        }
         admin_call_close(call);
     }
     if (c->dirty) {

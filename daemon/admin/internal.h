@@ -60,15 +60,17 @@ struct admin_conn {
     /* the part of `out` that was sent; always less than half of it while `blocked` */
     size_t out_sent;
     LIST_HEAD(, admin_call) calls;
-    uint32_t calls_open; /* without watches */
+    const struct admin_call *waits_for; /* no request is taken until this one is answered */
+    uint32_t calls_open;                /* without watches */
     uint32_t watches_open, streams_open;
 };
 
 struct admin_call {
     LIST_ENTRY(admin_call) link; /* conn->calls, or admin->calls_free */
     struct admin_conn *conn;
-    uint64_t id;    /* as the client numbered it */
-    uint64_t token; /* as the server numbered it */
+    uint64_t id;         /* as the client numbered it */
+    uint64_t token;      /* as the server numbered it */
+    struct call *native; /* NULL: the server answers it */
     enum admin_kind kind;
 };
 
@@ -132,6 +134,10 @@ void requests_read_cb(evutil_socket_t fd, short what, void *conn);
 /* requests.c: read again if no limit is reached any more. */
 void requests_go_on(struct admin_conn *c);
 void requests_dequeue(struct admin_conn *c); /* does nothing if it is not in the queue */
+
+/* native.c: takes the blobs of the request. */
+void admin_native_run(struct admin_call *call, const struct method *method,
+                      struct admin_request *r);
 
 /* commands.c: runs or refuses a decoded request, which stays the caller's. */
 void admin_command_run(struct admin_conn *c, struct admin_request *request);

@@ -42,6 +42,7 @@ void admin_call_close(struct admin_call *call)
     struct admin *a = c->admin;
 
     LIST_REMOVE(call, link);
+    c->waits_for = c->waits_for == call ? NULL : c->waits_for;
     if (call->kind == ADMIN_WATCH) {
         c->watches_open--;
     } else if (call->kind == ADMIN_STREAM) {

@@ -12,8 +12,8 @@
 
 static bool must_pause(const struct admin_conn *c)
 {
-    return c->calls_open >= ADMIN_CALLS_MAX || c->admin->calls_open >= ADMIN_OPEN_MAX ||
-           c->out.size - c->out_sent > ADMIN_OUTPUT_PAUSE;
+    return c->waits_for || c->calls_open >= ADMIN_CALLS_MAX ||
+           c->admin->calls_open >= ADMIN_OPEN_MAX || c->out.size - c->out_sent > ADMIN_OUTPUT_PAUSE;
 }
 
 static void conn_set_paused(struct admin_conn *c, bool paused)

@@ -1,24 +1,101 @@
 #include "api/api.h"
 
-#include "api/calls.h"
 #include "api/gateway.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "call/calls.h"
 
 /* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
  * long. So while it makes progress, normal calls rest for as long as their last turn took. */
-enum { REST_MAX_MS = 100 };
+enum { REST_MAX_MS = 100, LEVEL_RETRY_MS = 100 };
 
 struct api {
-    struct calls calls;
     struct gateway gateway;
+    struct entrance *entrance;
+    struct etcd_context etcd;
     mono_ms rest_ends;
+    mono_ms raise_at; /* UINT64_MAX: the level is being raised, or need not be */
+    int raise_code;   /* of the last attempt */
 };
 
-/* The configuration was checked, but only the socket shows what a name or systemd has made of it. */
-static int check_reach(const struct api *a)
+/* ---- Level 2: the port asks for it until the cluster has it, even without a client ---- */
+
+static void has_level(struct call *call)
 {
-    if (a->calls.config.is_open || http_server_is_local(a->gateway.server)) {
+    call_reply(call, NULL);
+}
+
+static void raise_ended(void *api, const void *answer, const struct call_error *error)
+{
+    struct api *a = api;
+
+    (void)answer;
+    if (!error) {
+        return;
+    }
+    if (error->code == -RD_ENOT_READY && a->raise_code != error->code) {
+        log_warning("api", "clients get \"not capable\" until the cluster is at level 2",
+                    LOG_STR("why", error->why));
+    }
+    a->raise_code = error->code;
+    a->raise_at =
+        a->entrance->calls->now + (error->code == -RD_ENOT_READY ? CALL_RETRY_MS : LEVEL_RETRY_MS);
+}
+
+static void raise_was_cut(void *api, const struct call_error *why)
+{
+    (void)api;
+    (void)why;
+}
+
+static void raise_level(struct api *a)
+{
+    static const struct method method = {has_level, CALL_UNCOUNTED, METHOD_LEVEL_2};
+    static const struct sink sink = {.end = raise_ended, .cut = raise_was_cut};
+
+    a->raise_at = UINT64_MAX;
+    if (!a->entrance->is_draining) {
+        calls_start(call_new(a->entrance, &method, &sink, a));
+    }
+}
+
+/* ---- Users ---- */
+
+static enum etcd_failure log_in(void *api, const char *name, const char *secret, struct buf *token)
+{
+    const struct api *a = api;
+    const struct users *users = a->gateway.users;
+    const struct user *user = users ? users_log_in(users, name, secret) : NULL;
+    const struct uuid cluster = calls_cluster(a->entrance->calls);
+
+    if (!user) {
+        return users ? ETCD_WRONG_SECRET : ETCD_NO_AUTH;
+    }
+    users_put_token(user, &cluster, token);
+    return ETCD_OK;
+}
+
+static const struct user *find_same(const void *users, const struct user *user)
+{
+    return users_find_same(users, user);
+}
+
+bool api_set_users(struct api *a, struct users *users)
+{
+    bool is_same = users_equal(users, a->gateway.users);
+
+    calls_replace_users(a->entrance->calls, find_same, users);
+    users_free(a->gateway.users);
+    a->gateway.users = users;
+    return !is_same;
+}
+
+/* ---- Life ---- */
+
+/* The configuration was checked, but only the socket shows what a name or systemd has made of it. */
+static int check_reach(const struct api *a, const struct api_config *config)
+{
+    if (config->is_open || http_server_is_local(a->gateway.server)) {
         return 0;
     }
     log_error("api", "cannot start: other hosts could write through a socket of the [api] port",
@@ -26,14 +103,21 @@ static int check_reach(const struct api *a)
     return -RD_ECONFIG;
 }
 
-int api_open(struct event_base *base, struct node *node, const struct api_config *config,
+int api_open(struct event_base *base, struct calls *calls, const struct api_config *config,
              struct api **out)
 {
     struct api *a = mem_alloc(sizeof *a);
+    const struct entrance entrance = {
+        .held_max = config->streams_max,
+        .too_many = "too many streams are open: try again, or raise [api] max_streams",
+        .context = &a->etcd};
 
-    calls_init(&a->calls, node, config);
-    int code = gateway_open(&a->gateway, base, &a->calls);
-    code = code ? code : check_reach(a);
+    *a =
+        (struct api){.entrance = calls_add_entrance(calls, &entrance),
+                     .etcd = {.compacted = -1, .log_in = log_in, .arg = a},
+                     .raise_at = config->listen.count || config->listen.fds_count ? 0 : UINT64_MAX};
+    int code = gateway_open(&a->gateway, base, a->entrance, config);
+    code = code ? code : check_reach(a, config);
     if (code) {
         api_close(a);
         return code;
@@ -45,7 +129,6 @@ int api_open(struct event_base *base, struct node *node, const struct api_config
 void api_close(struct api *a)
 {
     if (a) {
-        calls_done(&a->calls);
         gateway_close(&a->gateway);
         mem_free(a);
     }
@@ -56,67 +139,9 @@ void api_set_tls(struct api *a, struct tls_context *tls)
     http_server_set_tls(a->gateway.server, tls);
 }
 
-bool api_set_users(struct api *a, struct users *users)
-{
-    bool is_same = users_equal(users, a->calls.config.users);
-
-    calls_set_users(&a->calls, users);
-    return !is_same;
-}
-
-void api_take(struct api *a, mono_ms now)
-{
-    a->calls.is_resting = now < a->rest_ends && http_server_needs_turns(a->gateway.server);
-    calls_begin(&a->calls, now);
-    gateway_take(&a->gateway);
-    calls_ask(&a->calls);
-}
-
-bool api_owns(uint64_t token)
-{
-    return token & API_TOKEN;
-}
-
-void api_answer(struct api *a, struct node_answer *answer)
-{
-    calls_answer(&a->calls, answer);
-}
-
-void api_wake(struct api *a, uint64_t token)
-{
-    calls_wake(&a->calls, token);
-}
-
-void api_turn(struct api *a)
-{
-    calls_run(&a->calls);
-    http_server_turn(a->gateway.server, a->calls.now);
-    if (!a->calls.is_resting) {
-        mono_ms end = mono_now_ms();
-
-        a->rest_ends = end + mono_earlier(end - a->calls.now, REST_MAX_MS);
-    }
-}
-
-mono_ms api_due(struct api *a)
-{
-    return mono_earlier(calls_due(&a->calls), gateway_due(&a->gateway));
-}
-
-void api_checkpointing(struct api *a)
-{
-    calls_checkpointing(&a->calls);
-}
-
-bool api_has_resumers(const struct api *a)
-{
-    return a->calls.has_resumers;
-}
-
 void api_drain(struct api *a)
 {
-    a->calls.is_draining = true;
-    a->calls.review_at = 0;
+    calls_drain(a->entrance);
     http_server_drain(a->gateway.server);
 }
 
@@ -125,10 +150,48 @@ bool api_is_drained(const struct api *a)
     return http_server_is_drained(a->gateway.server);
 }
 
+/* ---- The turn ---- */
+
+void api_take(struct api *a)
+{
+    mono_ms now = a->entrance->calls->now;
+
+    a->entrance->is_resting = now < a->rest_ends && http_server_needs_turns(a->gateway.server);
+    if (now >= a->raise_at) {
+        raise_level(a);
+    }
+    gateway_take(&a->gateway);
+}
+
+void api_turn(struct api *a)
+{
+    mono_ms now = a->entrance->calls->now;
+
+    http_server_turn(a->gateway.server, now);
+    if (!a->entrance->is_resting) {
+        mono_ms end = mono_now_ms();
+
+        a->rest_ends = end + mono_earlier(end - now, REST_MAX_MS);
+    }
+}
+
+mono_ms api_due(const struct api *a)
+{
+    return mono_earlier(a->raise_at, gateway_due(&a->gateway));
+}
+
 void api_stats_get(const struct api *a, struct api_stats *out)
 {
-    *out = a->calls.stats;
+    *out = a->gateway.stats;
     http_server_stats(a->gateway.server, &out->http);
-    out->http.refused += a->calls.stats.http.refused;
-    out->http.watchers = a->calls.stats.http.watchers;
+    out->http.refused += a->gateway.stats.http.refused;
+    out->http.watchers = a->entrance->held;
+    out->watches_cancelled = a->entrance->watches_cancelled;
+}
+
+void api_each_method(api_method_cb *cb, void *arg)
+{
+    for (const struct etcd_method *m = etcd_methods; m->method.run; m++) {
+        cb(arg, m->path, m->help);
+    }
 }

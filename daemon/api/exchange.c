@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "api/json.h"
 #include "base/err.h"
+#include "base/jw.h"
 
 static void exchange_free(struct exchange *x)
 {
@@ -11,37 +13,104 @@ static void exchange_free(struct exchange *x)
     mem_free(x);
 }
 
+void exchange_put(struct exchange *x, const char *type)
+{
+    if (!x->is_streaming) {
+        x->is_streaming = true;
+        http_stream_begin(x->request, type);
+    }
+    http_stream_put(x->request, &x->body);
+    buf_done(&x->body);
+}
+
 void exchange_reply(struct exchange *x)
 {
-    http_reply(x->request, x->status, HTTP_TYPE_JSON, &x->body);
+    if (!x->is_streaming) {
+        http_reply(x->request, x->status, x->is_raw ? "application/octet-stream" : HTTP_TYPE_JSON,
+                   &x->body);
+    } else {
+        if (x->body.size > 0) {
+            http_stream_put(x->request, &x->body);
+        }
+        http_stream_end(x->request);
+    }
     exchange_free(x);
 }
 
-static void cut(void *client)
+/* A stream of etcd is cut, not ended: after a proper end, LavinMQ would not ask another member. */
+void exchange_cut(void *exchange, const struct call_error *why)
 {
-    struct exchange *x = client;
+    struct exchange *x = exchange;
 
+    (void)why;
     http_cut(x->request);
     exchange_free(x);
 }
 
-static void hold(void *client)
+void exchange_hold(void *exchange)
 {
-    const struct exchange *x = client;
+    const struct exchange *x = exchange;
 
     http_watch_end(x->request);
 }
 
-static bool has_room(void *client)
+bool exchange_has_room(void *exchange)
 {
-    const struct exchange *x = client;
+    const struct exchange *x = exchange;
 
     return http_unsent(x->request) < HTTP_UNREAD_MAX && !http_server_is_crowded(x->server);
 }
 
+bool exchange_fits(void *exchange, size_t size)
+{
+    return size <= HTTP_SMALL_MAX || exchange_has_room(exchange);
+}
+
+/* ---- Errors ---- */
+
+int exchange_status(int code)
+{
+    static const struct {
+        int code, status;
+    } statuses[] = {
+        {RD_EINVALID, 400},      {RD_EFUTURE, 400},    {RD_ENO_USER, 401},   {RD_EPERMISSION, 403},
+        {RD_ENOT_FOUND, 404},    {RD_ENO_LEASE, 404},  {RD_ECONFLICT, 409},  {RD_ESTALE_FENCE, 409},
+        {RD_ELEASE_EXISTS, 409}, {RD_ECOMPACTED, 410}, {RD_ETOO_LARGE, 413}, {RD_ETOO_MANY, 429},
+        {RD_ENO_SPACE, 507},
+    };
+
+    for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
+        if (statuses[i].code == -code) {
+            return statuses[i].status;
+        }
+    }
+    return 503;
+}
+
+void exchange_count(struct exchange *x, const struct call_error *error)
+{
+    int status = exchange_status(error->code);
+
+    x->stats->denied += status == 401 || status == 403;
+    x->stats->http.refused += status == 413 || status == 429;
+    x->stats->unavailable += status == 503;
+}
+
+static int grpc_status(enum grpc_code code)
+{
+    static const int statuses[] = {
+        [CODE_UNKNOWN] = 500,         [CODE_INVALID] = 400,       [CODE_NOT_FOUND] = 404,
+        [CODE_DENIED] = 403,          [CODE_EXHAUSTED] = 429,     [CODE_PRECONDITION] = 412,
+        [CODE_OUT_OF_RANGE] = 400,    [CODE_UNIMPLEMENTED] = 501, [CODE_UNAVAILABLE] = 503,
+        [CODE_UNAUTHENTICATED] = 401,
+    };
+
+    return statuses[code];
+}
+
 /* ---- etcd v3 ---- */
 
-int exchange_put_error(struct api_error error, struct buf *out)
+int exchange_put_error(struct etcd_status error, struct buf *out)
 {
     struct jw json = jw_begin(out);
 
@@ -50,13 +119,13 @@ int exchange_put_error(struct api_error error, struct buf *out)
     jw_str(&json, "message", error.text);
     jw_u64(&json, "code", error.code);
     jw_object_end(&json);
-    return error_status(error.code);
+    return grpc_status(error.code);
 }
 
-static int put_stream_error(struct api_error error, struct buf *out)
+static int put_stream_error(struct etcd_status error, struct buf *out)
 {
     struct jw json = jw_begin(out);
-    int status = error_status(error.code);
+    int status = grpc_status(error.code);
 
     jw_object(&json, NULL);
     jw_object(&json, "error");
@@ -72,47 +141,35 @@ static int put_stream_error(struct api_error error, struct buf *out)
 
 static bool is_stream(const struct exchange *x)
 {
-    return x->method && x->method->flags & METHOD_STREAM;
+    return x->method && x->method->method.flags & METHOD_STREAM;
 }
 
-static void v3_message(void *client, const ProtobufCMessage *message)
+static void v3_message(void *exchange, const void *message)
 {
-    struct exchange *x = client;
+    struct exchange *x = exchange;
 
-    if (!is_stream(x)) {
-        transcode_out(message, &x->body);
-        return;
-    }
-    if (!x->is_streaming) {
-        x->is_streaming = true;
-        http_stream_begin(x->request, HTTP_TYPE_JSON);
-    }
     buf_put_str(&x->body, "{\"result\":");
     transcode_out(message, &x->body);
     buf_put_str(&x->body, "}\n");
-    http_stream_put(x->request, &x->body);
-    buf_done(&x->body);
+    exchange_put(x, HTTP_TYPE_JSON);
 }
 
-static void v3_end(void *client, const struct api_error *error)
+static void v3_end(void *exchange, const void *answer, const struct call_error *error)
 {
-    struct exchange *x = client;
+    struct exchange *x = exchange;
 
     if (error) {
-        x->status = (is_stream(x) ? put_stream_error : exchange_put_error)(*error, &x->body);
+        exchange_count(x, error);
+        x->status = (is_stream(x) ? put_stream_error : exchange_put_error)(
+            etcd_status_of(x->method, x->call, error), &x->body);
+    } else if (answer) {
+        transcode_out(answer, &x->body);
     }
-    if (!x->is_streaming) {
-        exchange_reply(x);
-        return;
-    }
-    if (error) {
-        http_stream_put(x->request, &x->body);
-    }
-    http_stream_end(x->request);
-    exchange_free(x);
+    exchange_reply(x);
 }
 
-const struct sink exchange_v3 = {v3_message, v3_end, cut, hold, has_room};
+const struct sink exchange_v3 = {v3_message,        v3_end,       exchange_cut, exchange_hold,
+                                 exchange_has_room, exchange_fits};
 
 /* ---- etcd v2 ---- */
 
@@ -129,11 +186,9 @@ static void put_v2_node(struct jw *json, const Etcd__KeyValue *kv)
     jw_object_end(json);
 }
 
-static void v2_message(void *client, const ProtobufCMessage *message)
+static void put_v2_range(struct exchange *x, const Etcd__RangeResponse *range)
 {
-    struct exchange *x = client;
     const Etcd__RangeRequest *request = call_request(x->call);
-    const Etcd__RangeResponse *range = (const void *)message;
     struct jw json = jw_begin(&x->body);
     char index[24];
 
@@ -152,137 +207,33 @@ static void v2_message(void *client, const ProtobufCMessage *message)
     jw_object_end(&json);
 }
 
-static void v2_end(void *client, const struct api_error *error)
+static void put_v2_error(struct exchange *x, struct etcd_status error)
 {
     static const unsigned codes[] = {[CODE_DENIED] = V2_UNAUTHORIZED,
                                      [CODE_UNAVAILABLE] = V2_UNAVAILABLE,
                                      [CODE_UNAUTHENTICATED] = V2_UNAUTHORIZED};
-    struct exchange *x = client;
     struct jw json = jw_begin(&x->body);
 
+    x->status = grpc_status(error.code);
+    jw_object(&json, NULL);
+    jw_u64(&json, "errorCode", codes[error.code] ? codes[error.code] : V2_INVALID);
+    jw_str(&json, "message", error.text);
+    jw_object_end(&json);
+}
+
+static void v2_end(void *exchange, const void *answer, const struct call_error *error)
+{
+    struct exchange *x = exchange;
+
     if (error) {
-        x->status = error_status(error->code);
-        jw_object(&json, NULL);
-        jw_u64(&json, "errorCode", codes[error->code] ? codes[error->code] : V2_INVALID);
-        jw_str(&json, "message", error->text);
-        jw_object_end(&json);
+        exchange_count(x, error);
+        put_v2_error(x, etcd_status_of(x->method, x->call, error));
+    } else {
+        put_v2_range(x, answer);
     }
     buf_put_u8(&x->body, '\n');
     exchange_reply(x);
 }
 
-const struct sink exchange_v2 = {v2_message, v2_end, cut, hold, has_room};
-
-/* ---- raftd's own paths: their handlers write the body themselves ---- */
-
-static int v1_status(int code)
-{
-    static const struct {
-        int code, status;
-    } statuses[] = {
-        {RD_EINVALID, 400},   {RD_EPERMISSION, 403}, {RD_ENOT_FOUND, 404},
-        {RD_ENO_LEASE, 404},  {RD_ECONFLICT, 409},   {RD_ESTALE_FENCE, 409},
-        {RD_ECOMPACTED, 410}, {RD_ETOO_LARGE, 413},  {RD_ENO_SPACE, 507},
-    };
-
-    for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
-        if (statuses[i].code == -code) {
-            return statuses[i].status;
-        }
-    }
-    return 503;
-}
-
-static struct jw put_v1_error(int code, const char *why, struct buf *out)
-{
-    struct jw json = jw_begin(out);
-
-    jw_object(&json, NULL);
-    jw_object(&json, "error");
-    jw_str(&json, "code", err_name(code));
-    jw_str(&json, "message", why);
-    jw_object_end(&json);
-    return json;
-}
-
-struct jw exchange_v1_error(struct exchange *x, int code, const char *why)
-{
-    x->body.size = 0;
-    x->status = v1_status(code);
-    return put_v1_error(code, why, &x->body);
-}
-
-int exchange_v1_put_excess(enum http_excess excess, struct buf *out)
-{
-    bool is_large = excess == HTTP_TOO_LARGE;
-    struct jw json =
-        is_large ? put_v1_error(-RD_ETOO_LARGE, "the value is above the limit of 1 MiB", out)
-                 : put_v1_error(-RD_ENOT_READY, "too many large requests are open: try again", out);
-
-    jw_object_end(&json);
-    buf_put_u8(out, '\n');
-    return is_large ? 413 : 429;
-}
-
-/* The failures of code that is shared with the calls of etcd. */
-static void put_v1_failure(struct exchange *x, const struct api_error *error)
-{
-    static const struct v1_failure {
-        enum api_failure failure;
-        int code, status;
-        const char *why; /* NULL: the error's own text */
-    } failures[] = {
-        {API_NO_PATH, RD_ENOT_FOUND, 404,
-         "there is no such path; this port has /v1/keys, /v1/changes, /v1/leases and "
-         "/v1/locks/NAME"},
-        {API_BROWSER, RD_EPERMISSION, 403, NULL},
-        {API_DENIED, RD_EPERMISSION, 403,
-         "a key is outside the prefix of this user in [api] users"},
-        {API_NO_USER, RD_EPERMISSION, 401,
-         "this port needs a user: send NAME:SECRET as Authorization: Basic"},
-        {API_WRONG_SECRET, RD_EPERMISSION, 401, "the name of the user or the secret is wrong"},
-        {API_BAD_TOKEN, RD_EPERMISSION, 401,
-         "the token is not valid: get a new one, or use Authorization: Basic"},
-        {API_TOO_LARGE, RD_ETOO_LARGE, 413, "the lease has more than 100000 keys"},
-        {API_TOO_MANY, RD_ENOT_READY, 429,
-         "too many streams or answers are open: try again, or raise [api] max_streams"},
-        {API_NOT_CAPABLE, RD_ENOT_READY, 503,
-         "the cluster is not at level 2, which needs all members: see raftctl status"},
-        {API_TIMED_OUT, RD_EUNKNOWN_OUTCOME, 503,
-         "no leader has answered; a change may still be applied"},
-    };
-    const struct v1_failure *f = failures;
-
-    while (f->failure != error->failure && f->failure != API_TIMED_OUT) {
-        f++;
-    }
-    struct jw json = exchange_v1_error(x, -f->code, f->why ? f->why : error->text);
-    jw_object_end(&json);
-    x->status = f->status;
-    if (x->status == 401) {
-        http_put_header(x->request, "WWW-Authenticate", "Basic realm=\"raftd\"");
-    }
-}
-
-static void v1_end(void *client, const struct api_error *error)
-{
-    struct exchange *x = client;
-
-    if (x->is_streaming) {
-        http_stream_end(x->request);
-        exchange_free(x);
-        return;
-    }
-    if (error) {
-        put_v1_failure(x, error);
-    }
-    if (x->status == 200 && x->call->v1->is_raw) {
-        http_reply(x->request, x->status, "application/octet-stream", &x->body);
-        exchange_free(x);
-    } else {
-        buf_put_u8(&x->body, '\n');
-        exchange_reply(x);
-    }
-}
-
-const struct sink exchange_v1 = {NULL, v1_end, cut, hold, has_room};
+const struct sink exchange_v2 = {
+    NULL, v2_end, exchange_cut, exchange_hold, exchange_has_room, exchange_fits};

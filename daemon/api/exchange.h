@@ -1,31 +1,38 @@
-/* exchange.h - one HTTP request of the [api] port, and the forms of its answer. For this directory
- * only. */
+/* exchange.h - one HTTP request of the [api] port, and the sinks for etcd's calls. For this
+ * directory only. */
 #ifndef RAFTD_API_EXCHANGE_H
 #define RAFTD_API_EXCHANGE_H
 
-#include "api/call.h"
-#include "base/jw.h"
+#include "api/api.h"
+#include "etcd/etcd.h"
 
 struct exchange {
     TAILQ_ENTRY(exchange) link; /* until the gateway has read it */
     struct http_server *server;
+    struct api_stats *stats;
     struct http_request *request;
-    const struct method *method; /* NULL: the path is not a call */
-    struct call *call;           /* NULL: it has not begun */
+    const struct etcd_method *method; /* NULL: the path is not a call of etcd */
+    struct call *call;                /* NULL: it has not begun */
     bool is_streaming;
+    bool is_raw, is_ndjson; /* under /v1/ */
     int status;
-    struct buf body; /* of the answer */
+    struct buf body; /* of the answer, or the next part of the stream */
 };
 
 extern const struct sink exchange_v3;
 extern const struct sink exchange_v2; /* for a range of one key */
-extern const struct sink exchange_v1; /* it takes no messages */
 
-void exchange_reply(struct exchange *x); /* sends status and body, and frees it */
+/* The parts that all sinks share. */
+void exchange_cut(void *exchange, const struct call_error *why);
+void exchange_hold(void *exchange);
+bool exchange_has_room(void *exchange);
+bool exchange_fits(void *exchange, size_t size);
+
+void exchange_put(struct exchange *x, const char *type); /* sends the body as part of a stream */
+void exchange_reply(struct exchange *x); /* sends status and body, or ends the stream. Frees it */
+int exchange_status(int code);           /* of an error under /v1/ */
+void exchange_count(struct exchange *x, const struct call_error *error);
 /* Appends the error as the body of a call without a stream. Returns the status. */
-int exchange_put_error(struct api_error error, struct buf *out);
-/* Replaces status and body by an error of raftd. The caller ends the outer object. */
-struct jw exchange_v1_error(struct exchange *x, int code, const char *why);
-int exchange_v1_put_excess(enum http_excess excess, struct buf *out); /* returns the status */
+int exchange_put_error(struct etcd_status error, struct buf *out);
 
 #endif

@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "api/calls.h"
-#include "api/methods.h"
+#include "api/json.h"
 #include "api/v1.h"
 #include "base/err.h"
+#include "call/calls.h"
 
 #define V2_KEYS "/v2/keys"
 
@@ -17,13 +17,37 @@ static const char *after(const char *prefix, const char *text)
 
 /* ---- Refusals ---- */
 
-static void refuse(struct gateway *g, struct exchange *x, const struct sink *sink,
-                   enum api_failure failure)
+static void refuse(struct exchange *x, const struct sink *sink, enum etcd_failure failure)
 {
-    const struct api_error error = error_of(failure);
+    static const char *const under_v1[ETCD_FAILURES] = {
+        [ETCD_NO_USER] = "this port needs a user: send NAME:SECRET as Authorization: Basic",
+        [ETCD_WRONG_SECRET] = "the name of the user or the secret is wrong",
+        [ETCD_NO_PATH] =
+            "there is no such path; this port has /v1/keys, /v1/changes, /v1/leases and "
+            "/v1/locks/NAME",
+        [ETCD_BAD_TOKEN] = "the token is not valid: get a new one, or use Authorization: Basic"};
+    struct call_error error = etcd_error(failure);
 
-    calls_count_error(g->calls, failure);
-    sink->end(x, &error);
+    error.why = under_v1[failure] ? under_v1[failure] : error.why;
+    sink->end(x, NULL, &error);
+}
+
+/* False: the request was refused. */
+static bool identify(struct gateway *g, struct exchange *x, const struct sink *sink,
+                     const struct user **out)
+{
+    const struct uuid cluster = calls_cluster(g->entrance->calls);
+    bool is_public = !g->users || (x->method && x->method->flags & ETCD_PUBLIC);
+
+    *out = NULL;
+    enum etcd_failure failure =
+        is_public
+            ? ETCD_OK
+            : users_identify(g->users, http_header(x->request, "Authorization"), &cluster, out);
+    if (failure) {
+        refuse(x, sink, failure);
+    }
+    return !failure;
 }
 
 /* False: the request was refused. */
@@ -34,8 +58,8 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
     if (verb == wanted || (wanted == HTTP_GET && !http_wants_body(x->request))) {
         return true;
     }
-    (void)exchange_put_error(
-        (struct api_error){.code = CODE_UNIMPLEMENTED, .text = "Method Not Allowed"}, &x->body);
+    (void)exchange_put_error((struct etcd_status){CODE_UNIMPLEMENTED, "Method Not Allowed"},
+                             &x->body);
     http_put_header(x->request, "Allow", wanted == HTTP_POST ? "POST" : "GET, HEAD, OPTIONS");
     x->status = 405;
     exchange_reply(x);
@@ -58,8 +82,8 @@ typedef int request_reader(const struct exchange *x, struct messages *out, struc
 
 static int read_v3(const struct exchange *x, struct messages *out, struct buf *why)
 {
-    uint32_t count_max = x->method->flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
-    size_t size_max = x->method->flags & METHOD_PUBLIC ? HTTP_SMALL_MAX : GATEWAY_BODY_MAX;
+    uint32_t count_max = x->method->method.flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
+    size_t size_max = x->method->flags & ETCD_PUBLIC ? HTTP_SMALL_MAX : GATEWAY_BODY_MAX;
     struct buf body = BUF_INIT;
 
     http_take_body(x->request, &body);
@@ -72,7 +96,7 @@ static int read_v3(const struct exchange *x, struct messages *out, struct buf *w
 
 static int read_v2(const struct exchange *x, struct messages *out, struct buf *why)
 {
-    Etcd__RangeRequest *range = pool_message(&out->pool, &etcd__range_request__descriptor);
+    Etcd__RangeRequest *range = etcd_new(&out->pool, &etcd__range_request__descriptor);
     struct buf key = BUF_INIT;
 
     if (strstr(http_query(x->request), "wait=true")) {
@@ -86,6 +110,16 @@ static int read_v2(const struct exchange *x, struct messages *out, struct buf *w
     return 0;
 }
 
+/* The last request has the memory of all. */
+static void feed(struct call *call, const struct messages *requests)
+{
+    for (uint32_t i = 0; i < requests->count; i++) {
+        call_feed(call, requests->items[i],
+                  i + 1 < requests->count ? (struct pool){0} : requests->pool);
+    }
+    call_half_close(call);
+}
+
 /* The body of a client without credentials is not parsed. */
 static void start(struct gateway *g, struct exchange *x, const struct sink *sink,
                   request_reader *read)
@@ -93,21 +127,25 @@ static void start(struct gateway *g, struct exchange *x, const struct sink *sink
     const struct user *user;
     struct messages requests = {0};
     struct buf why = BUF_INIT;
-    enum api_failure failure =
-        calls_identify(g->calls, x->method, http_header(x->request, "Authorization"), &user);
-    int code = failure ? 0 : read(x, &requests, &why);
 
-    if (!failure && code == 0) {
-        x->call = call_new(g->calls, x->method, &requests, sink, x);
+    if (!identify(g, x, sink, &user)) {
+        return;
+    }
+    int code = read(x, &requests, &why);
+    if (code == 0) {
+        x->call = call_new(g->entrance, &x->method->method, sink, x);
         x->call->user = user;
+        feed(x->call, &requests);
         calls_start(x->call);
         return;
     }
     if (code == -RD_EINVALID) {
         x->method = NULL; /* in etcd, this error never has the form of a stream */
-        sink->end(x, &(struct api_error){.code = CODE_INVALID, .text = buf_str(&why)});
+        sink->end(
+            x, NULL,
+            &(struct call_error){.code = code, .why = buf_str(&why), .detail = ETCD_MALFORMED});
     } else {
-        refuse(g, x, sink, failure ? failure : error_from(code));
+        refuse(x, sink, ETCD_TOO_LARGE);
     }
     pool_done(&requests.pool);
     buf_done(&why);
@@ -115,33 +153,48 @@ static void start(struct gateway *g, struct exchange *x, const struct sink *sink
 
 /* ---- Paths ---- */
 
+static void serve_v1(struct gateway *g, struct exchange *x)
+{
+    const struct user *user;
+
+    if (v1_find(x->request)) {
+        if (identify(g, x, &exchange_v1, &user)) {
+            v1_start(g->entrance, x, user);
+        }
+    } else if (!v1_refuse_verb(x)) {
+        refuse(x, &exchange_v1, ETCD_NO_PATH);
+    }
+}
+
 static void serve_v3(struct gateway *g, struct exchange *x)
 {
-    if (x->method->run) {
+    if (x->method->method.run) {
         start(g, x, &exchange_v3, read_v3);
     } else {
-        exchange_v3.end(x,
-                        &(struct api_error){.code = CODE_UNIMPLEMENTED, .text = x->method->help});
+        exchange_v3.end(x, NULL,
+                        &(struct call_error){
+                            .code = -RD_EINVALID, .why = x->method->help, .detail = ETCD_LEFT_OUT});
     }
 }
 
 static void serve_v2(struct gateway *g, struct exchange *x)
 {
-    x->method = method_find("kv/range");
+    x->method = etcd_find("kv/range");
     start(g, x, &exchange_v2, read_v2);
 }
 
 static void serve_version(struct gateway *g, struct exchange *x)
 {
     (void)g;
-    buf_put_str(&x->body, "{\"etcdserver\":\"" API_ETCD_VERSION
+    buf_put_str(&x->body, "{\"etcdserver\":\"" ETCD_VERSION
                           "\",\"etcdcluster\":\"3.4.0\",\"raftd\":\"" RAFTD_VERSION "\"}");
     exchange_reply(x);
 }
 
 static void serve_health(struct gateway *g, struct exchange *x)
 {
-    bool is_healthy = !g->calls->leaderless_since && state_level(node_state(g->calls->node)) >= 2;
+    const struct calls *calls = g->entrance->calls;
+    bool is_healthy = !calls->leaderless_since && state_level(node_state(calls->config.node)) >= 2;
 
     buf_printf(&x->body, "{\"health\":\"%s\"}", is_healthy ? "true" : "false");
     x->status = is_healthy ? 200 : 503;
@@ -167,17 +220,17 @@ static path_server *server_of(const struct exchange *x)
 static void serve(struct gateway *g, struct exchange *x)
 {
     if (http_is_gone(x->request)) {
-        exchange_v3.cut(x);
+        exchange_cut(x, NULL);
         return;
     }
     path_server *server = server_of(x);
     bool is_v1 = after(V1_PATHS, http_path(x->request));
     if (is_from_browser(x->request)) {
-        refuse(g, x, is_v1 ? &exchange_v1 : &exchange_v3, API_BROWSER);
+        refuse(x, is_v1 ? &exchange_v1 : &exchange_v3, ETCD_BROWSER);
     } else if (is_v1) {
-        v1_serve(g->calls, x);
+        serve_v1(g, x);
     } else if (!server) {
-        refuse(g, x, &exchange_v3, API_NO_PATH);
+        refuse(x, &exchange_v3, ETCD_NO_PATH);
     } else if (has_verb(x, x->method ? HTTP_POST : HTTP_GET)) {
         server(g, x);
     }
@@ -193,10 +246,12 @@ static void *on_request(void *gateway, struct http_request *request)
 
     path = path ? path : after("/v3beta/", http_path(request));
     *x = (struct exchange){.server = g->server,
+                           .stats = &g->stats,
                            .request = request,
-                           .method = path ? method_find(path) : v1_find(request),
+                           .method = path ? etcd_find(path) : NULL,
                            .status = 200};
-    TAILQ_INSERT_TAIL(&g->fresh[method_lane(x->method)], x, link);
+    enum lane lane = method_lane(x->method ? &x->method->method : v1_find(request));
+    TAILQ_INSERT_TAIL(&g->fresh[lane], x, link);
     return x;
 }
 
@@ -205,34 +260,42 @@ static void on_gone(void *exchange)
     struct exchange *x = exchange;
 
     if (x->call) {
-        call_abandon(x->call);
+        calls_abandon(x->call);
     }
 }
 
 static int put_refusal(enum http_excess excess, const char *begin, struct buf *out)
 {
-    if (after(" " V1_PATHS, strchr(begin, ' '))) {
-        return exchange_v1_put_excess(excess, out);
+    static const struct call_error large = {.code = -RD_ETOO_LARGE,
+                                            .why = "the value is above the limit of 1 MiB"};
+    static const struct call_error many = {.code = -RD_ETOO_MANY,
+                                           .why = "too many large requests are open: try again"};
+    const struct call_error *error = excess == HTTP_TOO_LARGE ? &large : &many;
+
+    if (!after(" " V1_PATHS, strchr(begin, ' '))) {
+        return exchange_put_error(etcd_translate(error), out);
     }
-    return exchange_put_error(error_of(excess == HTTP_TOO_LARGE ? API_TOO_LARGE : API_TOO_MANY),
-                              out);
+    int status = v1_put_error(error, out);
+    buf_put_u8(out, '\n');
+    return status;
 }
 
-int gateway_open(struct gateway *g, struct event_base *base, struct calls *calls)
+int gateway_open(struct gateway *g, struct event_base *base, struct entrance *entrance,
+                 const struct api_config *port)
 {
     const struct http_server_config config = {
-        .listen = calls->config.listen,
-        .connections_max = calls->config.streams_max + GATEWAY_CONNECTIONS_SPARE,
+        .listen = port->listen,
+        .connections_max = port->streams_max + GATEWAY_CONNECTIONS_SPARE,
         .body_max = GATEWAY_BODY_MAX,
         .idle_ms =
             UINT32_MAX, /* a LavinMQ that stops sends its revocation once, on an idle connection */
-        .tls = calls->config.tls,
+        .tls = port->tls,
         .user = g,
         .on_request = on_request,
         .on_gone = on_gone,
         .put_refusal = put_refusal};
 
-    *g = (struct gateway){.calls = calls};
+    *g = (struct gateway){.entrance = entrance, .users = port->users};
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&g->fresh[lane]);
     }
@@ -251,18 +314,19 @@ void gateway_close(struct gateway *g)
 {
     for (enum lane lane = 0; lane < LANES; lane++) {
         while (!TAILQ_EMPTY(&g->fresh[lane])) {
-            exchange_v3.cut(take_first(&g->fresh[lane]));
+            exchange_cut(take_first(&g->fresh[lane]), NULL);
         }
     }
     http_server_close(g->server);
+    users_free(g->users);
 }
 
 void gateway_take(struct gateway *g)
 {
-    for (enum lane lane = 0; lane < calls_lanes(g->calls); lane++) {
+    for (enum lane lane = 0; lane < entrance_lanes(g->entrance); lane++) {
         struct share share = {0};
 
-        while (!TAILQ_EMPTY(&g->fresh[lane]) && share_take(&share)) {
+        while (!TAILQ_EMPTY(&g->fresh[lane]) && share_take(g->entrance->calls, &share)) {
             serve(g, take_first(&g->fresh[lane]));
         }
     }
@@ -272,5 +336,5 @@ mono_ms gateway_due(const struct gateway *g)
 {
     bool is_idle = TAILQ_EMPTY(&g->fresh[LANE_URGENT]) && TAILQ_EMPTY(&g->fresh[LANE_NORMAL]);
 
-    return is_idle ? http_server_due(g->server) : g->calls->now;
+    return is_idle ? http_server_due(g->server) : g->entrance->calls->now;
 }

@@ -13,15 +13,17 @@ enum {
 TAILQ_HEAD(exchanges, exchange);
 
 struct gateway {
-    struct calls *calls;
+    struct entrance *entrance;
     struct http_server *server;
+    struct users *users; /* NULL: no credentials are needed */
+    struct api_stats stats;
     struct exchanges fresh[LANES];
 };
 
-int gateway_open(struct gateway *g, struct event_base *base,
-                 struct calls *calls); /* as api_open() */
-void gateway_close(struct gateway *g); /* after calls_done() */
-void gateway_take(struct gateway *g);  /* starts a turn's share of the requests */
+int gateway_open(struct gateway *g, struct event_base *base, struct entrance *entrance,
+                 const struct api_config *port); /* as api_open() */
+void gateway_close(struct gateway *g);
+void gateway_take(struct gateway *g); /* starts a turn's share of the requests */
 mono_ms gateway_due(const struct gateway *g);
 
 #endif

@@ -92,7 +92,7 @@ static void *read_later(struct reader *r, const ProtobufCMessageDescriptor *type
                         const json_t *object, uint32_t depth)
 {
     r->unread = mem_grow(r->unread, r->count, &r->capacity, sizeof *r->unread);
-    r->unread[r->count] = (struct unread){pool_message(r->pool, type), object, depth};
+    r->unread[r->count] = (struct unread){etcd_new(r->pool, type), object, depth};
     return r->unread[r->count++].message;
 }
 

@@ -9,8 +9,8 @@
 #ifndef RAFTD_API_JSON_H
 #define RAFTD_API_JSON_H
 
-#include "api/pool.h"
 #include "base/buf.h"
+#include "etcd/etcd.h"
 
 enum {
     TRANSCODE_DEPTH_MAX = 16,     /* levels of messages below a request */

@@ -212,40 +212,17 @@ static const struct user *by_token(const struct users *users, const char *token,
     return is_right ? user : NULL;
 }
 
-enum api_failure users_identify(const struct users *users, const char *credentials,
-                                const struct uuid *cluster, const struct user **out)
+enum etcd_failure users_identify(const struct users *users, const char *credentials,
+                                 const struct uuid *cluster, const struct user **out)
 {
     if (!credentials || !*credentials) {
-        return API_NO_USER;
+        return ETCD_NO_USER;
     }
     if (strncasecmp(credentials, BASIC, strlen(BASIC)) == 0) {
         *out = by_basic(users, credentials + strlen(BASIC));
-        return *out ? API_OK : API_WRONG_SECRET;
+        return *out ? ETCD_OK : ETCD_WRONG_SECRET;
     }
     credentials += strncasecmp(credentials, BEARER, strlen(BEARER)) == 0 ? strlen(BEARER) : 0;
     *out = by_token(users, credentials, cluster);
-    return *out ? API_OK : API_BAD_TOKEN;
-}
-
-/* ---- Rights ---- */
-
-bool user_is_confined(const struct user *user)
-{
-    return user && user->prefix[0];
-}
-
-bool user_may_use(const struct user *user, const struct span *keys)
-{
-    uint8_t end[STATE_KEY_MAX];
-
-    if (!user_is_confined(user)) {
-        return true;
-    }
-    const struct span own =
-        span_of_prefix((const uint8_t *)user->prefix, (uint16_t)strlen(user->prefix), end);
-    bool ends_within = span_is_endless(&own) ||
-                       (!span_is_endless(keys) &&
-                        span_order(keys->end, keys->end_size, own.end, own.end_size) <= 0);
-
-    return ends_within && span_has(&own, keys->key, keys->key_size);
+    return *out ? ETCD_OK : ETCD_BAD_TOKEN;
 }

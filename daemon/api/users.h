@@ -8,11 +8,10 @@
 #ifndef RAFTD_API_USERS_H
 #define RAFTD_API_USERS_H
 
-#include "api/errors.h"
 #include "base/buf.h"
 #include "base/user_line.h"
 #include "base/uuid.h"
-#include "state/span.h"
+#include "etcd/errors.h"
 
 struct users;
 
@@ -27,11 +26,7 @@ const struct user *users_find_same(const struct users *users, const struct user 
 const struct user *users_log_in(const struct users *users, const char *name, const char *secret);
 void users_put_token(const struct user *user, const struct uuid *cluster, struct buf *out);
 /* `credentials`: "Basic ...", a token, or NULL. */
-enum api_failure users_identify(const struct users *users, const char *credentials,
-                                const struct uuid *cluster, const struct user **out);
-
-/* For these two, NULL is the client of a port without users. */
-bool user_is_confined(const struct user *user); /* to a prefix */
-bool user_may_use(const struct user *user, const struct span *keys);
+enum etcd_failure users_identify(const struct users *users, const char *credentials,
+                                 const struct uuid *cluster, const struct user **out);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/units.h"
+#include "http/server.h"
 
 /* ---- Kinds of values ---- */
 
@@ -38,7 +39,7 @@ static int read_flag(const char *text, void *field)
 #define NUMBER read_number, "a number"
 #define LEASE read_lease, "the hexadecimal id of a lease"
 #define FLAG read_flag, "yes or no"
-#define AT(field) offsetof(struct call_v1, field)
+#define AT(field) offsetof(struct v1_query, field)
 
 static const struct parameter {
     const char *name;
@@ -56,18 +57,18 @@ static const struct parameter {
     [V1_FENCE] = {"fence", NUMBER, AT(request.fence), AT(request.fence_set)},
     [V1_AFTER] = {"after", NUMBER, AT(request.after), AT(request.after_set)},
     [V1_LEASE] = {"lease", LEASE, AT(request.lease), 0},
-    [V1_AFTER_LEASE] = {"after", LEASE, AT(request.lease), 0},
+    [V1_AFTER_LEASE] = {"after", LEASE, AT(request.after), 0},
     [V1_TTL] = {"ttl", read_ttl, "a time above 0 with a unit, as in 30s", AT(request.ttl_ms), 0},
-    [V1_WAIT] = {"wait", read_wait, "a time with a unit, as in 30s", AT(wait_ms), 0},
+    [V1_WAIT] = {"wait", read_wait, "a time with a unit, as in 30s", AT(options.wait_ms), 0},
     [V1_STALE] = {"stale", FLAG, AT(request.stale), 0},
     [V1_KEYS_ONLY] = {"keys_only", FLAG, AT(request.keys_only), 0},
-    [V1_RAW] = {"raw", FLAG, AT(is_raw), 0},
+    [V1_RAW] = {"raw", FLAG, AT(options.is_raw), 0},
     [V1_WATCH] = {"watch", FLAG, AT(is_watch), 0},
 };
 
 /* ---- One parameter ---- */
 
-int v1_query_refuse(struct call_v1 *out, int code, const char *format, ...)
+int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
 {
     va_list args;
 
@@ -77,7 +78,7 @@ int v1_query_refuse(struct call_v1 *out, int code, const char *format, ...)
     return code;
 }
 
-int v1_query_take(enum v1_parameter parameter, struct buf *text, struct call_v1 *out)
+int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out)
 {
     const struct parameter *p = &parameters[parameter];
     void *field = (char *)out + p->field;
@@ -100,7 +101,7 @@ int v1_query_take(enum v1_parameter parameter, struct buf *text, struct call_v1 
 
 /* ---- The query ---- */
 
-static int refuse_unknown(const char *name, unsigned allowed, struct call_v1 *out)
+static int refuse_unknown(const char *name, unsigned allowed, struct v1_query *out)
 {
     struct buf names = BUF_INIT;
 
@@ -117,7 +118,7 @@ static int refuse_unknown(const char *name, unsigned allowed, struct call_v1 *ou
 }
 
 static int take_named(const char *name, struct buf *value, unsigned allowed, unsigned *seen,
-                      struct call_v1 *out)
+                      struct v1_query *out)
 {
     static const enum v1_parameter rivals[][2] = {{V1_KEY, V1_PREFIX}, {V1_TTL, V1_LEASE}};
     enum v1_parameter p = 0;
@@ -141,7 +142,7 @@ static int take_named(const char *name, struct buf *value, unsigned allowed, uns
     return v1_query_take(p, value, out);
 }
 
-int v1_query_read(const char *query, unsigned allowed, struct call_v1 *out)
+int v1_query_read(const char *query, unsigned allowed, struct v1_query *out)
 {
     struct buf name = BUF_INIT, value = BUF_INIT;
     unsigned seen = 0;

@@ -4,7 +4,14 @@
 #ifndef RAFTD_API_V1_QUERY_H
 #define RAFTD_API_V1_QUERY_H
 
-#include "api/call.h"
+#include "native/native.h"
+
+struct v1_query {
+    struct admin_request request;
+    struct native_options options;
+    bool is_watch;
+    char why[NODE_MESSAGE_SIZE];
+};
 
 enum v1_parameter {
     V1_KEY,
@@ -26,10 +33,10 @@ enum v1_parameter {
     V1_PARAMETERS,
 };
 
-int v1_query_take(enum v1_parameter parameter, struct buf *text, struct call_v1 *out);
+int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
 /* `allowed` has a bit for each parameter. Another one is refused: it may be a misspelt condition. */
-int v1_query_read(const char *query, unsigned allowed, struct call_v1 *out);
-int v1_query_refuse(struct call_v1 *out, int code, const char *format, ...)
+int v1_query_read(const char *query, unsigned allowed, struct v1_query *out);
+int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -1,114 +1,156 @@
-/* The answers and streams of the paths under /v1/. */
+/* The sink of the paths under /v1/. A stream has Server-Sent Events, or lines of JSON. */
 #include <inttypes.h>
 
 #include "api/v1.h"
 #include "base/err.h"
+#include "native/native.h"
+#include "native/report.h"
 
-struct buf *v1_body(struct call *call)
+int v1_put_error(const struct call_error *error, struct buf *out)
 {
-    return &((struct exchange *)call->client)->body;
-}
+    int code = error->code == -RD_ETOO_MANY ? -RD_ENOT_READY : error->code;
+    struct jw json = jw_begin(out);
 
-void v1_reply(struct call *call)
-{
-    bool fits = v1_body(call)->size <= HTTP_SMALL_MAX || call->sink->has_room(call->client);
-
-    call_end(call, fits ? API_OK : API_TOO_MANY);
-}
-
-void v1_fail(struct call *call, int code, const char *why)
-{
-    struct exchange *x = call->client;
-    struct jw json = exchange_v1_error(x, code, why);
-
-    if (code == -RD_ECOMPACTED) {
-        jw_u64(&json, "oldest_revision", state_history(call_state(call)).oldest);
-    }
+    jw_object(&json, NULL);
+    jw_object(&json, "error");
+    jw_str(&json, "code", err_name(code == -RD_ENO_USER ? -RD_EPERMISSION : code));
+    jw_str(&json, "message", error->why);
     jw_object_end(&json);
-    call->calls->stats.unavailable += x->status == 503;
-    call->calls->stats.http.refused += code == -RD_ETOO_LARGE;
-    if (x->is_streaming) {
-        v1_send(call, "error", 0, &x->body);
+    if (error->json) {
+        buf_printf(out, ",%s", error->json + 1);
+    } else {
+        jw_object_end(&json);
     }
-    call_end(call, API_OK);
+    return exchange_status(error->code);
 }
 
-bool v1_failed(struct call *call)
-{
-    int code = call->code;
+/* ---- Streams ---- */
 
-    if (code) {
-        v1_fail(call, code, call->v1->why);
-    }
-    return code != 0;
-}
-
-bool v1_may_use(struct call *call, const struct span *keys)
-{
-    bool may = user_may_use(call->user, keys);
-
-    if (!may) {
-        call_end(call, API_DENIED);
-    }
-    return may;
-}
-
-/* ---- Streams: Server-Sent Events, or lines of JSON ---- */
-
-/* Frees the text. */
-static void stream_put(struct call *call, uint64_t id, struct buf *text)
-{
-    struct exchange *x = call->client;
-
-    if (!x->is_streaming) {
-        x->is_streaming = true;
-        http_put_header(x->request, "X-Accel-Buffering", "no"); /* else nginx holds events back */
-        http_stream_begin(x->request, call->v1->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS);
-    }
-    http_stream_put(x->request, text);
-    buf_done(text);
-    call->v1->told = id ? id : call->v1->told;
-}
-
-static void put_id(uint64_t id, struct buf *out)
+/* `id`: the client has all changes up to this revision; or 0. */
+static void put_id(struct exchange *x, uint64_t id)
 {
     if (id) {
-        buf_printf(out, "id: %" PRIu64 "\n", id);
+        buf_printf(&x->body, "id: %" PRIu64 "\n", id);
     }
 }
 
-void v1_send(struct call *call, const char *event, uint64_t id, struct buf *json)
+/* The JSON of the event follows. */
+static void begin_event(struct exchange *x, const char *name, uint64_t id)
 {
-    struct buf text = BUF_INIT;
-
-    if (call->v1->is_ndjson) {
-        buf_printf(&text, "%s\n", buf_str(json));
-    } else {
-        buf_printf(&text, "event: %s\n", event);
-        put_id(id, &text);
-        buf_printf(&text, "data: %s\n\n", buf_str(json));
+    if (!x->is_ndjson) {
+        buf_printf(&x->body, "event: %s\n", name);
+        put_id(x, id);
+        buf_put_str(&x->body, "data: ");
     }
-    buf_done(json);
-    stream_put(call, id, &text);
+}
+
+static void end_event(struct exchange *x)
+{
+    buf_put_str(&x->body, x->is_ndjson ? "\n" : "\n\n");
+}
+
+/* Only the last event of a revision has an id, so a client that resumes misses none. */
+static void put_changes(struct exchange *x, const struct native_news *news)
+{
+    const struct watch_event *end = news->events + news->events_count;
+
+    for (const struct watch_event *e = news->events; e < end; e++) {
+        uint64_t complete = e + 1 < end ? e[1].kv.mod_revision - 1 : news->revision;
+        struct jw json = jw_begin(&x->body);
+
+        begin_event(x, e->deleted ? "delete" : "put",
+                    e->kv.mod_revision <= complete ? e->kv.mod_revision : 0);
+        native_report_event(&json, e);
+        end_event(x);
+    }
+}
+
+static void put_holder(struct exchange *x, const struct native_news *news)
+{
+    begin_event(x, "holder", 0);
+    buf_put(&x->body, news->holder->data, news->holder->size);
+    end_event(x);
 }
 
 /* Without data, an EventSource takes the id and gives its application no event. */
-void v1_beat(struct call *call, uint64_t id)
+static void put_heartbeat(struct exchange *x, const struct native_news *news)
 {
-    struct buf text = BUF_INIT;
+    if (!x->is_ndjson) {
+        buf_put_str(&x->body, ": hb\n");
+        put_id(x, news->revision);
+        buf_put_u8(&x->body, '\n');
+    } else if (news->revision) {
+        buf_printf(&x->body, "{\"event\":\"hb\",\"revision\":%" PRIu64 "}\n", news->revision);
+    } else {
+        buf_put_str(&x->body, "{\"event\":\"hb\"}\n");
+    }
+}
 
-    if (call->calls->now < call->v1->due) {
+/* A stream does not begin before it has news, so that a first error gets its own status. */
+static void message(void *exchange, const void *message)
+{
+    static void (*const writers[])(struct exchange *, const struct native_news *) = {
+        [NATIVE_NEWS_CHANGES] = put_changes,
+        [NATIVE_NEWS_HOLDER] = put_holder,
+        [NATIVE_NEWS_NOTHING] = put_heartbeat};
+    const struct native_news *news = message;
+    struct exchange *x = exchange;
+
+    if (news->topic == NATIVE_NEWS_BEGUN) {
         return;
     }
-    call->v1->due = call->calls->now + V1_BEAT_MS;
-    if (!call->v1->is_ndjson) {
-        buf_put_str(&text, ": hb\n");
-        put_id(id, &text);
-        buf_put_u8(&text, '\n');
-    } else if (id) {
-        buf_printf(&text, "{\"event\":\"hb\",\"revision\":%" PRIu64 "}\n", id);
-    } else {
-        buf_put_str(&text, "{\"event\":\"hb\"}\n");
+    if (!x->is_streaming) {
+        http_put_header(x->request, "X-Accel-Buffering", "no"); /* else nginx holds events back */
     }
-    stream_put(call, id, &text);
+    writers[news->topic](x, news);
+    exchange_put(x, x->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS);
 }
+
+/* ---- Ends ---- */
+
+static void put_error(struct exchange *x, const struct call_error *error)
+{
+    if (x->is_streaming) {
+        begin_event(x, "error", 0);
+        (void)v1_put_error(error, &x->body);
+        end_event(x);
+        return;
+    }
+    x->is_raw = false;
+    x->status = v1_put_error(error, &x->body);
+    buf_put_u8(&x->body, '\n');
+    if (error->code == -RD_ENO_USER) {
+        http_put_header(x->request, "WWW-Authenticate", "Basic realm=\"raftd\"");
+    }
+}
+
+static void end(void *exchange, const void *answer, const struct call_error *error)
+{
+    const struct buf *text = answer;
+    struct exchange *x = exchange;
+
+    if (error) {
+        exchange_count(x, error);
+        put_error(x, error);
+    } else if (text) {
+        buf_put(&x->body, text->data, text->size);
+        buf_put_str(&x->body, x->is_raw ? "" : "\n");
+    }
+    exchange_reply(x);
+}
+
+/* A client that waits for a lock gets no status, because it may still be in the line. */
+static void cut(void *exchange, const struct call_error *why)
+{
+    struct exchange *x = exchange;
+
+    if (why && x->is_streaming && exchange_has_room(x)) {
+        put_error(x, why);
+        exchange_reply(x);
+    } else {
+        exchange_cut(x, why);
+    }
+}
+
+const struct sink exchange_v1 = {message,           end,          cut, exchange_hold,
+                                 exchange_has_room, exchange_fits};

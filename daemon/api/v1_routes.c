@@ -1,20 +1,41 @@
 /* The table of the paths under /v1/. Makes calls of their requests. */
 #include <string.h>
 
-#include "api/calls.h"
 #include "api/v1.h"
 #include "api/v1_query.h"
 #include "base/err.h"
+#include "call/calls.h"
+#include "native/request.h"
+
+enum { BEAT_MS = 5000 };
+
+enum argument { NONE, KEY, ID, NAME, NAME_WATCHED };
+
+static const struct {
+    const char *shown;           /* in the manual */
+    enum v1_parameter parameter; /* that it is read as */
+} arguments[] = {[NONE] = {"", V1_PARAMETERS},
+                 [KEY] = {"KEY", V1_KEY},
+                 [ID] = {"ID", V1_LEASE},
+                 [NAME] = {"NAME", V1_KEY},
+                 [NAME_WATCHED] = {"NAME?watch", V1_KEY}};
+
+static const char *const verbs[] = {
+    [HTTP_GET] = "GET", [HTTP_POST] = "POST", [HTTP_PUT] = "PUT", [HTTP_DELETE] = "DELETE"};
 
 struct route {
-    struct method method; /* its path is "VERB /path". A last word in capitals is the argument */
+    enum http_method verb;
+    const char *path;
+    enum argument argument; /* the rest of the path */
+    enum native_op op;
     unsigned parameters;
     const char *(*check)(const struct admin_request *r); /* may be NULL */
+    const char *help;
 };
 
 static const char *check_changes(const struct admin_request *r)
 {
-    return r->key ? request_check_watch(r) : "give key=KEY, prefix=PREFIX, or prefix= for all keys";
+    return r->key ? native_check_watch(r) : "give key=KEY, prefix=PREFIX, or prefix= for all keys";
 }
 
 static const char *check_grant(const struct admin_request *r)
@@ -24,65 +45,51 @@ static const char *check_grant(const struct admin_request *r)
 
 static const char *check_unlock(const struct admin_request *r)
 {
-    return r->lease ? request_check_name(r)
+    return r->lease ? native_check_name(r)
                     : "only its holder releases a lock: add ?lease=ID to the path";
 }
 
 #define P(name) (1U << V1_##name)
 #define CONDITIONS (P(IF_REVISION) | P(LOCK) | P(FENCE))
-#define STREAM (METHOD_STREAM | METHOD_HELD)
 
 /* In the order of the manual. */
 /* clang-format off */
 static const struct route routes[] = {
-    {{"GET /v1/keys/KEY", NULL, v1_get, 0,
-      "The key and its value. With `raw`, only the value. With `stale`, from this node's own state."},
-     P(STALE) | P(RAW), request_check_key},
-    {{"PUT /v1/keys/KEY", NULL, v1_write, 0,
-      "Stores the body. `ttl=30s` or `lease=ID` gives the key a lease. Conditions: `if_revision=N`, "
-      "`lock=NAME&fence=N`, or `fence=TERM`."},
-     CONDITIONS | P(TTL) | P(LEASE), request_check_write},
-    {{"DELETE /v1/keys/KEY", NULL, v1_write, 0,
-      "Deletes the key, with the same conditions."},
-     CONDITIONS, request_check_key},
-    {{"GET /v1/keys", NULL, v1_list, 0,
-      "Lists keys: `prefix=P`, `from=KEY`, `limit=N`, `keys_only`, `stale`."},
-     P(PREFIX) | P(FROM) | P(LIMIT) | P(KEYS_ONLY) | P(STALE), NULL},
-    {{"GET /v1/changes", NULL, v1_changes, STREAM | METHOD_RESUMES,
-      "A stream of the changes of `key=KEY` or `prefix=P`, from now on or `after=REVISION`. The "
-      "header Last-Event-ID replaces that revision."},
-     P(KEY) | P(PREFIX) | P(AFTER), check_changes},
+    {HTTP_GET, "/v1/keys/", KEY, NATIVE_GET, P(STALE) | P(RAW), native_check_key,
+     "The key and its value. With `raw`, only the value. With `stale`, from this node's own state."},
+    {HTTP_PUT, "/v1/keys/", KEY, NATIVE_PUT, CONDITIONS | P(TTL) | P(LEASE), native_check_write,
+     "Stores the body. `ttl=30s` or `lease=ID` gives the key a lease. Conditions: `if_revision=N`, "
+     "`lock=NAME&fence=N`, or `fence=TERM`."},
+    {HTTP_DELETE, "/v1/keys/", KEY, NATIVE_DELETE, CONDITIONS, native_check_key,
+     "Deletes the key, with the same conditions."},
+    {HTTP_GET, "/v1/keys", NONE, NATIVE_LIST,
+     P(PREFIX) | P(FROM) | P(LIMIT) | P(KEYS_ONLY) | P(STALE), NULL,
+     "Lists keys: `prefix=P`, `from=KEY`, `limit=N`, `keys_only`, `stale`."},
+    {HTTP_GET, "/v1/changes", NONE, NATIVE_WATCH, P(KEY) | P(PREFIX) | P(AFTER), check_changes,
+     "A stream of the changes of `key=KEY` or `prefix=P`, from now on or `after=REVISION`. The "
+     "header Last-Event-ID replaces that revision."},
 
-    {{"POST /v1/leases", NULL, v1_grant, 0,
-      "Makes a lease with `ttl=30s`."},
-     P(TTL), check_grant},
-    {{"GET /v1/leases", NULL, v1_leases, 0,
-      "Lists the leases. If more_after is not null, continue with `after=ID`."},
-     P(AFTER_LEASE), NULL},
-    {{"GET /v1/leases/ID", NULL, v1_lease, 0,
-      "The remaining time and the keys of the lease."},
-     0, NULL},
-    {{"POST /v1/leases/ID", NULL, v1_renew, METHOD_URGENT,
-      "Renews it. It then lasts for ttl_ms from the time at which the request was sent."},
-     0, NULL},
-    {{"DELETE /v1/leases/ID", NULL, v1_revoke, METHOD_URGENT,
-      "Ends it, which deletes its keys and releases its locks."},
-     0, NULL},
+    {HTTP_POST, "/v1/leases", NONE, NATIVE_GRANT, P(TTL), check_grant,
+     "Makes a lease with `ttl=30s`."},
+    {HTTP_GET, "/v1/leases", NONE, NATIVE_LEASES, P(AFTER_LEASE), NULL,
+     "Lists the leases. If more_after is not null, continue with `after=ID`."},
+    {HTTP_GET, "/v1/leases/", ID, NATIVE_LEASES, 0, NULL,
+     "The remaining time and the keys of the lease."},
+    {HTTP_POST, "/v1/leases/", ID, NATIVE_RENEW, 0, NULL,
+     "Renews it. It then lasts for ttl_ms from the time at which the request was sent."},
+    {HTTP_DELETE, "/v1/leases/", ID, NATIVE_REVOKE, 0, NULL,
+     "Ends it, which deletes its keys and releases its locks."},
 
-    {{"POST /v1/locks/NAME", NULL, v1_lock, METHOD_HELD,
-      "Acquires the lock, with the body as its value. If it is still held after `wait=30s` (default "
-      "0), the answer is 409 with the holder. raftd makes a lease with `ttl=10s` (the default), and "
-      "renews it until the answer. With `lease=ID`, the client renews that lease."},
-     P(TTL) | P(LEASE) | P(WAIT), request_check_name},
-    {{"GET /v1/locks/NAME", NULL, v1_holder, 0,
-      "The holder, or 404."},
-     P(WATCH), request_check_name},
-    {{"GET /v1/locks/NAME?watch", NULL, v1_watch_holder, STREAM,
-      "A stream: the holder now and after each change. Without one, value, lease and fence are null."},
-     P(WATCH), request_check_name},
-    {{"DELETE /v1/locks/NAME", NULL, v1_unlock, METHOD_URGENT,
-      "The client with `lease=ID` releases the lock, or stops waiting. The lease remains."},
-     P(LEASE), check_unlock},
+    {HTTP_POST, "/v1/locks/", NAME, NATIVE_LOCK, P(TTL) | P(LEASE) | P(WAIT), native_check_name,
+     "Acquires the lock, with the body as its value. If it is still held after `wait=30s` (default "
+     "0), the answer is 409 with the holder. raftd makes a lease with `ttl=10s` (the default), and "
+     "renews it until the answer. With `lease=ID`, the client renews that lease."},
+    {HTTP_GET, "/v1/locks/", NAME, NATIVE_HOLDER, P(WATCH), native_check_name,
+     "The holder, or 404."},
+    {HTTP_GET, "/v1/locks/", NAME_WATCHED, NATIVE_WATCH_HOLDER, P(WATCH), native_check_name,
+     "A stream: the holder now and after each change. Without one, value, lease and fence are null."},
+    {HTTP_DELETE, "/v1/locks/", NAME, NATIVE_UNLOCK, P(LEASE), check_unlock,
+     "The client with `lease=ID` releases the lock, or stops waiting. The lease remains."},
 };
 /* clang-format on */
 
@@ -90,73 +97,75 @@ enum { ROUTES = sizeof routes / sizeof *routes };
 
 void api_each_route(api_method_cb *cb, void *arg)
 {
+    struct buf text = BUF_INIT;
+
     for (const struct route *route = routes; route < routes + ROUTES; route++) {
-        cb(arg, route->method.path, route->method.help);
+        text.size = 0;
+        buf_printf(&text, "%s %s%s", verbs[route->verb], route->path,
+                   arguments[route->argument].shown);
+        cb(arg, buf_str(&text), route->help);
     }
+    buf_done(&text);
 }
 
 /* ---- Finding the route ---- */
 
-static const char *placeholder_of(const struct route *route)
-{
-    const char *pattern = strchr(route->method.path, '/');
-
-    return pattern + strcspn(pattern, "KIN");
-}
-
-/* What the path has in place of KEY, ID or NAME. NULL: the route has another path. */
+/* The rest of the request's path. NULL: the route has another path. */
 static const char *argument_of(const struct route *route, const struct http_request *r)
 {
-    const char *pattern = strchr(route->method.path, '/'), *path = http_path(r);
-    size_t size = (size_t)(placeholder_of(route) - pattern);
+    const char *path = http_path(r);
+    size_t size = strlen(route->path);
 
-    return strncmp(pattern, path, size) == 0 && (pattern[size] || !path[size]) ? path + size : NULL;
+    return strncmp(route->path, path, size) == 0 && (route->argument || !path[size]) ? path + size
+                                                                                     : NULL;
 }
 
-const struct method *v1_find(const struct http_request *r)
+static const struct route *find(const struct http_request *r, bool is_watch)
 {
-    static const char *const verbs[] = {[HTTP_GET] = "GET",
-                                        [HTTP_HEAD] = "GET",
-                                        [HTTP_POST] = "POST",
-                                        [HTTP_PUT] = "PUT",
-                                        [HTTP_DELETE] = "DELETE"};
-    const char *verb = verbs[http_method(r)];
+    enum http_method verb = http_method(r) == HTTP_HEAD ? HTTP_GET : http_method(r);
 
-    for (const struct route *route = routes; verb && route < routes + ROUTES; route++) {
-        if (strncmp(route->method.path, verb, strlen(verb)) == 0 && argument_of(route, r)) {
-            return &route->method;
+    for (const struct route *route = routes; route < routes + ROUTES; route++) {
+        if (route->verb == verb && (route->argument == NAME_WATCHED) == is_watch &&
+            argument_of(route, r)) {
+            return route;
         }
     }
     return NULL;
 }
 
-static void refuse_route(struct exchange *x)
+const struct method *v1_find(const struct http_request *r)
 {
-    const struct api_error no_path = error_of(API_NO_PATH);
-    struct buf verbs = BUF_INIT;
+    const struct route *route = find(r, false);
+
+    return route ? &native_methods[route->op] : NULL;
+}
+
+bool v1_refuse_verb(struct exchange *x)
+{
+    struct buf allowed = BUF_INIT, why = BUF_INIT;
 
     for (const struct route *route = routes; route < routes + ROUTES; route++) {
-        const char *path = route->method.path;
-
-        if (argument_of(route, x->request) && !strchr(path, '?')) {
-            buf_printf(&verbs, "%s%.*s", verbs.size ? ", " : "this path takes ",
-                       (int)strcspn(path, " "), path);
+        if (argument_of(route, x->request) && route->argument != NAME_WATCHED) {
+            buf_printf(&allowed, "%s%s", allowed.size ? ", " : "", verbs[route->verb]);
         }
     }
-    if (verbs.size > 0) {
-        struct jw json = exchange_v1_error(x, -RD_EINVALID, buf_str(&verbs));
-
-        jw_object_end(&json);
-        x->status = 405;
-        http_put_header(x->request, "Allow", strpbrk(buf_str(&verbs), "GPD"));
+    if (allowed.size == 0) {
+        return false;
     }
-    exchange_v1.end(x, verbs.size > 0 ? NULL : &no_path);
-    buf_done(&verbs);
+    buf_printf(&why, "this path takes %s", buf_str(&allowed));
+    (void)v1_put_error(&(struct call_error){.code = -RD_EINVALID, .why = buf_str(&why)}, &x->body);
+    buf_put_u8(&x->body, '\n');
+    http_put_header(x->request, "Allow", buf_str(&allowed));
+    x->status = 405;
+    exchange_reply(x);
+    buf_done(&allowed);
+    buf_done(&why);
+    return true;
 }
 
 /* ---- Reading the request ---- */
 
-static int read_text(enum v1_parameter parameter, const char *text, struct call_v1 *out)
+static int read_text(enum v1_parameter parameter, const char *text, struct v1_query *out)
 {
     struct buf plain = BUF_INIT;
 
@@ -166,7 +175,7 @@ static int read_text(enum v1_parameter parameter, const char *text, struct call_
     return code;
 }
 
-static int read_value(struct http_request *r, struct call_v1 *out)
+static int read_value(struct http_request *r, struct v1_query *out)
 {
     struct buf body = BUF_INIT;
 
@@ -180,49 +189,41 @@ static int read_value(struct http_request *r, struct call_v1 *out)
     return 0;
 }
 
-static int read_request(const struct route *route, struct http_request *r, struct call_v1 *out)
+static int read_request(const struct route *route, struct http_request *r, struct v1_query *out)
 {
-    const char *placeholder = placeholder_of(route), *last = http_header(r, "Last-Event-ID");
+    const char *last = http_header(r, "Last-Event-ID");
     int code = v1_query_read(http_query(r), route->parameters, out);
 
-    out->is_ndjson = http_accepts(r, HTTP_TYPE_NDJSON);
-    if (code == 0 && placeholder[0]) {
-        code = read_text(strcmp(placeholder, "ID") == 0 ? V1_LEASE : V1_KEY, argument_of(route, r),
-                         out);
+    if (code == 0 && route->argument) {
+        code = read_text(arguments[route->argument].parameter, argument_of(route, r), out);
     }
-    if (code == 0 && route->method.flags & METHOD_RESUMES && last && last[0]) {
+    if (code == 0 && route->parameters & P(AFTER) && last && last[0]) {
         code = read_text(V1_AFTER, last, out);
     }
-    if (code == 0 && (http_method(r) == HTTP_PUT || http_method(r) == HTTP_POST)) {
+    if (code == 0 && (route->verb == HTTP_PUT || route->verb == HTTP_POST)) {
         code = read_value(r, out);
     }
     const char *wrong = code == 0 && route->check ? route->check(&out->request) : NULL;
     return wrong ? v1_query_refuse(out, -RD_EINVALID, "%s", wrong) : code;
 }
 
-void v1_serve(struct calls *calls, struct exchange *x)
+void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user)
 {
-    const struct route *route = (const struct route *)x->method;
+    struct v1_query query = {.request.progress = true, .options.beat_ms = BEAT_MS};
+    int code = read_request(find(x->request, false), x->request, &query);
+    const struct method *method = &native_methods[find(x->request, query.is_watch)->op];
 
-    if (!route) {
-        refuse_route(x);
-        return;
+    if (code == 0 && method->flags & METHOD_STREAM && !http_wants_body(x->request)) {
+        code = v1_query_refuse(&query, -RD_EINVALID, "a stream needs GET");
     }
-    struct call *call = x->call =
-        call_new(calls, x->method, &(struct messages){0}, &exchange_v1, x);
-    enum api_failure failure =
-        calls_identify(calls, x->method, http_header(x->request, "Authorization"), &call->user);
-    if (failure) {
-        call_end(call, failure);
-        return;
+    x->is_raw = query.options.is_raw;
+    x->is_ndjson = http_accepts(x->request, HTTP_TYPE_NDJSON);
+    if (code) {
+        exchange_v1.end(x, NULL, &(struct call_error){.code = code, .why = query.why});
+    } else {
+        x->call = native_call(entrance, method, &query.request, &query.options, &exchange_v1, x);
+        x->call->user = user;
+        calls_start(x->call);
     }
-    call->v1 = pool_array(&call->requests.pool, 1, sizeof *call->v1);
-    call->code = read_request(route, x->request, call->v1);
-    call->lease = call->v1->request.lease;
-    call->method = &route[call->v1->is_watch].method; /* ?watch is the next row */
-    if (call->method->flags & METHOD_STREAM && !http_wants_body(x->request)) {
-        v1_fail(call, -RD_EINVALID, "a stream needs GET");
-    } else if (!v1_failed(call)) {
-        calls_start(call);
-    }
+    admin_request_done(&query.request);
 }

@@ -50,7 +50,10 @@
     X(RD_EHAND_OVER, 1108, "hand_over", 1, "the leader has to hand over first")                    \
     X(RD_ETLS, 1109, "tls", 1, "the TLS handshake failed")                                         \
     X(RD_EFORMAT, 1110, "data_format", 1, "data of another version of raftd")                      \
-    X(RD_ENO_ADDRESS, 1111, "no_address", 1, "an address to listen on is not available")
+    X(RD_ENO_ADDRESS, 1111, "no_address", 1, "an address to listen on is not available")           \
+    /* Each entrance sends these as one of the codes above. */                                     \
+    X(RD_ETOO_MANY, 1112, "too_many", 1, "too many streams or answers are open")                   \
+    X(RD_ENO_USER, 1113, "no_user", 8, "the credentials are missing or wrong")
 
 #define RD_ERROR_ENUM(symbol, value, name, status, text) symbol = (value),
 enum rd_error { RD_ERRORS(RD_ERROR_ENUM) };

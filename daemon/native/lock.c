@@ -7,14 +7,6 @@
 #include "native/report.h"
 
 const char lock_is_free[] = "the lock has no holder";
-const char lock_is_gone[] =
-    "the lease has expired or was removed, or its key for the lock was deleted";
-
-void lock_init(struct contest *c, const struct blob *name, uint64_t lease)
-{
-    contest_init(c, name->data, name->size, lease);
-    c->only_contestants = true;
-}
 
 struct state_kv lock_holder(const struct state *state, const struct blob *name)
 {
@@ -22,22 +14,14 @@ struct state_kv lock_holder(const struct state *state, const struct blob *name)
     struct state_kv holder;
     struct contest c;
 
-    lock_init(&c, name, 0);
+    contest_init(&c, name->data, name->size, 0);
+    c.only_contestants = true;
     return contest_holder(&c, state, 0, &holder) ? none : holder;
 }
 
 uint64_t lock_mark(const struct state_kv *holder)
 {
     return holder->lease ? hash64(holder->mod_revision, holder->key, holder->key_size) | 2U : 1;
-}
-
-bool lock_has_contestant(const struct state *state, const struct blob *name, uint64_t lease)
-{
-    struct state_kv own;
-    struct contest c;
-
-    lock_init(&c, name, lease);
-    return contest_own_key(&c, state, &own);
 }
 
 bool lock_admits(const struct state *state, const struct admin_request *r, char *why,
@@ -63,7 +47,7 @@ void lock_put_fields(struct jw *j, const struct blob *name, const struct state_k
     jw_bytes(j, "name", name->data, name->size);
     if (holder->lease) {
         jw_bytes(j, "value", holder->value, holder->value_size);
-        report_lease_id(j, "lease", holder->lease);
+        native_report_lease_id(j, "lease", holder->lease);
         jw_u64(j, "fence", holder->create_revision);
     } else {
         jw_null(j, "value");

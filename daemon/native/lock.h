@@ -1,7 +1,7 @@
 /* lock.h - raftd's own locks: contests (node/contest.h) in which only contestants count. So an
  * application may keep its data under the name of its lock, and `a` and `a/b` are two locks.
  *
- * Names have passed request_check_name(). Threads: that of the state. */
+ * Names have passed native_check_name(). Threads: that of the state. */
 #ifndef RAFTD_NATIVE_LOCK_H
 #define RAFTD_NATIVE_LOCK_H
 
@@ -9,14 +9,12 @@
 #include "node/contest.h"
 #include "wire/admin.h"
 
-extern const char lock_is_free[], lock_is_gone[]; /* sentences for refusals */
+extern const char lock_is_free[]; /* the sentence for a refusal */
 
-void lock_init(struct contest *c, const struct blob *name, uint64_t lease);
 /* The key that holds the lock, borrowed until the state changes. All zeros: none. */
 struct state_kv lock_holder(const struct state *state, const struct blob *name);
 /* Not 0, and it changes with the holder and its value. */
 uint64_t lock_mark(const struct state_kv *holder);
-bool lock_has_contestant(const struct state *state, const struct blob *name, uint64_t lease);
 /* Does the holder of the request's lock have its fence? If not, `why` gets the reason.
  * A state that lags may say no wrongly. The transaction checks a yes again. */
 bool lock_admits(const struct state *state, const struct admin_request *r, char *why,

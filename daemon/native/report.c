@@ -12,7 +12,7 @@ enum {
     LEASES_BYTES = 1 << 20, /* a longer list of leases continues in the next reply */
 };
 
-void report_lease_id(struct jw *j, const char *field, uint64_t lease)
+void native_report_lease_id(struct jw *j, const char *field, uint64_t lease)
 {
     char text[17];
 
@@ -23,20 +23,20 @@ void report_lease_id(struct jw *j, const char *field, uint64_t lease)
 /* ---- Writes ---- */
 
 /* The most frequent reply. Three numbers need no escaping, so one format is enough. */
-void report_put(struct buf *out, const struct state_result *r)
+void native_report_put(struct buf *out, const struct state_result *r)
 {
     buf_printf(out, "{\"revision\":%" PRIu64 ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 "}",
                r->revision, r->index, r->term);
 }
 
-void report_del(struct buf *out, const struct state_result *r)
+void native_report_del(struct buf *out, const struct state_result *r)
 {
     buf_printf(out, "{\"deleted\":%" PRIu32 ",\"revision\":%" PRIu64 ",\"index\":%" PRIu64 "}",
                r->deleted, r->revision, r->index);
 }
 
-void report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
-                       const struct state_result *r)
+void native_report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
+                              const struct state_result *r)
 {
     const struct state_lease *found = state_lease(state, lease); /* it may have ended since */
     struct jw j = jw_begin(out);
@@ -45,17 +45,17 @@ void report_put_leased(struct buf *out, const struct state *state, uint64_t leas
     jw_u64(&j, "revision", r->revision);
     jw_u64(&j, "index", r->index);
     jw_u64(&j, "term", r->term);
-    report_lease_id(&j, "lease", lease);
+    native_report_lease_id(&j, "lease", lease);
     jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);
     jw_object_end(&j);
 }
 
-void report_revoked(struct buf *out, uint64_t lease, const struct state_result *r)
+void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r)
 {
     struct jw j = jw_begin(out);
 
     jw_object(&j, NULL);
-    report_lease_id(&j, "lease", lease);
+    native_report_lease_id(&j, "lease", lease);
     jw_u64(&j, "deleted", r->deleted);
     jw_u64(&j, "revision", r->revision);
     jw_object_end(&j);
@@ -90,7 +90,7 @@ static void put_lease(struct jw *j, const struct state *state, const struct peer
     struct lease_keys keys = {.j = j};
 
     jw_object(j, NULL);
-    report_lease_id(j, "lease", lease->id);
+    native_report_lease_id(j, "lease", lease->id);
     jw_u64(j, "ttl_ms", lease->ttl_s * 1000);
     jw_u64(j, "remaining_ms", lease->remaining_ms);
     jw_array(j, "keys");
@@ -100,15 +100,15 @@ static void put_lease(struct jw *j, const struct state *state, const struct peer
     jw_object_end(j);
 }
 
-void report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease)
+void native_report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease)
 {
     struct jw j = jw_begin(out);
 
     put_lease(&j, state, lease);
 }
 
-void report_leases(struct buf *out, const struct state *state, const struct peer_lease *leases,
-                   uint32_t count)
+void native_report_leases(struct buf *out, const struct state *state,
+                          const struct peer_lease *leases, uint32_t count)
 {
     struct jw j = jw_begin(out);
     uint64_t last = 0;
@@ -122,12 +122,12 @@ void report_leases(struct buf *out, const struct state *state, const struct peer
         }
     }
     jw_array_end(&j);
-    report_lease_id(&j, "more_after", state_lease_from(state, last + 1) ? last : 0);
+    native_report_lease_id(&j, "more_after", state_lease_from(state, last + 1) ? last : 0);
     jw_object_end(&j);
 }
 
-uint32_t report_leases_from(const struct state *state, uint64_t first,
-                            uint64_t ids[PEER_LEASES_MAX])
+uint32_t native_report_leases_from(const struct state *state, uint64_t first,
+                                   uint64_t ids[PEER_LEASES_MAX])
 {
     const struct state_lease *lease = state_lease_from(state, first);
     uint32_t count = 0;
@@ -138,32 +138,15 @@ uint32_t report_leases_from(const struct state *state, uint64_t first,
     return count;
 }
 
-void report_no_lease(uint64_t id, char *text, size_t text_size)
-{
-    (void)snprintf(text, text_size,
-                   "there is no lease %" PRIx64 ": if it has expired or was removed, its keys are "
-                   "deleted; get a new one with add-lease",
-                   id);
-}
-
 /* ---- Watches ---- */
 
-void report_watching(struct buf *out, const char *cluster, uint64_t revision)
+void native_report_watching(struct buf *out, const char *cluster, uint64_t revision)
 {
     buf_printf(out, "{\"events\":[],\"revision\":%" PRIu64 ",\"cluster_id\":\"%s\"}", revision,
                cluster);
 }
 
-struct jw report_events_begin(struct buf *out)
-{
-    struct jw j = jw_begin(out);
-
-    jw_object(&j, NULL);
-    jw_array(&j, "events");
-    return j;
-}
-
-void report_event(struct jw *j, const struct watch_event *event)
+void native_report_event(struct jw *j, const struct watch_event *event)
 {
     jw_object(j, NULL);
     jw_str(j, "event", event->deleted ? "delete" : "put");
@@ -171,19 +154,27 @@ void report_event(struct jw *j, const struct watch_event *event)
     jw_bytes(j, "key", event->kv.key, event->kv.key_size);
     if (!event->deleted) {
         jw_bytes(j, "value", event->kv.value, event->kv.value_size);
-        report_lease_id(j, "lease", event->kv.lease);
+        native_report_lease_id(j, "lease", event->kv.lease);
     }
     jw_object_end(j);
 }
 
-void report_events_end(struct jw *j, uint64_t revision)
+void native_report_events(struct buf *out, const struct watch_event *events, uint32_t count,
+                          uint64_t revision)
 {
-    jw_array_end(j);
-    jw_u64(j, "revision", revision);
-    jw_object_end(j);
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_array(&j, "events");
+    for (uint32_t i = 0; i < count; i++) {
+        native_report_event(&j, &events[i]);
+    }
+    jw_array_end(&j);
+    jw_u64(&j, "revision", revision);
+    jw_object_end(&j);
 }
 
-void report_compacted(struct buf *out, uint64_t oldest)
+void native_report_compacted(struct buf *out, uint64_t oldest)
 {
     buf_printf(out, "{\"oldest_revision\":%" PRIu64 "}", oldest);
 }
@@ -203,12 +194,12 @@ static void put_kv(struct jw *j, const struct state_kv *kv, bool key_only)
     jw_u64(j, "mod_revision", kv->mod_revision);
     jw_u64(j, "version", kv->version);
     if (kv->lease) {
-        report_lease_id(j, "lease", kv->lease);
+        native_report_lease_id(j, "lease", kv->lease);
     }
     jw_object_end(j);
 }
 
-void report_get(struct buf *out, const struct state_kv *kv)
+void native_report_get(struct buf *out, const struct state_kv *kv)
 {
     struct jw j = jw_begin(out);
 
@@ -236,22 +227,24 @@ static bool list_kv(void *arg, const struct state_kv *kv)
     }
     run->left--;
     put_kv(&run->j, kv, run->keys_only);
-    run->too_large = run->j.out->size - run->begin > REPORT_JSON_MAX;
+    run->too_large = run->j.out->size - run->begin > NATIVE_JSON_MAX;
     return !run->too_large;
 }
 
-struct report_listed report_listed_of(const struct blob *prefix, const struct blob *from,
-                                      uint64_t limit, bool keys_only)
+struct native_report_listed native_report_listed_of(const struct blob *prefix,
+                                                    const struct blob *from, uint64_t limit,
+                                                    bool keys_only)
 {
-    return (struct report_listed){.prefix = prefix ? prefix->data : NULL,
-                                  .prefix_size = prefix ? prefix->size : 0,
-                                  .from = from ? from->data : NULL,
-                                  .from_size = from ? from->size : 0,
-                                  .limit = limit,
-                                  .keys_only = keys_only};
+    return (struct native_report_listed){.prefix = prefix ? prefix->data : NULL,
+                                         .prefix_size = prefix ? prefix->size : 0,
+                                         .from = from ? from->data : NULL,
+                                         .from_size = from ? from->size : 0,
+                                         .limit = limit,
+                                         .keys_only = keys_only};
 }
 
-int report_list(struct buf *out, const struct state *state, const struct report_listed *listed)
+int native_report_list(struct buf *out, const struct state *state,
+                       const struct native_report_listed *listed)
 {
     struct list_run run = {.j = jw_begin(out),
                            .begin = out->size,
@@ -274,41 +267,4 @@ int report_list(struct buf *out, const struct state *state, const struct report_
         return -RD_ETOO_LARGE;
     }
     return 0;
-}
-
-/* ---- Refusals ---- */
-
-static void no_space_text(const struct node_answer *answer, char *text, size_t text_size)
-{
-    char quota[80] = "more than storage.state_max_bytes of the leader";
-
-    if (answer->quota) {
-        (void)snprintf(quota, sizeof quota, "storage.state_max_bytes of the leader is %" PRIu64,
-                       answer->quota);
-    }
-    (void)snprintf(text, text_size,
-                   "the state would have %" PRIu64 " bytes, %s; deletes still work",
-                   answer->result.actual, quota);
-}
-
-void report_refusal(const struct node_answer *answer, char *text, size_t text_size)
-{
-    int code = answer->code ? answer->code : answer->result.code;
-
-    if (answer->message[0]) {
-        (void)snprintf(text, text_size, "%s", answer->message);
-    } else if (code == -RD_ECONFLICT && answer->result.actual == 0) {
-        (void)snprintf(text, text_size, "the key does not exist");
-    } else if (code == -RD_ECONFLICT) {
-        (void)snprintf(text, text_size, "the key's mod_revision is %" PRIu64,
-                       answer->result.actual);
-    } else if (code == -RD_ESTALE_FENCE) {
-        (void)snprintf(text, text_size, "the term is %" PRIu64 " now", answer->result.actual);
-    } else if (code == -RD_ENO_LEASE) {
-        report_no_lease(answer->result.actual, text, text_size);
-    } else if (code == -RD_ENO_SPACE) {
-        no_space_text(answer, text, text_size);
-    } else {
-        (void)snprintf(text, text_size, "%s", err_text(code));
-    }
 }

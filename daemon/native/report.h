@@ -10,47 +10,47 @@
 #include "state/watch.h"
 #include "wire/admin.h"
 
-enum { REPORT_JSON_MAX = ADMIN_JSON_MAX }; /* of one result; a longer one is refused */
+enum { NATIVE_JSON_MAX = ADMIN_JSON_MAX }; /* of one result; a longer one is refused */
 
-void report_lease_id(struct jw *j, const char *field, uint64_t lease); /* 0 is null */
+void native_report_lease_id(struct jw *j, const char *field, uint64_t lease); /* 0 is null */
 
-void report_put(struct buf *out, const struct state_result *r);
-void report_del(struct buf *out, const struct state_result *r);
-void report_get(struct buf *out, const struct state_kv *kv);
+void native_report_put(struct buf *out, const struct state_result *r);
+void native_report_del(struct buf *out, const struct state_result *r);
+void native_report_get(struct buf *out, const struct state_kv *kv);
 
-struct report_listed {  /* the keys to list */
-    const void *prefix; /* their prefix; NULL: any */
+struct native_report_listed { /* the keys to list */
+    const void *prefix;       /* their prefix; NULL: any */
     size_t prefix_size;
     const void *from; /* the first key; NULL: no limit */
     size_t from_size;
     uint64_t limit; /* 0: no limit */
     bool keys_only; /* sizes instead of values */
 };
-struct report_listed report_listed_of(const struct blob *prefix, const struct blob *from,
-                                      uint64_t limit, bool keys_only);
-/* 0, or -RD_ETOO_LARGE if the result is longer than REPORT_JSON_MAX; then nothing is appended. */
-int report_list(struct buf *out, const struct state *state, const struct report_listed *listed);
+struct native_report_listed native_report_listed_of(const struct blob *prefix,
+                                                    const struct blob *from, uint64_t limit,
+                                                    bool keys_only);
+/* 0, or -RD_ETOO_LARGE if the result is longer than NATIVE_JSON_MAX; then nothing is appended. */
+int native_report_list(struct buf *out, const struct state *state,
+                       const struct native_report_listed *listed);
 
-void report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
-                       const struct state_result *r);
-void report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);
+void native_report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
+                              const struct state_result *r);
+void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);
 /* The leader's times, and the keys that this node's state has. */
-void report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease);
-void report_leases(struct buf *out, const struct state *state, const struct peer_lease *leases,
-                   uint32_t count);
+void native_report_lease(struct buf *out, const struct state *state,
+                         const struct peer_lease *lease);
+void native_report_leases(struct buf *out, const struct state *state,
+                          const struct peer_lease *leases, uint32_t count);
 /* The ids for one page of that list. Returns their count. */
-uint32_t report_leases_from(const struct state *state, uint64_t first,
-                            uint64_t ids[PEER_LEASES_MAX]);
-void report_no_lease(uint64_t id, char *text, size_t text_size);
+uint32_t native_report_leases_from(const struct state *state, uint64_t first,
+                                   uint64_t ids[PEER_LEASES_MAX]);
 
-void report_watching(struct buf *out, const char *cluster, uint64_t revision); /* its first reply */
+void native_report_watching(struct buf *out, const char *cluster,
+                            uint64_t revision); /* its first reply */
+void native_report_event(struct jw *j, const struct watch_event *event);
 /* One reply of a watch. It has all remaining events up to `revision`. */
-struct jw report_events_begin(struct buf *out);
-void report_event(struct jw *j, const struct watch_event *event);
-void report_events_end(struct jw *j, uint64_t revision);
-void report_compacted(struct buf *out, uint64_t oldest);
-
-/* Writes why a write was refused. Never empty, even if the node gave no message. */
-void report_refusal(const struct node_answer *answer, char *text, size_t text_size);
+void native_report_events(struct buf *out, const struct watch_event *events, uint32_t count,
+                          uint64_t revision);
+void native_report_compacted(struct buf *out, uint64_t oldest);
 
 #endif

@@ -11,7 +11,7 @@ static const char *check_name(const struct blob *name)
                : "the name of a lock has 1 to 463 bytes";
 }
 
-const char *request_check_key(const struct admin_request *r)
+const char *native_check_key(const struct admin_request *r)
 {
     if (!r->key || r->key->size == 0 || r->key->size > STATE_KEY_MAX) {
         return "a key is required: 1 to 480 bytes";
@@ -22,14 +22,14 @@ const char *request_check_key(const struct admin_request *r)
     return r->lock ? check_name(r->lock) : NULL;
 }
 
-const char *request_check_prefix(const struct admin_request *r)
+const char *native_check_prefix(const struct admin_request *r)
 {
     return r->key && r->key->size > STATE_KEY_MAX ? "a prefix has at most 480 bytes" : NULL;
 }
 
 static const char *check_value(const struct admin_request *r)
 {
-    const char *wrong = request_check_key(r);
+    const char *wrong = native_check_key(r);
 
     if (!wrong && !r->value) {
         wrong = "put needs a value; it may be empty";
@@ -37,19 +37,19 @@ static const char *check_value(const struct admin_request *r)
     return wrong;
 }
 
-const char *request_check_put(const struct admin_request *r)
+const char *native_check_put(const struct admin_request *r)
 {
     return r->lease || r->ttl_ms ? "lease and ttl_ms need the command put-leased" : check_value(r);
 }
 
-const char *request_check_lease(const struct admin_request *r)
+const char *native_check_lease(const struct admin_request *r)
 {
     return r->lease > 0 && r->lease <= STATE_LEASE_ID_MAX
                ? NULL
                : "lease: the id of a lease is required, 1 to 2^63-1";
 }
 
-const char *request_check_ttl(const struct admin_request *r)
+const char *native_check_ttl(const struct admin_request *r)
 {
     if (r->lease) {
         return "lease: raftd chooses the id of a new lease; give only ttl_ms";
@@ -59,45 +59,45 @@ const char *request_check_ttl(const struct admin_request *r)
                : "ttl_ms: a TTL is required, at most 9000000000 seconds";
 }
 
-const char *request_check_put_leased(const struct admin_request *r)
+const char *native_check_put_leased(const struct admin_request *r)
 {
-    const char *wrong = r->ttl_ms ? request_check_ttl(r) : request_check_lease(r);
+    const char *wrong = r->ttl_ms ? native_check_ttl(r) : native_check_lease(r);
 
     return wrong ? wrong : check_value(r);
 }
 
-const char *request_check_after(const struct admin_request *r)
+const char *native_check_after(const struct admin_request *r)
 {
     return r->after > INT64_MAX ? "after: the limit is 2^63-1" : NULL;
 }
 
-const char *request_check_watch(const struct admin_request *r)
+const char *native_check_watch(const struct admin_request *r)
 {
-    const char *wrong = r->prefix ? request_check_prefix(r) : request_check_key(r);
+    const char *wrong = r->prefix ? native_check_prefix(r) : native_check_key(r);
 
-    return wrong ? wrong : request_check_after(r);
+    return wrong ? wrong : native_check_after(r);
 }
 
-const char *request_check_write(const struct admin_request *r)
+const char *native_check_write(const struct admin_request *r)
 {
-    return r->lease || r->ttl_ms ? request_check_put_leased(r) : check_value(r);
+    return r->lease || r->ttl_ms ? native_check_put_leased(r) : check_value(r);
 }
 
-const char *request_check_name(const struct admin_request *r)
+const char *native_check_name(const struct admin_request *r)
 {
     return check_name(r->key);
 }
 
-const char *request_check_contestant(const struct admin_request *r)
+const char *native_check_contestant(const struct admin_request *r)
 {
     const char *wrong = check_name(r->key);
 
-    return wrong ? wrong : request_check_lease(r);
+    return wrong ? wrong : native_check_lease(r);
 }
 
 /* ---- Transactions ---- */
 
-struct span request_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX])
+struct span native_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX])
 {
     const struct span one = {.key = key ? key->data : NULL,
                              .key_size = key ? (uint16_t)key->size : 0};
@@ -105,13 +105,13 @@ struct span request_span(const struct blob *key, bool is_prefix, uint8_t end[STA
     return is_prefix ? span_of_prefix(one.key, one.key_size, end) : one;
 }
 
-struct state_op request_grant(const struct admin_request *r)
+struct state_op native_grant(const struct admin_request *r)
 {
     return (struct state_op){.type = STATE_OP_GRANT, .lease = r->lease, .ttl_s = r->ttl_ms / 1000};
 }
 
-int request_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
-                struct buf *out)
+int native_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
+               struct buf *out)
 {
     struct state_txn txn; /* large: only what the counts cover is set */
     struct state_op op = {.type = type, .key = r->key->data, .key_size = (uint16_t)r->key->size};
@@ -123,7 +123,7 @@ int request_txn(const struct admin_request *r, enum state_op_type type, const st
     }
     state_txn_init(&txn);
     if (op.lease && r->ttl_ms) {
-        txn.ops[txn.ops_count++] = request_grant(r);
+        txn.ops[txn.ops_count++] = native_grant(r);
     }
     txn.ops[txn.ops_count++] = op;
     if (r->if_revision_set) {

@@ -257,7 +257,7 @@ static bool removed_itself(struct node *n, struct node_change_slot *s)
         raft_membership_committed(n->raft), n->config.raft.id, &n->config.raft.store);
 
     if (!s->was_asked || s->change.kind != PEER_CHANGE_REMOVE ||
-        s->change.id != n->config.raft.id || !self_is_removed(n)) {
+        s->change.id != n->config.raft.id || !node_is_removed(n)) {
         return false;
     }
     struct peer_change_reply reply = {.step = PEER_CHANGE_DONE,
@@ -354,8 +354,8 @@ static void turn_slot(struct node *n, struct node_change_slot *s, const struct r
     }
     if (n->now >= s->deadline) {
         expire(n, s);
-    } else if (self_is_removed(n)) {
-        refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EREMOVED, "%s", self_removed_text);
+    } else if (node_is_removed(n)) {
+        refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EREMOVED, "%s", node_removed_text);
         slot_close(n, s);
     } else if (!self_reaches_leader(n, view) || !may_ask(s, view) || !is_due(n, s, view)) {
         return;

@@ -172,8 +172,8 @@ static bool may_bootstrap(struct node *n, uint64_t token, const struct raft_view
     const struct raft_membership *m = raft_membership(n->raft);
     char why[80];
 
-    if (self_is_removed(n)) {
-        output_refuse(n, token, -RD_EREMOVED, self_removed_text);
+    if (node_is_removed(n)) {
+        output_refuse(n, token, -RD_EREMOVED, node_removed_text);
     } else if (n->formation.token) {
         output_refuse(n, token, -RD_ENOT_READY, "another bootstrap is under way");
     } else if (m->members_count > 0 || view->last > 0 || uuid_is_set(&view->cluster)) {

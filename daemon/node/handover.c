@@ -120,7 +120,7 @@ static raft_id successor(const struct node *n, const struct raft_view *view)
     if (view->term <= n->handover.current.term) {
         return 0;
     }
-    return self_is_removed(n) ? view->leader : self_known_leader(n, n->now);
+    return node_is_removed(n) ? view->leader : self_known_leader(n, n->now);
 }
 
 /* Only a successor can have removed this node. It is not known which one if another member
@@ -143,7 +143,7 @@ static void turn_given(struct node *n)
     if (leader) {
         bool again = leader == n->config.raft.id;
         over(n, again ? -RD_ETRANSFER_FAILED : 0, leader, view.term, "this node was elected again");
-    } else if (self_is_removed(n) && view.term > n->handover.current.term) {
+    } else if (node_is_removed(n) && view.term > n->handover.current.term) {
         removed_meanwhile(n, view.term);
     } else if (n->now >= n->handover.current.given_until) {
         (void)snprintf(
@@ -181,7 +181,7 @@ bool handover_is_idle(const struct node *n)
 
 /* The process stops without a hand-over. Earlier refusals were not reported, because the next
  * attempt could succeed. */
-static void report_refusal(struct node *n)
+static void refusal_explain(struct node *n)
 {
     struct raft_view view;
 
@@ -201,7 +201,7 @@ void handover_retire_turn(struct node *n)
         return;
     }
     if (!leads_voters(n) || n->now >= n->handover.retire_deadline) {
-        report_refusal(n);
+        refusal_explain(n);
     } else if (n->now >= n->handover.retry_at) {
         n->handover.retry_at = n->now + n->config.raft.heartbeat_ms / 2 + 1;
         raft_id target = 0;

@@ -246,7 +246,7 @@ void incoming_written(struct node *n)
                                       .snapshot = {.message = &in->last, .point = &in->mark.at}});
     incoming_drop(n);
     /* The removal of this node is part of the snapshot, and perhaps its last writes are, too. */
-    if (self_is_removed(n)) {
+    if (node_is_removed(n)) {
         writes_removed(n, false);
         reads_removed(n);
     }

@@ -290,6 +290,9 @@ mono_ms node_lease_lasts_until(const struct node *n, uint64_t id);
 void node_compact(struct node *n, uint64_t revision); /* state_compact(). Also between two turns */
 /* A client's linearizable read. Answer code 0: read the state now, in this turn. */
 void node_read(struct node *n, uint64_t token, mono_ms deadline);
+/* Answers at once with the refusal that a write or a read would get at its deadline if no leader
+ * took it. */
+void node_refuse(struct node *n, uint64_t token, bool is_write);
 /* Ask the leader for the progress of the members. Answer code 0: node_member_progress() is up to
  * date. -RD_ENO_LEADER: no leader is known; answered at once. -RD_ETIMEOUT: no answer came. */
 void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline);
@@ -323,6 +326,9 @@ bool node_is_retired(const struct node *n);
 
 const struct state *node_state(const struct node *n); /* borrowed */
 const struct raft *node_raft(const struct node *n);   /* borrowed */
+/* A committed entry says so, or a member has proved it. An uncommitted entry may still be undone. */
+bool node_is_removed(const struct node *n);
+extern const char node_removed_text[]; /* the sentence for -RD_EREMOVED */
 /* This node's hello as of now. */
 void node_hello_get(const struct node *n, struct peer_hello *out);
 /* The last hello of a node, or NULL. Borrowed. */

@@ -86,9 +86,7 @@ void reads_serve(struct node *n)
             continue;
         }
         if (n->now >= s->deadline) {
-            requests_time_out(
-                n, s->token,
-                "nothing was read; get and list with --stale read this node's own state");
+            requests_time_out(n, s->token, requests_not_read);
             continue;
         }
         mono_ms alarm = s->retry_at < s->deadline ? s->retry_at : s->deadline;
@@ -101,7 +99,7 @@ void reads_serve(struct node *n)
 void reads_removed(struct node *n)
 {
     for (uint32_t i = 0; i < n->reads.count; i++) {
-        output_refuse(n, n->reads.slots[i].token, -RD_EREMOVED, self_removed_text);
+        output_refuse(n, n->reads.slots[i].token, -RD_EREMOVED, node_removed_text);
     }
     n->reads.count = 0;
 }

@@ -3,6 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+const char requests_not_written[] = "the write was not applied";
+const char requests_not_read[] =
+    "nothing was read; get and list with --stale read this node's own state";
+
 bool requests_are_taken(struct node *n, uint64_t token)
 {
     struct raft_view view;
@@ -13,8 +17,8 @@ bool requests_are_taken(struct node *n, uint64_t token)
         formation_reason(n, a->message, sizeof a->message);
         return false;
     }
-    if (self_is_removed(n)) {
-        output_refuse(n, token, -RD_EREMOVED, self_removed_text);
+    if (node_is_removed(n)) {
+        output_refuse(n, token, -RD_EREMOVED, node_removed_text);
         return false;
     }
     return true;
@@ -49,5 +53,12 @@ void requests_time_out(struct node *n, uint64_t token, const char *consequence)
         requests_refuse(n, token, consequence);
     } else {
         output_refuse(n, token, -RD_ETIMEOUT, "no answer from the leader by the deadline");
+    }
+}
+
+void node_refuse(struct node *n, uint64_t token, bool is_write)
+{
+    if (requests_are_taken(n, token)) {
+        requests_refuse(n, token, is_write ? requests_not_written : requests_not_read);
     }
 }

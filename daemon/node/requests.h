@@ -7,6 +7,8 @@
 
 struct node;
 
+extern const char requests_not_written[], requests_not_read[]; /* consequences */
+
 /* Is this node in a cluster? If not, this function refuses the request. */
 bool requests_are_taken(struct node *n, uint64_t token);
 /* Refuse a request that no leader took: no_quorum or no_leader, with the number of voters.

@@ -1,6 +1,6 @@
 #include "node/internal.h"
 
-const char self_removed_text[] = "this node was removed from the cluster: ask another member";
+const char node_removed_text[] = "this node was removed from the cluster: ask another member";
 
 const struct raft_member *self_member(const struct node *n)
 {
@@ -15,7 +15,7 @@ bool self_is_removed_in(const struct node *n, const struct raft_membership *m)
            membership_tombstone(m, n->config.raft.id, &n->config.raft.store) != NULL;
 }
 
-bool self_is_removed(const struct node *n)
+bool node_is_removed(const struct node *n)
 {
     struct raft_view view;
 
@@ -28,7 +28,7 @@ raft_id self_known_leader(const struct node *n, mono_ms now)
     struct raft_view view;
 
     raft_view_get(n->raft, &view);
-    if (!view.leader_committed || self_is_removed(n)) {
+    if (!view.leader_committed || node_is_removed(n)) {
         return 0;
     }
     /* a leader counts as known to itself before it may claim to lead */

@@ -9,11 +9,7 @@ struct node;
 /* This node's entry in the membership, or NULL. An entry with our id and another data directory
  * is not ours. Borrowed. */
 const struct raft_member *self_member(const struct node *n);
-/* Was this node removed? A committed entry says so, or a member has proved it. An uncommitted
- * entry may still be undone. */
-bool self_is_removed(const struct node *n);
 bool self_is_removed_in(const struct node *n, const struct raft_membership *m);
-extern const char self_removed_text[]; /* the answer to clients of a removed node */
 /* The known leader; 0: none. Known is a leader that has committed an entry of its term, while
  * its lease is valid (on the leader) or its last message is recent (on a follower). */
 raft_id self_known_leader(const struct node *n, mono_ms now);

@@ -84,7 +84,7 @@ uint32_t node_targets(const struct node *n, struct node_target *out)
     struct targets t = {.items = out};
 
     /* a removed node keeps no links; until it knows of its removal, it has to answer the leader */
-    if (self_is_removed(n)) {
+    if (node_is_removed(n)) {
         return 0;
     }
     if (raft_membership(n->raft)->members_count > 0) {
@@ -109,7 +109,7 @@ static const struct node_target *target_find(const struct node_target *targets, 
 /* Another value if the targets may have changed. Cheaper than the list. */
 static uint64_t targets_mark(const struct node *n)
 {
-    uint64_t mark = hash64_mix(hello_mark(n), self_is_removed(n));
+    uint64_t mark = hash64_mix(hello_mark(n), node_is_removed(n));
 
     return hash64_mix(hash64_mix(mark, n->known.mark), n->addresses.mark);
 }

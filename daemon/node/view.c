@@ -40,7 +40,7 @@ static enum node_state_name state_name(const struct node *n, const struct raft_v
     if (!uuid_is_set(&view->cluster)) {
         return n->config.founders_count ? NODE_FORMING : NODE_UNCONFIGURED;
     }
-    if (self_is_removed(n)) {
+    if (node_is_removed(n)) {
         return NODE_REMOVED;
     }
     const struct raft_member *self = self_member(n);

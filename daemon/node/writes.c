@@ -373,9 +373,9 @@ void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_rep
     if (refuse_if_lacking(n, w, &reply->lacking)) {
         return;
     }
-    bool removed = reply->result.code == -RD_EREMOVED || self_is_removed(n);
+    bool removed = reply->result.code == -RD_EREMOVED || node_is_removed(n);
     if (removed && w->handed == 0) { /* no leader will take it */
-        output_refuse(n, w->token, -RD_EREMOVED, self_removed_text);
+        output_refuse(n, w->token, -RD_EREMOVED, node_removed_text);
         close_slot(n, w);
         return;
     }
@@ -427,7 +427,7 @@ void writes_removed(struct node *n, bool applied)
             end_unknown(n, w,
                         "this node was removed, and only some keys were deleted: ask another");
         } else if (w->open && (applied || w->handed == 0)) {
-            output_refuse(n, w->token, -RD_EREMOVED, self_removed_text);
+            output_refuse(n, w->token, -RD_EREMOVED, node_removed_text);
             close_slot(n, w);
         }
     }
@@ -470,7 +470,7 @@ static void expire(struct node *n, struct node_write_slot *w)
     if (w->handed > 0) {
         end_unknown(n, w, "no answer by the deadline: the write may still be applied");
     } else {
-        requests_refuse(n, w->token, "the write was not applied");
+        requests_refuse(n, w->token, requests_not_written);
         close_slot(n, w);
     }
 }

@@ -61,10 +61,7 @@ int server_api_open(struct server *s)
 {
     const struct config *c = s->config;
     struct api_config config = {.is_open = config_api_may_be_remote(c),
-                                .streams_max = (uint32_t)c->api_max_streams,
-                                .election_timeout_ms = (uint32_t)c->election_timeout_ms,
-                                .id = c->node_id,
-                                .seed = prng_next(&s->lease_ids)};
+                                .streams_max = (uint32_t)c->api_max_streams};
     struct server_access access;
     struct buf errors = BUF_INIT;
 
@@ -76,7 +73,7 @@ int server_api_open(struct server *s)
     }
     config.users = access.users;
     config.tls = access.tls;
-    int code = api_open(s->base, s->node, &config, &s->api);
+    int code = api_open(s->base, &s->calls, &config, &s->api);
     tls_context_unref(access.tls);
     return code;
 }

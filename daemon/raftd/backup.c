@@ -36,7 +36,7 @@ static void run_backup(void *server, struct admin_call *call, struct admin_reque
             NULL, 0);
         return;
     }
-    uint64_t token = server_slot_open(s, METRICS_OTHER, begin, call);
+    uint64_t token = server_slot_open(s, begin, call);
     struct backup *b = mem_zalloc(sizeof *b);
     b->until = s->now + r->timeout_ms;
     server_slot_find(s, token)->backup = b;
@@ -45,7 +45,7 @@ static void run_backup(void *server, struct admin_call *call, struct admin_reque
 }
 
 const struct admin_command server_backup_commands[] = {
-    {"backup", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_backup},
+    {"backup", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_backup, NULL},
     {0},
 };
 

@@ -240,7 +240,7 @@ mono_ms server_checkpoint_due(const struct server *s)
     if (s->checkpoint_wanted > node_checkpointed_to(s->node)) {
         return s->now;
     }
-    if (s->has_resumers) {
+    if (s->calls.has_resumers) {
         return UINT64_MAX;
     }
     if (waits_for_readers(s)) { /* a reader that ends causes a turn */
@@ -265,7 +265,7 @@ bool server_checkpoint_turn(struct server *s)
     return is_due;
 }
 
-/* ---- A clean stop: nothing is left to replay, unless streams will resume (api.h) ---- */
+/* ---- A clean stop: nothing is left to replay, unless streams will resume (call/call.h) ---- */
 
 void server_checkpoint_last(struct server *s)
 {

@@ -23,7 +23,7 @@ static void tell_claim(struct server *s, const struct admin_call *call, const st
 
 static void ask(struct server *s, struct admin_call *call, server_answer_fn *answer)
 {
-    server_query(s, server_slot_open(s, METRICS_OTHER, answer, call));
+    server_query(s, server_slot_open(s, answer, call));
 }
 
 /* ---- Which node leads ---- */
@@ -164,10 +164,10 @@ void server_watchers_run(struct server *s)
 }
 
 const struct admin_command server_claim_commands[] = {
-    {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_leader},
-    {"is-leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_is_leader},
-    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold},
-    {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run_release},
-    {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, run_watch},
+    {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_leader, NULL},
+    {"is-leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_is_leader, NULL},
+    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, NULL},
+    {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run_release, NULL},
+    {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, run_watch, NULL},
     {0},
 };

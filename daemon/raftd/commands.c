@@ -2,17 +2,10 @@
 #include "raftd/internal.h"
 
 static const struct admin_command *const tables[] = {
-    server_status_commands,
-    server_claim_commands,
-    server_membership_commands,
-    server_key_commands,
-    server_lease_commands,
-    server_lock_commands,
-    server_watch_commands,
-    server_backup_commands,
-    server_config_commands,
-    server_overview_commands,
-    NULL,
+    server_status_commands,     server_claim_commands,
+    server_membership_commands, admin_native_commands,
+    server_backup_commands,     server_config_commands,
+    server_overview_commands,   NULL,
 };
 
 static bool holds(void *server, uint64_t client)
@@ -35,5 +28,6 @@ static void cancel(void *server, struct admin_call *call)
 
 void server_commands_get(struct server *s, struct admin_ops *out)
 {
-    *out = (struct admin_ops){.server = s, .tables = tables, .holds = holds, .cancel = cancel};
+    *out = (struct admin_ops){
+        .server = s, .entrance = s->socket, .tables = tables, .holds = holds, .cancel = cancel};
 }

@@ -81,9 +81,6 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         node_unreachable(n, item->from, item->refusal->code, item->refusal->why);
         mem_free(item->refusal);
         break;
-    case INBOX_CONTINUE:
-        server_continue(s, item->token);
-        break;
     case INBOX_WEB:
         node_ask_progress(n, item->token, s->now + SERVER_PROGRESS_MS);
         break;

@@ -11,6 +11,7 @@
 #include "admin/admin.h"
 #include "api/api.h"
 #include "base/prng.h"
+#include "call/calls.h"
 #include "http/http.h"
 #include "net/net.h"
 #include "node/node.h"
@@ -51,8 +52,7 @@ enum inbox_kind {
     INBOX_LINK_DOWN,
     INBOX_REFUSED,
     INBOX_UNREACHABLE,
-    INBOX_WEB,      /* `status` or `members` over HTTP */
-    INBOX_CONTINUE, /* the answer function of a slot has another request for the node */
+    INBOX_WEB, /* `status` or `members` over HTTP */
 };
 
 struct inbox_item {
@@ -62,7 +62,7 @@ struct inbox_item {
         struct peer_msg message;      /* owned */
         struct peer_hello *hello;     /* owned */
         struct peer_refusal *refusal; /* owned; UNREACHABLE uses code and why */
-        uint64_t token;               /* WEB, CONTINUE */
+        uint64_t token;               /* WEB */
     };
 };
 
@@ -80,49 +80,22 @@ struct backup {        /* a backup that a client receives */
     bool all_read;
 };
 
-struct key_watch {
-    bool is_counted; /* in server_watches */
-    bool is_prefix, wants_progress;
-    bool is_blocked;
-    bool is_of_lock;    /* the answer function of its slot sends the changes */
-    struct watch *open; /* NULL: it has not begun yet */
-    uint64_t told;      /* the revision in the last reply, or its lock_mark() */
-};
-
-struct server_watches {
-    uint32_t count;
-    uint64_t *blocked; /* tokens of those that wait until their client reads */
-    uint32_t blocked_count, blocked_capacity;
-    mono_ms resumed_at; /* when one of them last continued, or when the stop began */
-};
-
 /* Answers the request with server_reply() or server_reply_error(), or sends one of several
  * replies. `answer` is the node's; NULL if the node was not asked. `s->json` is empty. */
 typedef void server_answer_fn(struct server *s, struct slot *slot,
                               const struct node_answer *answer);
 
-struct slot {                 /* one open request of a client */
+struct slot {                 /* an open request that is not a call of the engine */
     server_answer_fn *answer; /* NULL: the slot is free */
-    enum metrics_request counts_as;
-    uint32_t generation; /* a token of an earlier request does not find the slot */
+    uint32_t generation;      /* a token of an earlier request does not find the slot */
     uint32_t next_free;
-    bool is_view;                  /* is answered even if the node reports an error */
-    bool is_watching;              /* watch: the first line was sent */
-    struct admin_call *call;       /* the client's request on the admin socket, */
-    struct http_call *web;         /* or over HTTP */
-    struct blob *key;              /* get: the key; list: the prefix, or NULL */
-    struct blob *from;             /* list: the first key, or NULL */
-    uint64_t limit;                /* list */
-    bool keys_only;                /* list */
-    struct report_asked change;    /* changes of the membership or the leader */
-    struct backup *backup;         /* backup; owned */
-    uint64_t lease, ttl_ms;        /* commands with a lease */
-    uint64_t start;                /* leases: the first id. watch-key: the first revision, or 0 */
-    server_answer_fn *next, *last; /* leases.c: the later steps of the request */
-    struct blob *txn;              /* a write that waits for its read */
-    struct admin_request *locked;  /* a put or del under a lock; owned */
-    mono_ms deadline;              /* leases */
-    struct key_watch watch;        /* watch-key */
+    bool is_change;             /* of the membership or the leader */
+    bool is_view;               /* is answered even if the node reports an error */
+    bool is_watching;           /* watch: the first line was sent */
+    struct admin_call *call;    /* the client's request on the admin socket, */
+    struct http_call *web;      /* or over HTTP */
+    struct report_asked change; /* changes of the membership or the leader */
+    struct backup *backup;      /* backup; owned */
 };
 
 /* Rendered once for all clients that are answered at the same time. Empty in between. */
@@ -172,6 +145,8 @@ struct server {
     struct store_info info;
     struct node *node;
     struct net *net;
+    struct calls calls;
+    struct entrance *socket; /* of the admin socket */
     struct admin *admin;
     struct http *http;
     struct api *api;
@@ -203,7 +178,6 @@ struct server {
     uint64_t *queries;   /* tokens */
     uint32_t queries_count, queries_capacity;
     uint32_t watches;
-    struct server_watches key_watches;
     struct prng lease_ids;
     uint32_t backups;
     struct holders holders;
@@ -231,9 +205,8 @@ struct server {
     raft_index checkpoint_snapshot;
     uint32_t checkpoint_format; /* of the checkpoint under way */
 
-    bool ran;          /* server_open() succeeded */
-    bool draining;     /* stopping: no new requests are accepted, open ones are finished */
-    bool has_resumers; /* api_has_resumers(), also after the port is closed */
+    bool ran;      /* server_open() succeeded */
+    bool draining; /* stopping: no new requests are accepted, open ones are finished */
     mono_ms drain_until;
 
     struct server_health health;
@@ -247,7 +220,6 @@ struct server {
         struct node_public public;
         struct report_leader leader;
     } view;
-    struct buf txn;  /* the transaction being written */
     struct buf json; /* the reply being written */
     struct server_shown shown;
     struct server_history history;
@@ -285,21 +257,15 @@ extern const struct admin_command server_status_commands[];        /* status.c *
 extern const struct admin_command server_overview_commands[];      /* overview.c */
 extern const struct admin_command server_claim_commands[];         /* claims.c */
 extern const struct admin_command server_membership_commands[];    /* membership.c */
-extern const struct admin_command server_key_commands[];           /* keys.c */
-extern const struct admin_command server_lease_commands[];         /* leases.c */
-extern const struct admin_command server_lock_commands[];          /* locks.c */
-extern const struct admin_command server_watch_commands[];         /* key_watches.c */
 extern const struct admin_command server_backup_commands[];        /* backup.c */
 extern const struct admin_command server_config_commands[];        /* reload.c */
 void server_commands_get(struct server *s, struct admin_ops *out); /* commands.c: all of them */
 
 /* slots.c. Returns the token of the new slot. `call` is NULL for a request over HTTP. */
-uint64_t server_slot_open(struct server *s, enum metrics_request counts_as,
-                          server_answer_fn *answer, struct admin_call *call);
+uint64_t server_slot_open(struct server *s, server_answer_fn *answer, struct admin_call *call);
 /* NULL: the request has ended. Borrowed until the next server_slot_open(). */
 struct slot *server_slot_find(const struct server *s, uint64_t token);
 void server_slot_close(struct server *s, struct slot *slot); /* and free what it owns */
-void server_slots_free(struct server *s);
 
 /* inbox.c: takes an item of this kind into the inbox; the caller fills it in. */
 struct inbox_item *server_inbox_push(struct server *s, enum inbox_kind kind);
@@ -318,7 +284,6 @@ void server_reply_error(struct server *s, struct slot *slot, int code, raft_id l
 void server_text_reset(struct buf *text); /* empties it */
 /* Answers the requests that the node has finished. */
 void server_answer(struct server *s, struct node_answer *answers, uint32_t answers_count);
-void server_continue(struct server *s, uint64_t token); /* calls its answer function */
 /* The request needs only the state of this node: it is answered at the end of the turn, */
 void server_query(struct server *s, uint64_t token);
 void server_queries_run(struct server *s);  /* here */
@@ -328,21 +293,6 @@ void server_answers_free(struct server *s);
 /* claims.c: tells watchers what has changed for them. Call it before server_queries_run(), which
  * answers new watchers. */
 void server_watchers_run(struct server *s);
-
-/* leases.c: gives the request the id of a new lease, and raises its TTL to a valid one. */
-void server_lease_draw(struct server *s, struct admin_request *r);
-/* A linearizable read, then `next` within a turn of the node. It finds the slot's own answer
- * function in `last`. */
-void server_read_then(struct server *s, uint64_t token, server_answer_fn *next, mono_ms deadline);
-/* As node_write(), for a transaction that needs the existing lease of its slot. */
-void server_lease_write(struct server *s, uint64_t token, struct blob *txn, mono_ms deadline);
-
-/* key_watches.c */
-void server_key_watches_turn(struct server *s); /* sends events, as many as fit into a turn */
-bool server_key_watches_have_work(struct server *s);
-/* Tells idle watches the current revision. Call it for each checkpoint: after a restart the history
- * begins with the checkpointed revision, so a client can resume only if it knows that one. */
-void server_key_watches_tell(struct server *s);
 
 /* status.c: the node has changed, so all of `shown` is rendered again. */
 void server_status_forget(struct server *s);

@@ -40,7 +40,7 @@ static void put_number(struct jw *j, const char *field, bool is_known, uint64_t 
 static void put_lease(struct jw *j, const struct state_lease *lease, bool with_id)
 {
     if (with_id) {
-        report_lease_id(j, "lease", lease ? lease->id : 0);
+        native_report_lease_id(j, "lease", lease ? lease->id : 0);
     }
     put_number(j, "ttl_ms", lease != NULL, lease ? lease->ttl_s * 1000 : 0);
 }

@@ -8,6 +8,14 @@
 
 /* ---- Bootstrap ---- */
 
+static uint64_t open_change(struct server *s, server_answer_fn *answer, struct admin_call *call)
+{
+    uint64_t token = server_slot_open(s, answer, call);
+
+    server_slot_find(s, token)->is_change = true;
+    return token;
+}
+
 static void answer_bootstrap(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     struct raft_view view;
@@ -22,8 +30,7 @@ static void run_bootstrap(void *server, struct admin_call *call, struct admin_re
 {
     struct server *s = server;
 
-    node_bootstrap(s->node, server_slot_open(s, METRICS_CHANGE, answer_bootstrap, call),
-                   s->now + r->timeout_ms);
+    node_bootstrap(s->node, open_change(s, answer_bootstrap, call), s->now + r->timeout_ms);
 }
 
 /* ---- Changes ---- */
@@ -42,7 +49,7 @@ static void answer_change(struct server *s, struct slot *slot, const struct node
 static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
                 const struct peer_change *change)
 {
-    uint64_t token = server_slot_open(s, METRICS_CHANGE, answer_change, call);
+    uint64_t token = open_change(s, answer_change, call);
     struct report_asked *asked = &server_slot_find(s, token)->change;
 
     *asked =
@@ -153,14 +160,14 @@ static void run_transfer(void *server, struct admin_call *call, struct admin_req
 }
 
 const struct admin_command server_membership_commands[] = {
-    {"bootstrap", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_bootstrap},
-    {"add-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_add, run_add},
-    {"promote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_promote},
-    {"demote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_demote},
-    {"remove-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_remove},
-    {"replace-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_replace, run_replace},
-    {"set-address", ADMIN_CHANGE, ADMIN_ONCE, request_check_moved, run_address},
-    {"step-down", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_step_down},
-    {"transfer", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_transfer},
+    {"bootstrap", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_bootstrap, NULL},
+    {"add-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_add, run_add, NULL},
+    {"promote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_promote, NULL},
+    {"demote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_demote, NULL},
+    {"remove-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_remove, NULL},
+    {"replace-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_replace, run_replace, NULL},
+    {"set-address", ADMIN_CHANGE, ADMIN_ONCE, request_check_moved, run_address, NULL},
+    {"step-down", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_step_down, NULL},
+    {"transfer", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_transfer, NULL},
     {0},
 };

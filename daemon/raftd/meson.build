@@ -5,8 +5,8 @@ raftd_parts_lib = static_library('raftd_parts', 'lock_list.c', 'evlog.c', 'holde
 raftd_parts = declare_dependency(link_with: raftd_parts_lib, include_directories: inc,
   dependencies: [base, health, native, node, wire, libevent])
 raftd_exe = executable('raftd',
-  'addresses.c', 'answers.c', 'api.c', 'backup.c', 'certs.c', 'claims.c', 'commands.c', 'checkpoint.c', 'health.c', 'inbox.c', 'keys.c',
-  'key_watches.c', 'leases.c', 'locks.c', 'log_disk.c', 'main.c', 'membership.c', 'notes.c', 'open.c', 'reload.c', 'slots.c',
+  'addresses.c', 'answers.c', 'api.c', 'backup.c', 'certs.c', 'claims.c', 'commands.c', 'checkpoint.c', 'health.c', 'inbox.c',
+  'log_disk.c', 'main.c', 'membership.c', 'notes.c', 'open.c', 'reload.c', 'slots.c',
   'history.c', 'overview.c', 'start_progress.c', 'status.c', 'turn.c', 'view.c', 'web.c',
   include_directories: inc,
   dependencies: [raftd_parts, admin, api, config, http, net, node, store, wire, libevent],

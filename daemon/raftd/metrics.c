@@ -53,7 +53,7 @@ PUT(put_level, status->level)
 PUT(put_keys, status->keys)
 PUT(put_key_leases, status->leases)
 PUT(put_key_watches, status->key_watches)
-PUT(put_key_watches_cancelled, counts->watches_cancelled)
+PUT(put_key_watches_cancelled, watches_cancelled)
 PUT(put_history_oldest_revision, status->history.oldest)
 PUT(put_history_bytes, status->history.bytes)
 PUT(put_history_max_bytes, status->history_max_bytes)
@@ -138,17 +138,18 @@ static void put_contact(struct buf *out, const char *name, const struct metrics_
     }
 }
 
+static void put_results(struct buf *out, const char *name, const char *kind,
+                        struct call_count count)
+{
+    buf_printf(out, "%s{kind=\"%s\",result=\"ok\"} %" PRIu64 "\n", name, kind, count.answered);
+    buf_printf(out, "%s{kind=\"%s\",result=\"error\"} %" PRIu64 "\n", name, kind, count.failed);
+}
+
 static void put_requests(struct buf *out, const char *name, const struct metrics_view *v)
 {
-    static const char *const kinds[METRICS_REQUESTS] = {
-        [METRICS_WRITE] = "write", [METRICS_READ] = "read", [METRICS_CHANGE] = "change"};
-
-    for (size_t i = METRICS_WRITE; i < METRICS_REQUESTS; i++) {
-        buf_printf(out, "%s{kind=\"%s\",result=\"ok\"} %" PRIu64 "\n", name, kinds[i],
-                   v->counts->answered[i]);
-        buf_printf(out, "%s{kind=\"%s\",result=\"error\"} %" PRIu64 "\n", name, kinds[i],
-                   v->counts->failed[i]);
-    }
+    put_results(out, name, "write", v->writes);
+    put_results(out, name, "read", v->reads);
+    put_results(out, name, "change", v->counts->changes);
 }
 
 /* ---- One series for each member; only the leader knows their progress ---- */
@@ -253,7 +254,7 @@ static const struct metric metrics[] = {
     {"raftd_member_match_index", GAUGE, "Last log entry that a member is known to have.", put_match},
     {"raftd_member_lag_entries", GAUGE, "Log entries that a member does not have yet.", put_lag},
     {"raftd_member_contact_seconds", GAUGE, "Time since a member answered.", put_member_contact},
-    {"raftd_requests_total", COUNTER, "Requests of local clients that were answered, by kind and result.", put_requests},
+    {"raftd_requests_total", COUNTER, "Requests that were answered on the admin socket or the [api] port, by kind and result.", put_requests},
     {"raftd_snapshots_sent_total", COUNTER, "Snapshots that members have installed from this leader.", put_snapshots_sent},
     {"raftd_snapshots_received_total", COUNTER, "Snapshots that this node has installed.", put_snapshots_received},
     {"raftd_disk_state", GAUGE, "1 for the state of the disk (status: disk), 0 for the others.", put_disk},
@@ -279,7 +280,7 @@ static const struct metric metrics[] = {
     {"raftd_api_connections", GAUGE, "Open connections of the [api] port.", put_api_connections},
     {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests; the limit is [api] max_streams.", put_api_streams},
     {"raftd_api_requests_total", COUNTER, "Requests on the [api] port.", put_api_requests},
-    {"raftd_api_unavailable_total", COUNTER, "Calls that failed because no leader answered in time, or the cluster is at level 1.", put_api_unavailable},
+    {"raftd_api_unavailable_total", COUNTER, "Calls that failed because no leader answered in time.", put_api_unavailable},
     {"raftd_api_denied_total", COUNTER, "Requests with missing or wrong credentials, for keys of another user, or from a browser.", put_api_denied},
     {"raftd_api_refused_total", COUNTER, "Requests and connections of the [api] port that were refused because of a limit.", put_api_refused},
     {"raftd_api_tls_refused_total", COUNTER, "HTTPS connections of the [api] port that were refused, for example without a client certificate.", put_api_tls_refused},

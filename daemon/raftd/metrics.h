@@ -9,22 +9,13 @@
 #include "http/http.h"
 #include "raftd/report.h"
 
-enum metrics_request {                /* kinds of requests on the admin socket */
-                       METRICS_OTHER, /* not counted */
-                       METRICS_WRITE,
-                       METRICS_READ,
-                       METRICS_CHANGE,
-                       METRICS_REQUESTS,
-};
-
-struct metrics_counts { /* since the process started */
-    uint64_t answered[METRICS_REQUESTS], failed[METRICS_REQUESTS];
-    uint64_t leader_changes; /* how often the known leader or its term changed */
-    uint64_t leaderships;    /* how often this node became leader */
+struct metrics_counts {        /* since the process started */
+    struct call_count changes; /* of the membership or the leader */
+    uint64_t leader_changes;   /* how often the known leader or its term changed */
+    uint64_t leaderships;      /* how often this node became leader */
     uint64_t handovers, handovers_failed;
     uint64_t snapshots_sent, snapshots_received;
     uint64_t disk_stalls;
-    uint64_t watches_cancelled;
 };
 
 struct metrics_view {
@@ -32,8 +23,10 @@ struct metrics_view {
     const struct metrics_counts *counts;
     struct http_stats http;
     struct api_stats api;
-    uint32_t watches, holders; /* of the admin socket */
-    double started_s, cpu_s;   /* wall clock time of the start; CPU time used */
+    struct call_count writes, reads;
+    uint64_t watches_cancelled; /* these three of the admin socket */
+    uint32_t watches, holders;
+    double started_s, cpu_s; /* wall clock time of the start; CPU time used */
 };
 
 void metrics_put(struct buf *out, const struct metrics_view *view);

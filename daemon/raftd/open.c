@@ -313,10 +313,30 @@ static int open_data(struct server *s)
         return code;
     }
     random_bytes(&fresh, sizeof fresh);
-    random_bytes(&s->lease_ids, sizeof s->lease_ids);
     s->now = mono_now_ms();
     node_set_log_use(s->node, store_log_bytes(s->store), s->config->map_size);
     node_start(s->node, s->now, &fresh);
+    return 0;
+}
+
+static uint64_t draw_lease(void *prng)
+{
+    return prng_range(prng, 1, STATE_LEASE_ID_DRAWN);
+}
+
+static int open_calls(struct server *s)
+{
+    const struct calls_config config = {.node = s->node,
+                                        .id = s->config->node_id,
+                                        .election_timeout_ms =
+                                            (uint32_t)s->config->election_timeout_ms,
+                                        .clock = mono_now_ms,
+                                        .draw_lease = draw_lease,
+                                        .arg = &s->lease_ids};
+
+    random_bytes(&s->lease_ids, sizeof s->lease_ids);
+    calls_init(&s->calls, &config);
+    s->socket = admin_add_entrance(&s->calls);
     return 0;
 }
 
@@ -409,8 +429,9 @@ static void log_started(const struct server *s)
 
 static int open_parts(struct server *s)
 {
-    static int (*const parts[])(struct server *) = {
-        server_certs_open, open_data, open_net, open_admin, server_web_open, server_api_open};
+    static int (*const parts[])(struct server *) = {server_certs_open, open_data,  open_calls,
+                                                    open_net,          open_admin, server_web_open,
+                                                    server_api_open};
     int code = 0;
 
     for (size_t i = 0; code == 0 && i < sizeof parts / sizeof *parts; i++) {
@@ -488,8 +509,9 @@ void server_close(struct server *s)
         return;
     }
     close_signals(s);
+    calls_checkpoint(&s->calls);
+    calls_done(&s->calls);
     if (s->admin) {
-        server_key_watches_tell(s);
         server_answers_stop(s);
         admin_flush(s->admin);
         admin_close(s->admin);

@@ -23,20 +23,17 @@ static const struct buf *lock_list(struct server *s, enum lock_list_access acces
 static void put_overview(struct server *s, enum lock_list_access access, struct buf *out)
 {
     struct report_status status;
-    struct api_stats api;
 
-    api_stats_get(s->api, &api);
     server_view_status(s, &status);
     status.public.is_leader = false;
     status.public.lease_remaining_ms = 0;
     uint32_t lease_ms = raft_lease_remaining(node_raft(s->node), s->now);
-    report_overview(out,
-                    &(struct report_overview){.status = &status,
-                                              .now_ms = mono_wall_ms(),
-                                              .lease_ms = lease_ms ? lease_ms : REPORT_UNKNOWN,
-                                              .reads = s->counts.answered[METRICS_READ] + api.reads,
-                                              .lock_list = lock_list(s, access),
-                                              .leader_history = &s->history.leaders});
+    report_overview(out, &(struct report_overview){.status = &status,
+                                                   .now_ms = mono_wall_ms(),
+                                                   .lease_ms = lease_ms ? lease_ms : REPORT_UNKNOWN,
+                                                   .reads = s->calls.counts[CALL_READ].answered,
+                                                   .lock_list = lock_list(s, access),
+                                                   .leader_history = &s->history.leaders});
 }
 
 void server_overview_put(void *server, struct buf *out)
@@ -111,17 +108,17 @@ static void answer_history(struct server *s, struct slot *slot, const struct nod
 static void run_overview(void *server, struct admin_call *call, struct admin_request *r)
 {
     (void)r;
-    server_query(server, server_slot_open(server, METRICS_OTHER, answer_overview, call));
+    server_query(server, server_slot_open(server, answer_overview, call));
 }
 
 static void run_history(void *server, struct admin_call *call, struct admin_request *r)
 {
     (void)r;
-    server_query(server, server_slot_open(server, METRICS_OTHER, answer_history, call));
+    server_query(server, server_slot_open(server, answer_history, call));
 }
 
 const struct admin_command server_overview_commands[] = {
-    {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, run_overview},
-    {"history", ADMIN_ASK, ADMIN_ONCE, NULL, run_history},
+    {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, run_overview, NULL},
+    {"history", ADMIN_ASK, ADMIN_ONCE, NULL, run_history, NULL},
     {0},
 };

@@ -179,7 +179,7 @@ static void run_reload(void *server, struct admin_call *call, struct admin_reque
 }
 
 const struct admin_command server_config_commands[] = {
-    {"log-level", ADMIN_CHANGE, ADMIN_ONCE, request_check_level, run_log_level},
-    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload},
+    {"log-level", ADMIN_CHANGE, ADMIN_ONCE, request_check_level, run_log_level, NULL},
+    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload, NULL},
     {0},
 };

@@ -1,4 +1,4 @@
-/* Open requests of clients. A token finds its request until the request ends. */
+/* Open requests about the node and the cluster. A token finds its request until the request ends. */
 #include "raftd/internal.h"
 
 static void backup_free(struct server *s, struct backup *b)
@@ -29,8 +29,7 @@ struct slot *server_slot_find(const struct server *s, uint64_t token)
     return slot->answer && slot->generation == (uint32_t)(token >> 32) ? slot : NULL;
 }
 
-uint64_t server_slot_open(struct server *s, enum metrics_request counts_as,
-                          server_answer_fn *answer, struct admin_call *call)
+uint64_t server_slot_open(struct server *s, server_answer_fn *answer, struct admin_call *call)
 {
     if (s->slots_free == 0) {
         if (s->slots_count == s->slots_capacity) {
@@ -43,8 +42,7 @@ uint64_t server_slot_open(struct server *s, enum metrics_request counts_as,
     struct slot *slot = &s->slots[s->slots_free - 1];
     uint32_t generation = slot->generation + 1;
     s->slots_free = slot->next_free;
-    *slot = (struct slot){
-        .answer = answer, .counts_as = counts_as, .generation = generation, .call = call};
+    *slot = (struct slot){.answer = answer, .generation = generation, .call = call};
     if (call) {
         admin_call_set(call, token_of(s, slot));
     }
@@ -54,25 +52,8 @@ uint64_t server_slot_open(struct server *s, enum metrics_request counts_as,
 void server_slot_close(struct server *s, struct slot *slot)
 {
     s->watches -= slot->is_watching;
-    s->key_watches.count -= slot->watch.is_counted;
-    watch_close(slot->watch.open);
     s->backups -= slot->backup != NULL;
     backup_free(s, slot->backup);
-    blob_unref(slot->key);
-    blob_unref(slot->from);
-    blob_unref(slot->txn);
-    admin_request_free(slot->locked);
     *slot = (struct slot){.generation = slot->generation, .next_free = s->slots_free};
     s->slots_free = (uint32_t)(slot - s->slots + 1);
-}
-
-void server_slots_free(struct server *s)
-{
-    for (uint32_t i = 0; i < s->slots_count; i++) {
-        blob_unref(s->slots[i].key);
-        blob_unref(s->slots[i].from);
-        blob_unref(s->slots[i].txn);
-        admin_request_free(s->slots[i].locked);
-    }
-    mem_free(s->slots);
 }

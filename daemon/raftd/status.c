@@ -43,7 +43,7 @@ void server_status_forget(struct server *s)
 static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
                 server_answer_fn *answer)
 {
-    uint64_t token = server_slot_open(s, METRICS_OTHER, answer, call);
+    uint64_t token = server_slot_open(s, answer, call);
     uint32_t wait = r->timeout_ms < SERVER_PROGRESS_MS ? r->timeout_ms : SERVER_PROGRESS_MS;
 
     server_slot_find(s, token)->is_view = true;
@@ -61,8 +61,8 @@ static void run_members(void *server, struct admin_call *call, struct admin_requ
 }
 
 const struct admin_command server_status_commands[] = {
-    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, run_status},
-    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, run_members},
+    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, run_status, NULL},
+    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, run_members, NULL},
     {0},
 };
 
@@ -71,7 +71,7 @@ const struct admin_command server_status_commands[] = {
 /* The node's turn is over, so it is asked in the next one. */
 static void ask_from_web(struct server *s, struct http_call *call, server_answer_fn *answer)
 {
-    uint64_t token = server_slot_open(s, METRICS_OTHER, answer, NULL);
+    uint64_t token = server_slot_open(s, answer, NULL);
     struct slot *slot = server_slot_find(s, token);
 
     slot->web = call;

@@ -5,7 +5,7 @@
  *   3  pass everything queued on to the node
  *   4  the node decides. The batch goes to the store, then messages to the members, then
  *      answers to the clients
- *   5  work that can wait: watches, [api] calls, checkpoints, backups, certificates, health
+ *   5  the steps of calls; then work that can wait: checkpoints, backups, certificates, health
  *   6  send the remaining output, free closed connections */
 #include <errno.h>
 
@@ -38,13 +38,30 @@ void server_introduce(struct server *s)
     server_notes_begin(s);
 }
 
+/* ---- The engine ---- */
+
+static void run_calls(struct server *s)
+{
+    uint64_t token;
+
+    while (watch_take_ready(state_watches(node_state(s->node)), &token)) {
+        calls_wake(&s->calls, token);
+    }
+    calls_run(&s->calls);
+}
+
+static bool calls_have_work(struct server *s)
+{
+    return calls_due(&s->calls) <= s->now || watch_any_ready(state_watches(node_state(s->node)));
+}
+
 /* ---- Signals ---- */
 
 /* The history is lost at a stop, so watches get their remaining events. But a client that reads
  * nothing must not delay the restart, during which local clients cannot renew their leases. */
 static mono_ms slow_watches_end(const struct server *s)
 {
-    return s->key_watches.resumed_at + s->config->election_timeout_ms;
+    return s->socket->resumed_at + s->config->election_timeout_ms;
 }
 
 /* After SIGTERM the open requests are finished, a leader hands over, and the process ends. */
@@ -56,7 +73,7 @@ static void drain_if_wanted(struct server *s)
         node_retire(s->node, s->drain_until);
         admin_drain(s->admin);
         api_drain(s->api);
-        s->key_watches.resumed_at = s->now;
+        s->socket->resumed_at = s->now;
     }
     if (s->draining && s->now >= slow_watches_end(s)) {
         admin_drop_slow_streams(s->admin);
@@ -65,9 +82,9 @@ static void drain_if_wanted(struct server *s)
 
 static bool is_drained(struct server *s)
 {
-    return s->draining && (s->now >= s->drain_until ||
-                           (node_is_retired(s->node) && admin_is_drained(s->admin) &&
-                            api_is_drained(s->api) && !server_key_watches_have_work(s)));
+    return s->draining &&
+           (s->now >= s->drain_until || (node_is_retired(s->node) && admin_is_drained(s->admin) &&
+                                         api_is_drained(s->api) && !calls_have_work(s)));
 }
 
 static void reload_if_wanted(struct server *s)
@@ -133,8 +150,10 @@ static int turn(struct server *s)
     server_checkpoint_take(s);
     server_space_turn(s);
     server_inbox_feed(s);
+    calls_begin(&s->calls, s->now);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
-    api_take(s->api, s->now);
+    api_take(s->api);
+    calls_ask(&s->calls);
     /* after server_commit_take(), because the commit may have ended just now */
     server_stall_turn(s);
     code = take_output(s, node_end(s->node)); /* 4 */
@@ -142,12 +161,10 @@ static int turn(struct server *s)
     if (code) {
         return code;
     }
-    server_key_watches_turn(s); /* 5 */
+    run_calls(s); /* 5 */
     api_turn(s->api);
-    s->has_resumers = api_has_resumers(s->api);
     if (server_checkpoint_turn(s)) {
-        server_key_watches_tell(s);
-        api_checkpointing(s->api);
+        calls_checkpoint(&s->calls);
     }
     server_backups_turn(s);
     server_certs_turn(s);
@@ -182,6 +199,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, http_due(s->http));
     at = mono_earlier(at, api_due(s->api));
+    at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, server_checkpoint_due(s));
     at = mono_earlier(at, server_certs_due(s));
     at = mono_earlier(at, server_backups_due(s));
@@ -190,8 +208,7 @@ static mono_ms next_turn(struct server *s)
         at = mono_earlier(at, s->drain_until);
         at = mono_earlier(at, slow_watches_end(s) > s->now ? slow_watches_end(s) : UINT64_MAX);
     }
-    bool has_work =
-        net_has_work(s->net) || admin_has_work(s->admin) || server_key_watches_have_work(s);
+    bool has_work = net_has_work(s->net) || admin_has_work(s->admin) || calls_have_work(s);
     return s->inbox_count || s->queries_count || has_work ? s->now : at;
 }
 

@@ -237,6 +237,9 @@ static void put_metrics(void *server, struct buf *out)
     struct metrics_view view = {
         .status = &status,
         .counts = &s->counts,
+        .writes = s->calls.counts[CALL_WRITE],
+        .reads = s->calls.counts[CALL_READ],
+        .watches_cancelled = s->socket->watches_cancelled,
         .watches = s->watches,
         .holders = holders_alive(&s->holders, s->now),
         .started_s = started_s(s),

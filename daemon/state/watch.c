@@ -141,13 +141,6 @@ bool watch_take_ready(struct watch_set *set, uint64_t *token)
     return w != NULL;
 }
 
-void watch_put_back(struct watch *w)
-{
-    if (!w->queue) {
-        enqueue(w, &w->set->ready);
-    }
-}
-
 static struct watch_event event_of(const struct change *change)
 {
     const struct kv_item *item = change_key(change);
@@ -169,6 +162,21 @@ static void advance(struct watch *w)
     }
 }
 
+static bool is_wanted(const struct watch *w, const struct change *change)
+{
+    const struct kv_item *item = change_key(change);
+
+    return passes_filters(w, change) && span_has(&w->group->span, item->key, item->key_size);
+}
+
+void watch_skip(struct watch *w, uint64_t revision)
+{
+    while (!is_idle(w) && w->next == revision &&
+           !is_wanted(w, history_at(w->set->history, w->at))) {
+        advance(w);
+    }
+}
+
 enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event)
 {
     const struct history *h = w->set->history;
@@ -183,11 +191,9 @@ enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_even
         }
         --*budget;
         const struct change *change = history_at(h, w->at);
-        const struct kv_item *item = change_key(change);
-        bool is_wanted =
-            passes_filters(w, change) && span_has(&w->group->span, item->key, item->key_size);
+        bool is_event = is_wanted(w, change);
         advance(w);
-        if (is_wanted) {
+        if (is_event) {
             *event = event_of(change);
             return WATCH_EVENT;
         }

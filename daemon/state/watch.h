@@ -33,7 +33,6 @@ uint32_t watch_count(const struct watch_set *set);
 /* The token of the watch that has been ready for the longest time. False: none is ready. */
 bool watch_take_ready(struct watch_set *set, uint64_t *token);
 bool watch_any_ready(const struct watch_set *set);
-void watch_put_back(struct watch *w); /* a taken watch is ready again, after the others */
 
 struct watch_event { /* borrows until the state changes */
     bool deleted;
@@ -50,6 +49,8 @@ enum watch_found {
 
 /* The next event. Each change that is examined takes 1 from the budget. */
 enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event);
+/* After an event of this revision: passes its further changes, up to the next event. */
+void watch_skip(struct watch *w, uint64_t revision);
 /* All events up to this revision were read. Some events of the next one may have been read, too. */
 uint64_t watch_revision(const struct watch *w);
 

@@ -21,22 +21,6 @@ void admin_request_done(struct admin_request *r)
     r->key = r->value = r->from = r->lock = NULL;
 }
 
-struct admin_request *admin_request_take(struct admin_request *r)
-{
-    struct admin_request *taken = mem_dup(r, sizeof *r);
-
-    r->key = r->value = r->from = r->lock = NULL;
-    return taken;
-}
-
-void admin_request_free(struct admin_request *r)
-{
-    if (r) {
-        admin_request_done(r);
-        mem_free(r);
-    }
-}
-
 void admin_reply_done(struct admin_reply *r)
 {
     blob_unref(r->message);

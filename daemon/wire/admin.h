@@ -49,9 +49,6 @@ struct admin_request {
     uint64_t after; /* watch-key: a revision. leases: an id */
 };
 void admin_request_done(struct admin_request *r);
-/* A request on the heap, which takes the blobs of `r`. */
-struct admin_request *admin_request_take(struct admin_request *r);
-void admin_request_free(struct admin_request *r); /* NULL is allowed */
 
 struct admin_reply {
     uint64_t id;

@@ -7,12 +7,13 @@
  * its values are within their limits. */
 #include <string.h>
 
-#include "api/compile.h"
 #include "api/gateway.h"
-#include "api/methods.h"
+#include "api/json.h"
 #include "api/v1_query.h"
 #include "base/check.h"
 #include "base/err.h"
+#include "etcd/compile.h"
+#include "native/request.h"
 #include "state/answer.h"
 #include "state/walk.h"
 #include "target.h"
@@ -130,10 +131,10 @@ static void check_txn(const Etcd__TxnRequest *request, const struct user *user, 
     struct buf seen = BUF_INIT, twin = BUF_INIT;
     struct state_survey survey;
     struct compiled c;
-    enum api_failure failure = compile_txn(request, user, in_parts, &c);
+    enum etcd_failure failure = compile_txn(request, user, in_parts, &c);
 
     if (failure) {
-        rd_assert(!c.txn && error_of(failure).text && (user || failure != API_DENIED));
+        rd_assert(!c.txn && etcd_error(failure).why && (user || failure != ETCD_DENIED));
         return;
     }
     rd_assert(state_txn_survey(c.txn->data, c.txn->size, &survey) == 0);
@@ -167,9 +168,9 @@ static void check_keys(void *message, const ProtobufCMessageDescriptor *type)
     }
 }
 
-static void check_body(const struct method *method, const char *body, size_t size)
+static void check_body(const struct etcd_method *method, const char *body, size_t size)
 {
-    uint32_t count_max = method->flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
+    uint32_t count_max = method->method.flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
     struct buf why = BUF_INIT;
     struct messages in;
     int code = transcode_in(body, size, method->request, count_max, &in, &why);
@@ -187,16 +188,16 @@ static void check_body(const struct method *method, const char *body, size_t siz
 static void check_query(const uint8_t *data, size_t size)
 {
     struct buf query = BUF_INIT;
-    struct call_v1 v1 = {0};
+    struct v1_query v1 = {0};
     const struct admin_request *r = &v1.request;
 
     buf_put(&query, data, size);
     int code = v1_query_read(buf_str(&query), ~0U, &v1);
     rd_assert(v1.why[0] ? code == -RD_EINVALID || code == -RD_ETOO_LARGE : code == 0);
     if (code == 0) {
-        rd_assert(!request_check_prefix(r) && !request_check_after(r));
-        rd_assert(!r->ttl_ms || !request_check_ttl(r));
-        rd_assert(!r->lease || !request_check_lease(r));
+        rd_assert(!native_check_prefix(r) && !native_check_after(r));
+        rd_assert(!r->ttl_ms || !native_check_ttl(r));
+        rd_assert(!r->lease || !native_check_lease(r));
     }
     admin_request_done(&v1.request);
     buf_done(&query);
@@ -214,8 +215,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     buf_put(&path, data, (size_t)(blank - data));
-    const struct method *method = method_find(buf_str(&path));
-    if (method && method->run) {
+    const struct etcd_method *method = etcd_find(buf_str(&path));
+    if (method && method->method.run) {
         check_body(method, (const char *)blank + 1, size - path.size - 1);
     }
     buf_done(&path);

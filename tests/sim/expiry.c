@@ -70,7 +70,7 @@ static void arrives(struct sim_expiry *x, uint64_t id)
 
 static bool reaches_leader(const struct sim_host *h)
 {
-    return self_reaches_leader(h->node, &h->view) && !self_is_removed(h->node);
+    return self_reaches_leader(h->node, &h->view) && !node_is_removed(h->node);
 }
 
 void expiry_keepalive(struct sim_host *h, uint64_t id)

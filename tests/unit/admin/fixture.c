@@ -51,16 +51,16 @@ static const char *check_put(const struct admin_request *r)
 }
 
 static const struct admin_command asks[] = {
-    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, run},
-    {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, run},
-    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold},
-    {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run},
-    {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, run},
+    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, run, NULL},
+    {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, run, NULL},
+    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, NULL},
+    {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run, NULL},
+    {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, run, NULL},
     {0},
 };
 static const struct admin_command changes[] = {
-    {"put", ADMIN_CHANGE, ADMIN_ONCE, check_put, run},
-    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run},
+    {"put", ADMIN_CHANGE, ADMIN_ONCE, check_put, run, NULL},
+    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run, NULL},
     {.name = "forgotten", .kind = ADMIN_ONCE, .run = run}, /* without a permission */
     {0},
 };

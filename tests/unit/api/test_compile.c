@@ -1,4 +1,4 @@
-#include "api/compile.h"
+#include "etcd/compile.h"
 #include "fixture.h"
 #include "state/walk.h"
 
@@ -15,7 +15,7 @@
 
 /* Returns only the flags. */
 static struct compiled check_as(const struct user *user, const char *text,
-                                enum api_failure expected)
+                                enum etcd_failure expected)
 {
     struct buf why = BUF_INIT;
     struct state_survey survey;
@@ -23,11 +23,11 @@ static struct compiled check_as(const struct user *user, const char *text,
     struct compiled out;
 
     assert_int_equal(read_json(text, TYPE(txn_request), &in, &why), 0);
-    enum api_failure failure = compile_txn(in.items[0], user, false, &out);
+    enum etcd_failure failure = compile_txn(in.items[0], user, false, &out);
     if (failure != expected) {
         fail_msg("%d instead of %d for %.200s", (int)failure, (int)expected, text);
     }
-    assert_int_equal(out.txn != NULL, failure == API_OK);
+    assert_int_equal(out.txn != NULL, failure == ETCD_OK);
     if (out.txn) {
         assert_int_equal(state_txn_survey(out.txn->data, out.txn->size, &survey), 0);
         assert_int_equal(survey.writes, out.writes);
@@ -37,7 +37,7 @@ static struct compiled check_as(const struct user *user, const char *text,
     return out;
 }
 
-static struct compiled check(const char *text, enum api_failure expected)
+static struct compiled check(const char *text, enum etcd_failure expected)
 {
     return check_as(NULL, text, expected);
 }
@@ -45,30 +45,30 @@ static struct compiled check(const char *text, enum api_failure expected)
 static void the_first_mistake_is_reported(void **state)
 {
     (void)state;
-    check(IF(""), API_NO_KEY);
-    check(DO("{}"), API_KEY_NOT_FOUND);
-    check(DO(PUT(A ",'value':'YQ==','ignore_value':true")), API_VALUE_PROVIDED);
-    check(DO(PUT(A ",'lease':1,'ignore_lease':true")), API_LEASE_PROVIDED);
-    check(DO("{}," NESTED(IF(""))), API_KEY_NOT_FOUND);
-    check(DO(NESTED(IF("")) ",{}"), API_NO_KEY);
-    check(TXN(PUT(A) "," PUT(A), GET("")), API_NO_KEY);
+    check(IF(""), ETCD_NO_KEY);
+    check(DO("{}"), ETCD_KEY_NOT_FOUND);
+    check(DO(PUT(A ",'value':'YQ==','ignore_value':true")), ETCD_VALUE_PROVIDED);
+    check(DO(PUT(A ",'lease':1,'ignore_lease':true")), ETCD_LEASE_PROVIDED);
+    check(DO("{}," NESTED(IF(""))), ETCD_KEY_NOT_FOUND);
+    check(DO(NESTED(IF("")) ",{}"), ETCD_NO_KEY);
+    check(TXN(PUT(A) "," PUT(A), GET("")), ETCD_NO_KEY);
 }
 
 static void a_key_is_written_once_on_each_path(void **state)
 {
     (void)state;
-    check(TXN("", PUT(A) "," PUT(A)), API_DUPLICATE_KEY);
-    check(DO(PUT(A) "," DELETE(A_TO_B)), API_DUPLICATE_KEY);
-    check(DO(NESTED(DO(PUT(A))) "," NESTED(TXN("", PUT(A)))), API_DUPLICATE_KEY);
-    check(TXN(NESTED(TXN(PUT(A), PUT(A))), PUT(A)), API_OK);
-    check(DO(DELETE(A) "," DELETE(A_TO_B) "," PUT(B) "," GET(B)), API_OK);
+    check(TXN("", PUT(A) "," PUT(A)), ETCD_DUPLICATE_KEY);
+    check(DO(PUT(A) "," DELETE(A_TO_B)), ETCD_DUPLICATE_KEY);
+    check(DO(NESTED(DO(PUT(A))) "," NESTED(TXN("", PUT(A)))), ETCD_DUPLICATE_KEY);
+    check(TXN(NESTED(TXN(PUT(A), PUT(A))), PUT(A)), ETCD_OK);
+    check(DO(DELETE(A) "," DELETE(A_TO_B) "," PUT(B) "," GET(B)), ETCD_OK);
 }
 
-static void check_limit(const char *pattern, unsigned count, enum api_failure above)
+static void check_limit(const char *pattern, unsigned count, enum etcd_failure above)
 {
     struct buf b = BUF_INIT;
 
-    check(repeated(&b, pattern, count), API_OK);
+    check(repeated(&b, pattern, count), ETCD_OK);
     check(repeated(&b, pattern, count + 1), above);
     buf_done(&b);
 }
@@ -78,15 +78,15 @@ static void the_limits_are_those_of_the_state(void **state)
     struct buf b = BUF_INIT;
 
     (void)state;
-    check_limit(DO(PUT("'key':'<YWFh>'")), STATE_KEY_MAX / 3, API_TOO_LARGE);
-    check_limit(DO(GET(A ",'range_end':'<YWFh>AA'")), STATE_END_MAX / 3, API_TOO_LARGE);
-    check_limit(DO(PUT(A ",'value':'<YWFh>AA'")), STATE_VALUE_MAX / 3, API_TOO_LARGE);
-    check_limit(IF(A "<},{" A ">"), STATE_OPS_MAX - 1, API_TOO_MANY_OPS);
-    check_limit(DO(GET(A) "<," GET(A) ">"), STATE_OPS_MAX - 1, API_TOO_MANY_OPS);
-    check_limit(TXN("", GET(A) "<," GET(A) ">"), STATE_OPS_MAX - 1, API_TOO_MANY_OPS);
-    check_limit("<" DO(NESTED(">{}<")) ">", STATE_DEPTH_MAX - 1, API_TOO_LARGE);
+    check_limit(DO(PUT("'key':'<YWFh>'")), STATE_KEY_MAX / 3, ETCD_TOO_LARGE);
+    check_limit(DO(GET(A ",'range_end':'<YWFh>AA'")), STATE_END_MAX / 3, ETCD_TOO_LARGE);
+    check_limit(DO(PUT(A ",'value':'<YWFh>AA'")), STATE_VALUE_MAX / 3, ETCD_TOO_LARGE);
+    check_limit(IF(A "<},{" A ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
+    check_limit(DO(GET(A) "<," GET(A) ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
+    check_limit(TXN("", GET(A) "<," GET(A) ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
+    check_limit("<" DO(NESTED(">{}<")) ">", STATE_DEPTH_MAX - 1, ETCD_TOO_LARGE);
     /* In 16 bits, this size would be 2. */
-    check(repeated(&b, DO(PUT("'key':'<YWFh>'")), 65538 / 3), API_TOO_LARGE);
+    check(repeated(&b, DO(PUT("'key':'<YWFh>'")), 65538 / 3), ETCD_TOO_LARGE);
     buf_done(&b);
 }
 
@@ -95,22 +95,22 @@ static void the_prefix_holds_in_each_part(void **state)
     const struct user user = {.prefix = "a"};
 
     (void)state;
-    check_as(&user, TXN(PUT(A), DELETE(A_TO_B)), API_OK);
-    check_as(&user, IF(B), API_DENIED);
-    check_as(&user, DO(GET(B)), API_DENIED);
-    check_as(&user, DO(DELETE(A ",'range_end':'AA=='")), API_DENIED);
-    check_as(&user, TXN("", NESTED(TXN("", PUT(B)))), API_DENIED);
+    check_as(&user, TXN(PUT(A), DELETE(A_TO_B)), ETCD_OK);
+    check_as(&user, IF(B), ETCD_DENIED);
+    check_as(&user, DO(GET(B)), ETCD_DENIED);
+    check_as(&user, DO(DELETE(A ",'range_end':'AA=='")), ETCD_DENIED);
+    check_as(&user, TXN("", NESTED(TXN("", PUT(B)))), ETCD_DENIED);
 }
 
 static void the_flags_say_how_it_runs(void **state)
 {
     (void)state;
-    assert_true(check(DO(GET(A ",'serializable':true")), API_OK).is_serializable);
-    assert_false(check(TXN(GET(A ",'serializable':true"), GET(A)), API_OK).is_serializable);
-    assert_false(check(IF(A), API_OK).is_serializable);
+    assert_true(check(DO(GET(A ",'serializable':true")), ETCD_OK).is_serializable);
+    assert_false(check(TXN(GET(A ",'serializable':true"), GET(A)), ETCD_OK).is_serializable);
+    assert_false(check(IF(A), ETCD_OK).is_serializable);
     /* The key is "a/f". */
-    assert_true(check(IF("'key':'YS9m','target':'LEASE','lease':15"), API_OK).needs_contest);
-    assert_false(check(IF("'key':'YS9m','target':'LEASE','lease':14"), API_OK).needs_contest);
+    assert_true(check(IF("'key':'YS9m','target':'LEASE','lease':15"), ETCD_OK).needs_contest);
+    assert_false(check(IF("'key':'YS9m','target':'LEASE','lease':14"), ETCD_OK).needs_contest);
 }
 
 int main(void)

@@ -12,6 +12,7 @@
 
 #include "api/users.h"
 #include "base/err.h"
+#include "call/access.h"
 
 /* Of the secret "s:1". */
 #define HASH " sha256:1b25f38c1aa8553b03240e793e2562c520496a0469d683b8fcf52ce8206a7e81"
@@ -73,22 +74,22 @@ static void credentials_identify_a_user(void **state)
 {
     static const struct {
         const char *header;
-        enum api_failure failure;
+        enum etcd_failure failure;
     } cases[] = {
-        {NULL, API_NO_USER},
-        {"", API_NO_USER},
-        {"Basic YW5uOnM6MQ==", API_OK},           /* ann:s:1 */
-        {"Basic YW5uOnM6MQA=", API_WRONG_SECRET}, /* ann:s:1\x00 */
-        {"Basic YW5uAHM6MQ==", API_WRONG_SECRET}, /* ann\x00s:1 */
-        {"Basic YW5uOg==", API_WRONG_SECRET},     /* ann: */
-        {"Basic YW5u", API_WRONG_SECRET},         /* ann */
-        {"Basic !", API_WRONG_SECRET},
-        {"ann:" MAC, API_OK},
-        {"bearer ann:" MAC, API_OK},
-        {"ann:" MAC "0", API_BAD_TOKEN},
-        {"ann:", API_BAD_TOKEN},
-        {"bob:" MAC, API_BAD_TOKEN},
-        {"eve:" MAC, API_BAD_TOKEN},
+        {NULL, ETCD_NO_USER},
+        {"", ETCD_NO_USER},
+        {"Basic YW5uOnM6MQ==", ETCD_OK},           /* ann:s:1 */
+        {"Basic YW5uOnM6MQA=", ETCD_WRONG_SECRET}, /* ann:s:1\x00 */
+        {"Basic YW5uAHM6MQ==", ETCD_WRONG_SECRET}, /* ann\x00s:1 */
+        {"Basic YW5uOg==", ETCD_WRONG_SECRET},     /* ann: */
+        {"Basic YW5u", ETCD_WRONG_SECRET},         /* ann */
+        {"Basic !", ETCD_WRONG_SECRET},
+        {"ann:" MAC, ETCD_OK},
+        {"bearer ann:" MAC, ETCD_OK},
+        {"ann:" MAC "0", ETCD_BAD_TOKEN},
+        {"ann:", ETCD_BAD_TOKEN},
+        {"bob:" MAC, ETCD_BAD_TOKEN},
+        {"eve:" MAC, ETCD_BAD_TOKEN},
     };
     struct users *users = LOAD("bob" HASH "\nann" HASH, NULL);
     const struct user *user;
@@ -99,7 +100,7 @@ static void credentials_identify_a_user(void **state)
         assert_int_equal(users_identify(users, cases[i].header, &cluster, &user), cases[i].failure);
         assert_string_equal(user ? user->name : "", cases[i].failure ? "" : "ann");
     }
-    assert_int_equal(users_identify(users, "ann:" MAC, &(struct uuid){{2}}, &user), API_BAD_TOKEN);
+    assert_int_equal(users_identify(users, "ann:" MAC, &(struct uuid){{2}}, &user), ETCD_BAD_TOKEN);
     assert_null(users_log_in(users, "ann", "s:2"));
     assert_null(users_log_in(users, "an", "s:1"));
     users_free(users);

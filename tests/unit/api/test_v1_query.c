@@ -9,6 +9,7 @@
 
 #include "api/v1_query.h"
 #include "base/err.h"
+#include "http/server.h"
 
 #define ALL (~0U)
 
@@ -39,7 +40,7 @@ static void a_query_is_split_and_then_unescaped(void **state)
 
 static void values_reach_their_fields(void **state)
 {
-    struct call_v1 v1 = {0};
+    struct v1_query v1 = {0};
     const struct admin_request *r = &v1.request;
 
     (void)state;
@@ -48,19 +49,19 @@ static void values_reach_their_fields(void **state)
         0);
     assert_int_equal(r->key->size, 3);
     assert_memory_equal(r->key->data, "a\0b", 3);
-    assert_true(r->prefix && r->if_revision_set && r->after_set && v1.is_raw);
+    assert_true(r->prefix && r->if_revision_set && r->after_set && v1.options.is_raw);
     assert_false(r->fence_set || r->stale);
     assert_int_equal(r->after, 10);
     assert_int_equal(r->ttl_ms, 120000);
-    assert_int_equal(v1.wait_ms, 5);
+    assert_int_equal(v1.options.wait_ms, 5);
     assert_int_equal(v1_query_read("after=10", 1U << V1_AFTER_LEASE, &v1), 0);
-    assert_int_equal(r->lease, 16);
+    assert_int_equal(r->after, 16);
     admin_request_done(&v1.request);
 }
 
 static void expect(const char *query, unsigned allowed, int code, const char *why)
 {
-    struct call_v1 v1 = {0};
+    struct v1_query v1 = {0};
 
     if (v1_query_read(query, allowed, &v1) != code || !strstr(v1.why, why)) {
         fail_msg("%s: '%s'", query, v1.why);

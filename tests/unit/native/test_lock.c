@@ -147,7 +147,7 @@ static void write_later(struct client *c)
     }
     check(lock_admits(s, &r, why, sizeof why) == holds(r.fence));
     if (holds(r.fence)) {
-        check(request_txn(&r, STATE_OP_PUT, s, &txn) == 0);
+        check(native_txn(&r, STATE_OP_PUT, s, &txn) == 0);
         delayed = blob_copy(txn.data, txn.size);
         delayed_fence = r.fence;
     }
@@ -172,7 +172,9 @@ static void begin(unsigned other_keys)
     }
     for (unsigned i = 0; i < CLIENTS; i++) {
         clients[i] = (struct client){0};
-        lock_init(&clients[i].contest, name, i ? 7ULL * i : STATE_LEASE_ID_MAX);
+        contest_init(&clients[i].contest, name->data, name->size,
+                     i ? 7ULL * i : STATE_LEASE_ID_MAX);
+        clients[i].contest.only_contestants = true;
         clients[i].contest.only_contestants = i < NATIVE;
         run(STATE_OP_GRANT, NULL, 0, clients[i].contest.lease);
     }
@@ -190,7 +192,7 @@ static void take_step(struct prng *p)
     const struct state_kv holder = lock_holder(s, name);
     check(holder.lease ? holds(holder.create_revision) : !place_before(UINT64_MAX));
     check((lock_mark(&holder) == mark) == (holder.mod_revision == before.mod_revision));
-    check(lock_has_contestant(s, name, c->contest.lease) == (c->place != 0));
+    check(contest_own_key(&c->contest, s, &(struct state_kv){0}) == (c->place != 0));
 }
 
 static void the_lock_agrees_with_its_model(void **state)

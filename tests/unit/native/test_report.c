@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
+#include "call/refusal.h"
 #include "native/report.h"
 
 static void expect(struct buf *out, const char *text)
@@ -28,11 +29,11 @@ static void test_get(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_get(&out, &kv);
+    native_report_get(&out, &kv);
     expect(&out, "{\"key\":\"k\",\"value\":\"v\\n\",\"create_revision\":3,\"mod_revision\":5,"
                  "\"version\":2}");
     kv.value = (const uint8_t *)"\xff\x00";
-    report_get(&out, &kv);
+    native_report_get(&out, &kv);
     expect(&out, "{\"key\":\"k\",\"value_base64\":\"/wA=\",\"create_revision\":3,"
                  "\"mod_revision\":5,\"version\":2}");
 }
@@ -68,30 +69,31 @@ static void test_list(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 0}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 0}), 0);
     expect(&out, "{\"revision\":0,\"kvs\":[],\"more\":false}");
     put(s, 1, "a", "1", 1);
     put(s, 2, "ab", "2", 1);
     put(s, 3, "b", "3", 1);
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.prefix = "a", .prefix_size = 1}),
+    assert_int_equal(native_report_list(
+                         &out, s, &(struct native_report_listed){.prefix = "a", .prefix_size = 1}),
                      0);
     expect(&out, "{\"revision\":3,\"kvs\":["
                  "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
                  "\"version\":1},"
                  "{\"key\":\"ab\",\"value\":\"2\",\"create_revision\":2,\"mod_revision\":2,"
                  "\"version\":1}],\"more\":false}");
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 1}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 1}), 0);
     expect(&out, "{\"revision\":3,\"kvs\":["
                  "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
                  "\"version\":1}],\"more\":true,\"next\":\"ab\"}");
-    const struct report_listed rest = {.from = "aa", .from_size = 2, .keys_only = true};
-    assert_int_equal(report_list(&out, s, &rest), 0);
+    const struct native_report_listed rest = {.from = "aa", .from_size = 2, .keys_only = true};
+    assert_int_equal(native_report_list(&out, s, &rest), 0);
     expect(&out, "{\"revision\":3,\"kvs\":["
                  "{\"key\":\"ab\",\"size\":1,\"create_revision\":2,\"mod_revision\":2,"
                  "\"version\":1},"
                  "{\"key\":\"b\",\"size\":1,\"create_revision\":3,\"mod_revision\":3,"
                  "\"version\":1}],\"more\":false}");
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 3}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 3}), 0);
     assert_non_null(strstr(buf_str(&out), "\"more\":false"));
     buf_done(&out);
     state_free(s);
@@ -111,9 +113,10 @@ static void test_a_list_above_the_limit_is_refused(void **state)
         (void)snprintf(key, sizeof key, "k%u", i);
         put(s, i + 1, key, value, sizeof value);
     }
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 0}), -RD_ETOO_LARGE);
+    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 0}),
+                     -RD_ETOO_LARGE);
     expect(&out, "before");
-    assert_int_equal(report_list(&out, s, &(struct report_listed){.limit = 6}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 6}), 0);
     buf_done(&out);
     state_free(s);
 }
@@ -140,15 +143,15 @@ static void test_refusals_have_words_and_numbers(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct node_answer a = {
             .code = cases[i].code, .result = {.actual = cases[i].actual}, .quota = cases[i].quota};
-        report_refusal(&a, text, sizeof text);
+        refusal_explain(&a, text, sizeof text);
         assert_string_equal(text, cases[i].text);
         a.result.code = a.code; /* the state's code alone says the same */
         a.code = 0;
-        report_refusal(&a, text, sizeof text);
+        refusal_explain(&a, text, sizeof text);
         assert_string_equal(text, cases[i].text);
     }
     struct node_answer worded = {.code = -RD_ENO_QUORUM, .message = "1 of 3 voters answers"};
-    report_refusal(&worded, text, sizeof text);
+    refusal_explain(&worded, text, sizeof text);
     assert_string_equal(text, "1 of 3 voters answers");
 }
 
@@ -158,9 +161,9 @@ static void test_results_of_writes(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_put(&out, &r);
+    native_report_put(&out, &r);
     expect(&out, "{\"revision\":12,\"index\":40,\"term\":7}");
-    report_del(&out, &r);
+    native_report_del(&out, &r);
     expect(&out, "{\"deleted\":1,\"revision\":12,\"index\":40}");
 }
 

@@ -24,17 +24,17 @@ static void requests_for_keys(void **state)
     struct admin_request longer = {.key = blob_new(STATE_KEY_MAX + 1)};
 
     (void)state;
-    assert_null(request_check_key(&key));
-    assert_null(request_check_key(&at_most));
-    assert_null(request_check_prefix(&none));
-    assert_null(request_check_prefix(&at_most));
-    assert_null(request_check_put(&both));
-    assert_string_equal(request_check_key(&none), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_key(&empty), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_key(&longer), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_prefix(&longer), "a prefix has at most 480 bytes");
-    assert_string_equal(request_check_put(&none), "a key is required: 1 to 480 bytes");
-    assert_string_equal(request_check_put(&key), "put needs a value; it may be empty");
+    assert_null(native_check_key(&key));
+    assert_null(native_check_key(&at_most));
+    assert_null(native_check_prefix(&none));
+    assert_null(native_check_prefix(&at_most));
+    assert_null(native_check_put(&both));
+    assert_string_equal(native_check_key(&none), "a key is required: 1 to 480 bytes");
+    assert_string_equal(native_check_key(&empty), "a key is required: 1 to 480 bytes");
+    assert_string_equal(native_check_key(&longer), "a key is required: 1 to 480 bytes");
+    assert_string_equal(native_check_prefix(&longer), "a prefix has at most 480 bytes");
+    assert_string_equal(native_check_put(&none), "a key is required: 1 to 480 bytes");
+    assert_string_equal(native_check_put(&key), "put needs a value; it may be empty");
     admin_request_done(&key);
     admin_request_done(&empty);
     admin_request_done(&both);
@@ -48,11 +48,11 @@ static void leases_and_watches_have_limits(void **state)
         const char *(*check)(const struct admin_request *r);
         struct admin_request last_right, first_wrong;
     } rows[] = {
-        {request_check_ttl, {.ttl_ms = 9000000000000}, {.ttl_ms = 9000000000001}},
-        {request_check_ttl, {.ttl_ms = 1}, {.ttl_ms = 1, .lease = 1}},
-        {request_check_lease, {.lease = INT64_MAX}, {.lease = INT64_MAX + 1ULL}},
-        {request_check_after, {.after = INT64_MAX}, {.after = INT64_MAX + 1ULL}},
-        {request_check_watch, {.prefix = true}, {.prefix = true, .after = UINT64_MAX}},
+        {native_check_ttl, {.ttl_ms = 9000000000000}, {.ttl_ms = 9000000000001}},
+        {native_check_ttl, {.ttl_ms = 1}, {.ttl_ms = 1, .lease = 1}},
+        {native_check_lease, {.lease = INT64_MAX}, {.lease = INT64_MAX + 1ULL}},
+        {native_check_after, {.after = INT64_MAX}, {.after = INT64_MAX + 1ULL}},
+        {native_check_watch, {.prefix = true}, {.prefix = true, .after = UINT64_MAX}},
     };
 
     (void)state;
@@ -60,13 +60,13 @@ static void leases_and_watches_have_limits(void **state)
         assert_null(rows[i].check(&rows[i].last_right));
         assert_non_null(rows[i].check(&rows[i].first_wrong));
     }
-    assert_non_null(strstr(request_check_put(&rows[0].last_right), "put-leased"));
+    assert_non_null(strstr(native_check_put(&rows[0].last_right), "put-leased"));
 }
 
 static void txn_of(const struct admin_request *r, enum state_op_type type, struct buf *bytes,
                    struct state_txn *txn)
 {
-    assert_int_equal(request_txn(r, type, NULL, bytes), 0);
+    assert_int_equal(native_txn(r, type, NULL, bytes), 0);
     assert_int_equal(state_txn_decode(bytes->data, bytes->size, txn), 0);
     assert_int_equal(txn->ops_count, 1);
     assert_int_equal(txn->else_count, 0);
@@ -123,18 +123,18 @@ static void requests_for_locks(void **state)
     static const size_t sizes[] = {0, 1, STATE_NAME_MAX, STATE_NAME_MAX + 1};
 
     (void)state;
-    assert_non_null(request_check_name(&(struct admin_request){0}));
+    assert_non_null(native_check_name(&(struct admin_request){0}));
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         struct admin_request del = {.key = blob_of("k"), .lock = blob_new(sizes[i])};
         struct admin_request contestant = {.key = del.lock};
         bool fits = i == 1 || i == 2;
 
-        assert_non_null(request_check_key(&del));
-        assert_non_null(request_check_contestant(&contestant));
+        assert_non_null(native_check_key(&del));
+        assert_non_null(native_check_contestant(&contestant));
         del.fence_set = true;
         contestant.lease = 1;
-        assert_int_equal(!request_check_key(&del), fits);
-        assert_int_equal(!request_check_contestant(&contestant), fits);
+        assert_int_equal(!native_check_key(&del), fits);
+        assert_int_equal(!native_check_contestant(&contestant), fits);
         admin_request_done(&del);
     }
 }

@@ -46,11 +46,10 @@ size_t admin_call_unsent(const struct admin_call *call)
     return 0;
 }
 
-uint64_t server_slot_open(struct server *s, enum metrics_request counts_as,
-                          server_answer_fn *answer, struct admin_call *call)
+uint64_t server_slot_open(struct server *s, server_answer_fn *answer, struct admin_call *call)
 {
     (void)s;
-    fake.slot = (struct slot){.answer = answer, .counts_as = counts_as, .call = call};
+    fake.slot = (struct slot){.answer = answer, .call = call};
     return 1;
 }
 

@@ -45,13 +45,14 @@ static void assert_line(struct buf *out, const char *line)
 
 static void test_base_units_and_labels(void **state)
 {
-    const struct metrics_counts counts = {.answered = {[METRICS_WRITE] = 3}};
+    const struct metrics_counts counts = {.leaderships = 0};
     struct report_status status;
     struct metrics_view view;
     struct buf out = BUF_INIT;
 
     (void)state;
     fill(&status, &view, &counts);
+    view.writes.answered = 3;
     status.tls =
         (struct report_tls){.is_on = true, .cert_until_s = 1798761600, .ca_until_s = 2000000000};
     metrics_put(&out, &view);

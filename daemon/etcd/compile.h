@@ -1,9 +1,10 @@
 /* compile.h - checks a transaction of etcd, and encodes it for the state. Threads: any. */
-#ifndef RAFTD_API_COMPILE_H
-#define RAFTD_API_COMPILE_H
+#ifndef RAFTD_ETCD_COMPILE_H
+#define RAFTD_ETCD_COMPILE_H
 
-#include "api/users.h"
+#include "call/access.h"
 #include "etcd.pb-c.h"
+#include "etcd/errors.h"
 #include "state/txn.h"
 
 struct compiled {
@@ -14,10 +15,10 @@ struct compiled {
 };
 
 /* `in_parts`: its only operation may be a delete of any number of keys. */
-enum api_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
-                             bool in_parts, struct compiled *out);
+enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
+                              bool in_parts, struct compiled *out);
 /* The span borrows the bytes. */
-enum api_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
-                              const struct user *user, struct span *out);
+enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
+                               const struct user *user, struct span *out);
 
 #endif

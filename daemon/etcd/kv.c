@@ -1,13 +1,18 @@
 /* Calls on keys. A range, put or delete is a transaction with one operation. */
-#include "api/compile.h"
-#include "api/methods.h"
 #include "base/check.h"
+#include "etcd/compile.h"
+#include "etcd/handlers.h"
 
 /* A holder that stops may send a last write and the revocation of its lease at the same time, to
  * different members. LavinMQ's last write would leave its cluster without a leader. So a write that
  * depends on a contestant's lease is delayed: first by a read, because a revocation may need one,
  * and then by this time. */
 enum { REVOCATION_LEAD_MS = 50 };
+
+static const Etcd__RequestOp *op_of(const struct call *call)
+{
+    return call->own;
+}
 
 /* ---- The answer to one operation ---- */
 
@@ -26,14 +31,14 @@ static Etcd__KeyValue **keys_of(const struct found *f, bool keys_only)
         struct state_kv kv = answer_key(f->call->found, f->step.first + i);
 
         kv.value_size = keys_only ? 0 : kv.value_size;
-        keys[i] = call_kv(f->call, kv);
+        keys[i] = etcd_kv(f->call, kv);
     }
     return keys;
 }
 
 static void *answer_range(const struct found *f)
 {
-    Etcd__RangeResponse *answer = call_message(f->call, &etcd__range_response__descriptor);
+    Etcd__RangeResponse *answer = etcd_message(f->call, &etcd__range_response__descriptor);
 
     answer->header = f->header;
     answer->n_kvs = f->step.keys;
@@ -45,7 +50,7 @@ static void *answer_range(const struct found *f)
 
 static void *answer_put(const struct found *f)
 {
-    Etcd__PutResponse *answer = call_message(f->call, &etcd__put_response__descriptor);
+    Etcd__PutResponse *answer = etcd_message(f->call, &etcd__put_response__descriptor);
 
     answer->header = f->header;
     answer->prev_kv = f->step.keys ? keys_of(f, false)[0] : NULL;
@@ -55,7 +60,7 @@ static void *answer_put(const struct found *f)
 static void *answer_delete(const struct found *f)
 {
     Etcd__DeleteRangeResponse *answer =
-        call_message(f->call, &etcd__delete_range_response__descriptor);
+        etcd_message(f->call, &etcd__delete_range_response__descriptor);
 
     answer->header = f->header;
     answer->deleted = (int64_t)f->step.count;
@@ -68,7 +73,7 @@ static void *answer_delete(const struct found *f)
 static void *answer_txn(const struct found *f)
 {
     const Etcd__TxnRequest *request = f->op->request_txn;
-    Etcd__TxnResponse *answer = call_message(f->call, &etcd__txn_response__descriptor);
+    Etcd__TxnResponse *answer = etcd_message(f->call, &etcd__txn_response__descriptor);
 
     answer->header = f->header;
     answer->succeeded = f->step.succeeded;
@@ -100,9 +105,9 @@ static void add_step(struct call *call, struct level *in, const struct answer_st
 {
     rd_assert(in->answer);
     Etcd__RequestOp **ops = in->answer->succeeded ? in->request->success : in->request->failure;
-    Etcd__ResponseOp *answer = call_message(call, &etcd__response_op__descriptor);
+    Etcd__ResponseOp *answer = etcd_message(call, &etcd__response_op__descriptor);
     const struct found f = {call, ops[in->answer->n_responses], *step,
-                            call_message(call, &etcd__response_header__descriptor)};
+                            etcd_message(call, &etcd__response_header__descriptor)};
 
     answer->response_case = (Etcd__ResponseOp__ResponseCase)f.op->request_case;
     answer->response_txn = answers[step->type](&f); /* all members of the oneof share this place */
@@ -118,7 +123,7 @@ static void add_step(struct call *call, struct level *in, const struct answer_st
 static void add_steps(struct call *call, Etcd__TxnResponse *answer)
 {
     const struct state_answer *found = call->found;
-    struct level levels[STATE_DEPTH_MAX + 1] = {{call->op->request_txn, answer}};
+    struct level levels[STATE_DEPTH_MAX + 1] = {{op_of(call)->request_txn, answer}};
     uint32_t unchanged = 0;
 
     while (unchanged < found->steps_count && !changes_keys(&found->steps[unchanged])) {
@@ -134,22 +139,22 @@ static void add_steps(struct call *call, Etcd__TxnResponse *answer)
 
 static bool is_txn(const struct call *call)
 {
-    return call->op->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN;
+    return op_of(call)->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN;
 }
 
 static void reply(struct call *call)
 {
-    if (call_failed(call)) {
+    if (etcd_failed(call)) {
         return;
     }
     if (call->found->keys_count > STATE_EXAMINED_MAX + STATE_ELEMENTS_MAX) { /* a delete in parts */
-        call_end(call, API_APPLIED_TOO_LARGE);
+        etcd_fail(call, ETCD_APPLIED_TOO_LARGE);
         return;
     }
     struct found f = {call,
-                      call->op,
+                      op_of(call),
                       {.type = STATE_OP_TXN, .succeeded = call->result.succeeded},
-                      call_header(call, call->result.revision)};
+                      etcd_header(call, call->result.revision)};
     if (!is_txn(call)) { /* a delete has a step for each part */
         f.step = call->found->steps[0];
         f.step.keys = call->found->keys_count;
@@ -159,7 +164,7 @@ static void reply(struct call *call)
     if (is_txn(call)) {
         add_steps(call, answer);
     }
-    call_reply(call, answer);
+    etcd_reply(call, answer);
 }
 
 /* ---- Running ---- */
@@ -177,33 +182,33 @@ static void read_now(struct call *call)
 
 static void write_now(struct call *call)
 {
-    call->has_written = true;
     call_write(call, blob_take(&call->txn), reply);
 }
 
 static void write_soon(struct call *call)
 {
-    if (!call_failed(call)) {
-        call_sleep(call, REVOCATION_LEAD_MS, write_now);
+    if (!etcd_failed(call)) {
+        call_sleep(call, call->calls->now + REVOCATION_LEAD_MS, write_now);
     }
 }
 
 static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
 {
-    Etcd__RequestOp *op = pool_message(&call->requests.pool, &etcd__request_op__descriptor);
+    Etcd__RequestOp *op = call_own(call, sizeof *op, NULL);
     Etcd__TxnRequest single = ETCD__TXN_REQUEST__INIT;
     struct compiled compiled;
 
+    etcd__request_op__init(op);
     op->request_case = kind;
     op->request_txn = call_request(call); /* all members of the oneof share this place */
-    call->op = op;
     single.n_success = 1;
     single.success = &op;
-    enum api_failure failure =
+    enum etcd_failure failure =
         compile_txn(is_txn(call) ? op->request_txn : &single, call->user, !is_txn(call), &compiled);
     call->txn = compiled.txn;
+    call->kind = failure || compiled.writes ? call->kind : CALL_READ;
     if (failure) {
-        call_end(call, failure);
+        etcd_fail(call, failure);
     } else if (compiled.writes && compiled.needs_contest) {
         call_read(call, write_soon);
     } else if (compiled.writes) {
@@ -215,22 +220,22 @@ static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
     }
 }
 
-void api_range(struct call *call)
+void etcd_range(struct call *call)
 {
     run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE);
 }
 
-void api_put(struct call *call)
+void etcd_put(struct call *call)
 {
     run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_PUT);
 }
 
-void api_delete(struct call *call)
+void etcd_delete(struct call *call)
 {
     run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE);
 }
 
-void api_txn(struct call *call)
+void etcd_txn(struct call *call)
 {
     run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_TXN);
 }
@@ -240,26 +245,27 @@ void api_txn(struct call *call)
 static void compact_now(struct call *call)
 {
     const Etcd__CompactionRequest *request = call_request(call);
+    struct etcd_context *context = call->entrance->context;
 
-    if (call_failed(call)) {
+    if (etcd_failed(call)) {
         return;
     }
     call->result.revision = state_revision(call_state(call));
-    if (request->revision <= call->calls->compacted) {
-        call_end(call, API_COMPACTED);
+    if (request->revision <= context->compacted) {
+        etcd_fail(call, ETCD_COMPACTED);
     } else if ((uint64_t)request->revision > call->result.revision) {
-        call_end(call, API_FUTURE);
+        etcd_fail(call, ETCD_FUTURE);
     } else {
-        call->calls->compacted = request->revision;
-        node_compact(call->calls->node, (uint64_t)request->revision);
-        call_reply_header(call);
+        context->compacted = request->revision;
+        node_compact(call->calls->config.node, (uint64_t)request->revision);
+        etcd_reply_header(call);
     }
 }
 
-void api_compact(struct call *call)
+void etcd_compact(struct call *call)
 {
     if (user_is_confined(call->user)) {
-        call_end(call, API_DENIED);
+        etcd_fail(call, ETCD_DENIED);
     } else {
         call_read(call, compact_now);
     }

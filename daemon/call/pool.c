@@ -1,4 +1,4 @@
-#include "api/pool.h"
+#include "call/pool.h"
 
 #include "base/mem.h"
 
@@ -17,14 +17,6 @@ void *pool_array(struct pool *p, size_t count, size_t size)
 void *pool_list(struct pool *p, size_t count)
 {
     return pool_array(p, count, sizeof(void *));
-}
-
-void *pool_message(struct pool *p, const ProtobufCMessageDescriptor *type)
-{
-    void *message = pool_keep(p, mem_alloc(type->sizeof_message));
-
-    protobuf_c_message_init(type, message);
-    return message;
 }
 
 char *pool_text(struct pool *p, const char *text)

@@ -1,61 +1,63 @@
-#include "api/methods.h"
+#include "etcd/handlers.h"
 
 #include <string.h>
 
 #define TAKES(name) &etcd__##name##__descriptor
-#define LEFT_OUT(path, instead) {path, NULL, NULL, 0, "raftd does not have this call; " instead}
+#define RUN(step, kind, flags) {step, CALL_##kind, METHOD_LEVEL_2 | (flags)}
+#define LOCAL(step) {step, CALL_UNCOUNTED, 0}
+#define LEFT_OUT(path, instead) {path, NULL, {0}, 0, "raftd does not have this call; " instead}
 
 /* In the order of the manual. A path that ends with a slash stands for all that begin with it. */
 /* clang-format off */
-static const struct method methods[] = {
-    {"kv/range", TAKES(range_request), api_range, 0,
+const struct etcd_method etcd_methods[] = {
+    {"kv/range", TAKES(range_request), RUN(etcd_range, READ, 0), 0,
      "Reads a key or a range of keys."},
-    {"kv/put", TAKES(put_request), api_put, 0,
+    {"kv/put", TAKES(put_request), RUN(etcd_put, WRITE, 0), 0,
      "Writes a key."},
-    {"kv/deleterange", TAKES(delete_range_request), api_delete, 0,
+    {"kv/deleterange", TAKES(delete_range_request), RUN(etcd_delete, WRITE, 0), 0,
      "Deletes a key or a range. More than 10,000 keys take several revisions."},
-    {"kv/txn", TAKES(txn_request), api_txn, 0,
+    {"kv/txn", TAKES(txn_request), RUN(etcd_txn, WRITE, 0), 0,
      "Compares, then runs one of two lists of operations."},
-    {"kv/compaction", TAKES(compaction_request), api_compact, 0,
+    {"kv/compaction", TAKES(compaction_request), RUN(etcd_compact, UNCOUNTED, 0), 0,
      "This node drops its history before the revision. The history is bounded without it."},
-    {"watch", TAKES(watch_request), api_watch, METHOD_STREAM | METHOD_MANY | METHOD_HELD,
+    {"watch", TAKES(watch_request), RUN(etcd_watch, UNCOUNTED, METHOD_STREAM | METHOD_MANY | METHOD_HELD), 0,
      "A stream with one message for each revision that changes the keys."},
 
-    {"lease/grant", TAKES(lease_grant_request), api_grant, 0,
+    {"lease/grant", TAKES(lease_grant_request), RUN(etcd_grant, WRITE, 0), 0,
      "Makes a lease. Its TTL is at least 2 s and 4 election timeouts."},
-    {"lease/revoke", TAKES(lease_id), api_revoke, METHOD_URGENT,
+    {"lease/revoke", TAKES(lease_id), RUN(etcd_revoke, WRITE, METHOD_URGENT), 0,
      "Ends a lease and deletes its keys."},
-    {"lease/keepalive", TAKES(lease_id), api_keep_alive, METHOD_STREAM | METHOD_MANY | METHOD_URGENT,
+    {"lease/keepalive", TAKES(lease_id), RUN(etcd_keep_alive, READ, METHOD_STREAM | METHOD_MANY | METHOD_URGENT), 0,
      "Renews a lease. For an unknown lease, the answer has no TTL."},
-    {"lease/timetolive", TAKES(lease_time_to_live_request), api_time_to_live, 0,
+    {"lease/timetolive", TAKES(lease_time_to_live_request), RUN(etcd_time_to_live, READ, 0), 0,
      "The remaining seconds, rounded up. For an unknown lease, -1."},
-    {"lease/leases", TAKES(empty), api_leases, 0,
+    {"lease/leases", TAKES(empty), RUN(etcd_leases, READ, 0), 0,
      "The ids of all leases."},
 
-    {"election/campaign", TAKES(campaign_request), api_campaign, METHOD_CONTEST | METHOD_HELD,
+    {"election/campaign", TAKES(campaign_request), RUN(etcd_campaign, WRITE, METHOD_HELD), ETCD_CONTEST,
      "Waits until the client holds the name."},
-    {"election/proclaim", TAKES(proclaim_request), api_proclaim, METHOD_CONTEST,
+    {"election/proclaim", TAKES(proclaim_request), RUN(etcd_proclaim, WRITE, 0), ETCD_CONTEST,
      "Changes the value of the holder."},
-    {"election/resign", TAKES(resign_request), api_resign, METHOD_CONTEST,
+    {"election/resign", TAKES(resign_request), RUN(etcd_resign, WRITE, 0), ETCD_CONTEST,
      "Gives up the name."},
-    {"election/leader", TAKES(leader_request), api_leader, METHOD_CONTEST,
+    {"election/leader", TAKES(leader_request), RUN(etcd_leader, READ, 0), ETCD_CONTEST,
      "The key and the value of the holder."},
-    {"election/observe", TAKES(leader_request), api_observe, METHOD_CONTEST | METHOD_STREAM | METHOD_HELD,
+    {"election/observe", TAKES(leader_request), RUN(etcd_observe, UNCOUNTED, METHOD_STREAM | METHOD_HELD), ETCD_CONTEST,
      "The same as a stream: now and at each change."},
-    {"lock/lock", TAKES(lock_request), api_lock, METHOD_CONTEST | METHOD_HELD,
+    {"lock/lock", TAKES(lock_request), RUN(etcd_lock, WRITE, METHOD_HELD), ETCD_CONTEST,
      "A campaign without a value."},
-    {"lock/unlock", TAKES(unlock_request), api_unlock, METHOD_CONTEST,
+    {"lock/unlock", TAKES(unlock_request), RUN(etcd_unlock, WRITE, 0), ETCD_CONTEST,
      "Deletes the key of the lock."},
 
-    {"cluster/member/list", TAKES(empty), api_members, METHOD_LOCAL | METHOD_PUBLIC,
+    {"cluster/member/list", TAKES(empty), LOCAL(etcd_members), ETCD_PUBLIC,
      "The members and their URLs, except the loopback URLs of other members."},
-    {"maintenance/status", TAKES(empty), api_status, METHOD_LOCAL,
+    {"maintenance/status", TAKES(empty), LOCAL(etcd_status), 0,
      "The leader, the term, the indexes and the size of the state."},
-    {"maintenance/alarm", TAKES(empty), api_nothing, METHOD_LOCAL,
+    {"maintenance/alarm", TAKES(empty), LOCAL(etcd_nothing), 0,
      "Does nothing: raftd has no alarms that need to be cleared."},
-    {"maintenance/defragment", TAKES(empty), api_nothing, METHOD_LOCAL,
+    {"maintenance/defragment", TAKES(empty), LOCAL(etcd_nothing), 0,
      "Does nothing: raftd uses free pages again."},
-    {"auth/authenticate", TAKES(authenticate_request), api_authenticate, METHOD_LOCAL | METHOD_PUBLIC,
+    {"auth/authenticate", TAKES(authenticate_request), LOCAL(etcd_authenticate), ETCD_PUBLIC,
      "A token for the header Authorization."},
 
     LEFT_OUT("cluster/member/add", "use raftctl add-server"),
@@ -71,9 +73,9 @@ static const struct method methods[] = {
 };
 /* clang-format on */
 
-enum { METHODS = sizeof methods / sizeof *methods };
+enum { METHODS = sizeof etcd_methods / sizeof *etcd_methods };
 
-const struct method *method_find(const char *path)
+const struct etcd_method *etcd_find(const char *path)
 {
     static const char *const aliases[] = {"kv/lease/revoke", "kv/lease/timetolive",
                                           "kv/lease/leases"};
@@ -81,7 +83,7 @@ const struct method *method_find(const char *path)
     for (size_t i = 0; i < sizeof aliases / sizeof *aliases; i++) {
         path += strcmp(path, aliases[i]) == 0 ? strlen("kv/") : 0;
     }
-    for (const struct method *m = methods; m < methods + METHODS; m++) {
+    for (const struct etcd_method *m = etcd_methods; m < etcd_methods + METHODS; m++) {
         size_t size = strlen(m->path);
 
         if (strncmp(path, m->path, size) == 0 && (!path[size] || m->path[size - 1] == '/')) {
@@ -89,11 +91,4 @@ const struct method *method_find(const char *path)
         }
     }
     return NULL;
-}
-
-void api_each_method(api_method_cb *cb, void *arg)
-{
-    for (const struct method *m = methods; m->run; m++) {
-        cb(arg, m->path, m->help);
-    }
 }

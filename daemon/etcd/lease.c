@@ -1,57 +1,18 @@
 /* Calls on leases. */
-#include "api/methods.h"
 #include "base/err.h"
+#include "call/access.h"
+#include "etcd/handlers.h"
 
 enum { MARGIN_MS = 500, MARGIN_PART = 10 }; /* the margin is at most a tenth of the TTL */
 
 static Etcd__LeaseResponse *answer_with(struct call *call, uint64_t revision, uint64_t ttl_s)
 {
-    Etcd__LeaseResponse *answer = call_message(call, &etcd__lease_response__descriptor);
+    Etcd__LeaseResponse *answer = etcd_message(call, &etcd__lease_response__descriptor);
 
-    answer->header = call_header(call, revision);
+    answer->header = etcd_header(call, revision);
     answer->id = (int64_t)call->lease;
     answer->ttl = (int64_t)ttl_s;
     return answer;
-}
-
-/* ---- The keys of a lease ---- */
-
-struct keys {
-    const struct user *user;
-    enum api_failure failure;
-    ProtobufCBinaryData *items;
-    uint32_t count, capacity;
-};
-
-static bool add_key(void *arg, const struct state_kv *kv)
-{
-    struct keys *keys = arg;
-
-    keys->items = mem_grow(keys->items, keys->count, &keys->capacity, sizeof *keys->items);
-    keys->items[keys->count++] = call_bytes(kv->key, kv->key_size);
-    if (!user_may_use(keys->user, &(struct span){.key = kv->key, .key_size = kv->key_size})) {
-        keys->failure = API_DENIED;
-    } else if (keys->count > STATE_EXAMINED_MAX) {
-        keys->failure = API_TOO_LARGE;
-    }
-    return !keys->failure;
-}
-
-static struct keys keys_of(struct call *call)
-{
-    struct keys keys = {.user = call->user};
-
-    state_each_leased(call_state(call), call->lease, add_key, &keys);
-    (void)pool_keep(&call->calls->scratch, keys.items);
-    return keys;
-}
-
-enum api_failure api_lease_access(struct call *call)
-{
-    enum api_failure failure = user_is_confined(call->user) ? keys_of(call).failure : API_OK;
-
-    pool_done(&call->calls->scratch);
-    return failure;
 }
 
 /* ---- Grant and revoke ---- */
@@ -60,23 +21,23 @@ static uint64_t ttl_of(const struct call *call)
 {
     const Etcd__LeaseGrantRequest *request = call_request(call);
 
-    return node_lease_ttl_s(call->calls->node,
+    return node_lease_ttl_s(call->calls->config.node,
                             request->ttl > 0 ? (uint64_t)request->ttl * 1000 : 0);
 }
 
 static void granted(struct call *call)
 {
-    if (!call_failed(call)) {
-        call_reply(call, &answer_with(call, call->result.revision, ttl_of(call))->base);
+    if (!etcd_failed(call)) {
+        etcd_reply(call, &answer_with(call, call->result.revision, ttl_of(call))->base);
     }
 }
 
-void api_grant(struct call *call)
+void etcd_grant(struct call *call)
 {
     const Etcd__LeaseGrantRequest *request = call_request(call);
 
     if (request->id < 0 || request->ttl > (int64_t)STATE_TTL_MAX_S) {
-        call_end(call, request->id < 0 ? API_NEGATIVE_LEASE : API_TTL_TOO_LARGE);
+        etcd_fail(call, request->id < 0 ? ETCD_NEGATIVE_LEASE : ETCD_TTL_TOO_LARGE);
         return;
     }
     call->lease = request->id ? (uint64_t)request->id : call_draw_lease(call);
@@ -85,36 +46,22 @@ void api_grant(struct call *call)
     call_write(call, state_txn_of(NULL, &grant), granted);
 }
 
-void api_revoke_then(struct call *call, call_step *next)
-{
-    struct state_op revoke = {
-        .type = STATE_OP_REVOKE, .flags = STATE_IN_PARTS, .lease = call->lease};
-    enum api_failure failure = call->code ? error_from(call->code) : api_lease_access(call);
-
-    if (user_is_confined(call->user)) {
-        revoke.granted_by = state_index(call_state(call)); /* not a later lease with this id */
-    }
-    if (failure) {
-        call_end(call, failure);
-    } else {
-        call_write(call, state_txn_of(NULL, &revoke), next);
-    }
-}
-
 static void revoke_now(struct call *call)
 {
-    api_revoke_then(call, call_reply_header);
+    if (!etcd_failed(call)) {
+        call_revoke(call, etcd_reply_header);
+    }
 }
 
-void api_revoke(struct call *call)
+void etcd_revoke(struct call *call)
 {
     const Etcd__LeaseId *request = call_request(call);
 
     call->lease = (uint64_t)request->id;
     if (request->id <= 0) {
-        call_end(call, API_NO_LEASE);
+        etcd_fail(call, ETCD_NO_LEASE);
     } else if (user_is_confined(call->user)) {
-        call_read(call, revoke_now); /* this node may not know all keys of the lease yet */
+        call_read(call, revoke_now);
     } else {
         revoke_now(call);
     }
@@ -122,19 +69,25 @@ void api_revoke(struct call *call)
 
 /* ---- Questions to the leader ---- */
 
+static mono_ms request_came(const struct call *call)
+{
+    return STAILQ_FIRST(&call->inputs)->came;
+}
+
 /* A client waits for a leader until just before its lease could end, so that it can stop before
  * another one holds its lock. Without a known renewal, the client is assumed to renew after each
  * third of the TTL. 0: this node does not know the lease. */
 static mono_ms hold_ends(const struct call *call)
 {
     const struct state_lease *lease = state_lease(call_state(call), call->lease);
-    mono_ms known = node_lease_lasts_until(call->calls->node, call->lease);
+    mono_ms known = node_lease_lasts_until(call->calls->config.node, call->lease);
 
     if (!lease) {
         return 0;
     }
     mono_ms ttl = lease->ttl_s * 1000;
-    return (known ? known : call->began + ttl / 3 * 2) - mono_earlier(MARGIN_MS, ttl / MARGIN_PART);
+    return (known ? known : request_came(call) + ttl / 3 * 2) -
+           mono_earlier(MARGIN_MS, ttl / MARGIN_PART);
 }
 
 /* Even a late client gets an election timeout for the answer. */
@@ -148,7 +101,7 @@ static void ask(struct call *call, enum call_ask what, call_step *next)
         return;
     }
     ends = ends > now ? ends : now + call->calls->config.election_timeout_ms;
-    call_ask(call, what, mono_earlier(ends, now + call_patience(call)), next);
+    call_ask(call, what, mono_earlier(ends, call_deadline(call)), next);
 }
 
 /* False: the leader is asked again, or the call has ended. */
@@ -156,17 +109,17 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 {
     const struct calls *calls = call->calls;
     mono_ms ends = hold_ends(call);
-    bool is_patient = calls->now < call->began + call_patience(call);
+    bool is_patient = calls->now < request_came(call) + call_patience(call);
 
     if (call->code != -RD_ENO_LEADER && call->code != -RD_ENO_QUORUM &&
         call->code != -RD_ETIMEOUT) {
-        return !call_failed(call);
+        return !etcd_failed(call);
     }
     if (calls->now < ends || (is_patient && (!ends || !calls->leaderless_since))) {
         call->sink->hold(call->client);
         ask(call, what, next);
     } else {
-        call_end(call, ends && !calls->is_draining ? API_NO_LEADER : API_TIMED_OUT);
+        etcd_fail(call, ends && !call->entrance->is_draining ? ETCD_NO_LEADER : ETCD_TIMED_OUT);
     }
     return false;
 }
@@ -177,19 +130,40 @@ static void renewed(struct call *call)
         return;
     }
     call_send(call, &answer_with(call, state_revision(call_state(call)), call->time.ttl_s)->base);
-    if (++call->at == call->requests.count) {
-        call_end(call, API_OK);
-    } else if (!call_blocks(call, api_keep_alive)) {
-        call_yield(call, api_keep_alive);
+    call_drop_request(call);
+    if (call->inputs_count == 0) {
+        etcd_keep_alive(call);
+    } else if (!call_blocks(call, etcd_keep_alive)) {
+        call_yield(call, etcd_keep_alive);
     }
 }
 
-void api_keep_alive(struct call *call)
+void etcd_keep_alive(struct call *call)
 {
     const Etcd__LeaseId *request = call_request(call);
 
-    call->lease = (uint64_t)request->id;
-    ask(call, ASK_RENEW, renewed);
+    if (request) {
+        call->lease = (uint64_t)request->id;
+        ask(call, ASK_RENEW, renewed);
+    } else if (!call->expects_more) {
+        call_reply(call, NULL);
+    } else if (!call_blocks(call, etcd_keep_alive)) {
+        call_wait(call, etcd_keep_alive);
+    }
+}
+
+struct keys {
+    ProtobufCBinaryData *items;
+    uint32_t count, capacity;
+};
+
+static bool add_key(void *arg, const struct state_kv *kv)
+{
+    struct keys *keys = arg;
+
+    keys->items = mem_grow(keys->items, keys->count, &keys->capacity, sizeof *keys->items);
+    keys->items[keys->count++] = etcd_bytes(kv->key, kv->key_size);
+    return keys->count <= STATE_EXAMINED_MAX;
 }
 
 /* The time is rounded up, and never 0: LavinMQ needs the field, and waits that long for the end. */
@@ -197,21 +171,28 @@ static void reply_time(struct call *call)
 {
     const Etcd__LeaseTimeToLiveRequest *request = call_request(call);
     Etcd__LeaseTimeToLiveResponse answer = ETCD__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
-    struct keys keys = {.failure = error_from(call->code)};
+    struct keys keys = {0};
     uint64_t ms = call->time.remaining_ms;
+    bool wants_keys = request->keys && call->time.ttl_s;
 
-    keys = !keys.failure && request->keys && call->time.ttl_s ? keys_of(call) : keys;
-    if (keys.failure) {
-        call_end(call, keys.failure);
+    if (etcd_failed(call) || (wants_keys && !call_may_use_lease(call))) {
         return;
     }
-    answer.header = call_header_now(call);
+    if (wants_keys) {
+        state_each_leased(call_state(call), call->lease, add_key, &keys);
+        (void)pool_keep(&call->calls->scratch, keys.items);
+    }
+    if (keys.count > STATE_EXAMINED_MAX) {
+        etcd_fail(call, ETCD_TOO_LARGE);
+        return;
+    }
+    answer.header = etcd_header_now(call);
     answer.id = request->id;
     answer.ttl = call->time.ttl_s ? (int64_t)((ms ? ms - 1 : 0) / 1000 + 1) : -1;
     answer.grantedttl = (int64_t)call->time.ttl_s;
     answer.n_keys = keys.count;
     answer.keys = keys.items;
-    call_reply(call, &answer.base);
+    etcd_reply(call, &answer.base);
 }
 
 static void timed(struct call *call)
@@ -221,7 +202,7 @@ static void timed(struct call *call)
     }
 }
 
-void api_time_to_live(struct call *call)
+void etcd_time_to_live(struct call *call)
 {
     const Etcd__LeaseTimeToLiveRequest *request = call_request(call);
 
@@ -238,22 +219,22 @@ static void reply_list(struct call *call)
 
     call->code =
         call->code || state_leases(state) <= STATE_EXAMINED_MAX ? call->code : -RD_ETOO_LARGE;
-    if (call_failed(call)) {
+    if (etcd_failed(call)) {
         return;
     }
-    answer.header = call_header_now(call);
+    answer.header = etcd_header_now(call);
     answer.leases = pool_list(&call->calls->scratch, state_leases(state));
     for (const struct state_lease *lease = state_lease_from(state, 0); lease;
          lease = state_lease_from(state, lease->id + 1)) {
         if (!lease->ended) {
-            answer.leases[answer.n_leases] = call_message(call, &etcd__lease_id__descriptor);
+            answer.leases[answer.n_leases] = etcd_message(call, &etcd__lease_id__descriptor);
             answer.leases[answer.n_leases++]->id = (int64_t)lease->id;
         }
     }
-    call_reply(call, &answer.base);
+    etcd_reply(call, &answer.base);
 }
 
-void api_leases(struct call *call)
+void etcd_leases(struct call *call)
 {
     call_read(call, reply_list);
 }

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/methods.h"
 #include "base/units.h"
+#include "etcd/handlers.h"
 #include "raft/membership.h"
 
 static char **list_of(struct call *call, const char *text)
@@ -27,8 +27,8 @@ static Etcd__Member *describe(struct call *call, const struct raft_member *membe
                               const struct peer_hello *own)
 {
     const struct peer_hello *hello =
-        member->id == own->id ? own : node_peer_hello(call->calls->node, member->id);
-    Etcd__Member *out = call_message(call, &etcd__member__descriptor);
+        member->id == own->id ? own : node_peer_hello(call->calls->config.node, member->id);
+    Etcd__Member *out = etcd_message(call, &etcd__member__descriptor);
     char peer[sizeof "raftd://" + RAFT_ADDRESS_SIZE];
 
     (void)snprintf(peer, sizeof peer, "raftd://%s", member->address);
@@ -44,65 +44,63 @@ static Etcd__Member *describe(struct call *call, const struct raft_member *membe
     return out;
 }
 
-void api_members(struct call *call)
+void etcd_members(struct call *call)
 {
-    const struct raft_membership *m = raft_membership(node_raft(call->calls->node));
+    const struct raft_membership *m = raft_membership(node_raft(call->calls->config.node));
     Etcd__MemberListResponse answer = ETCD__MEMBER_LIST_RESPONSE__INIT;
     struct peer_hello own;
 
-    node_hello_get(call->calls->node, &own);
-    answer.header = call_header(call, 0);
+    node_hello_get(call->calls->config.node, &own);
+    answer.header = etcd_header(call, 0);
     answer.members = pool_list(&call->calls->scratch, m->members_count);
     for (; answer.n_members < m->members_count; answer.n_members++) {
         answer.members[answer.n_members] = describe(call, &m->members[answer.n_members], &own);
     }
-    call_reply(call, &answer.base);
+    etcd_reply(call, &answer.base);
 }
 
-void api_status(struct call *call)
+void etcd_status(struct call *call)
 {
-    const struct raft *raft = node_raft(call->calls->node);
+    const struct raft *raft = node_raft(call->calls->config.node);
     const struct raft_member *self = membership_find(raft_membership(raft), call->calls->config.id);
     Etcd__StatusResponse answer;
     struct raft_view view;
 
     raft_view_get(raft, &view);
     etcd__status_response__init(&answer);
-    answer.header = call_header_now(call);
-    answer.version = pool_text(&call->calls->scratch, API_ETCD_VERSION);
+    answer.header = etcd_header_now(call);
+    answer.version = pool_text(&call->calls->scratch, ETCD_VERSION);
     answer.dbsize = answer.dbsizeinuse = (int64_t)state_bytes(call_state(call));
     answer.leader = call->calls->leaderless_since ? 0 : view.leader;
     answer.raftindex = view.commit;
     answer.raftterm = view.term;
     answer.raftappliedindex = state_index(call_state(call));
     answer.n_errors = answer.leader == 0;
-    answer.errors = list_of(call, error_of(API_NO_LEADER).text);
+    answer.errors = list_of(call, etcd_error(ETCD_NO_LEADER).why);
     answer.islearner = self && self->role == RAFT_LEARNER;
-    call_reply(call, &answer.base);
+    etcd_reply(call, &answer.base);
 }
 
-void api_nothing(struct call *call)
+void etcd_nothing(struct call *call)
 {
-    call_reply(call, call_message(call, &etcd__empty__descriptor));
+    etcd_reply(call, etcd_message(call, &etcd__empty__descriptor));
 }
 
-void api_authenticate(struct call *call)
+void etcd_authenticate(struct call *call)
 {
     const Etcd__AuthenticateRequest *request = call_request(call);
-    const struct users *users = call->calls->config.users;
-    const struct user *user = users ? users_log_in(users, request->name, request->password) : NULL;
-    const struct uuid cluster = calls_cluster(call->calls);
+    const struct etcd_context *context = call->entrance->context;
+    struct buf *token = call_text(call);
+    enum etcd_failure failure =
+        context->log_in(context->arg, request->name, request->password, token);
     Etcd__AuthenticateResponse answer;
-    struct buf token = BUF_INIT;
 
-    if (!user) {
-        call_end(call, users ? API_WRONG_SECRET : API_NO_AUTH);
+    if (failure) {
+        etcd_fail(call, failure);
         return;
     }
-    users_put_token(user, &cluster, &token);
-    buf_put_u8(&token, 0);
     etcd__authenticate_response__init(&answer);
-    answer.header = call_header_now(call);
-    answer.token = pool_keep(&call->calls->scratch, token.data);
-    call_reply(call, &answer.base);
+    answer.header = etcd_header_now(call);
+    answer.token = pool_text(&call->calls->scratch, buf_str(token));
+    etcd_reply(call, &answer.base);
 }

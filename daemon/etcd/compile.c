@@ -1,5 +1,5 @@
 /* The nested transactions are listed from the outside in, and encoded from the inside out. */
-#include "api/compile.h"
+#include "etcd/compile.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@ struct nested {
     uint32_t depth;
     uint32_t next_child; /* position of the next one of its own nested transactions */
     struct buf encoded;
-    enum api_failure failure;
+    enum etcd_failure failure;
 };
 
 struct write {
@@ -37,17 +37,17 @@ struct compiler {
     uint32_t writes_count, writes_capacity;
 };
 
-enum api_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
-                              const struct user *user, struct span *out)
+enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
+                               const struct user *user, struct span *out)
 {
     *out = (struct span){key.data, end.data, (uint16_t)key.len, (uint16_t)end.len};
     if (key.len == 0) {
-        return API_NO_KEY;
+        return ETCD_NO_KEY;
     }
     if (key.len > STATE_KEY_MAX || end.len > STATE_END_MAX) {
-        return API_TOO_LARGE;
+        return ETCD_TOO_LARGE;
     }
-    return user_may_use(user, out) ? API_OK : API_DENIED;
+    return user_may_use(user, out) ? ETCD_OK : ETCD_DENIED;
 }
 
 /* ---- Compares ---- */
@@ -61,14 +61,14 @@ static bool is_contestant(const struct state_compare *c)
 }
 
 /* An operand that does not belong to the target counts as 0. */
-static enum api_failure compile_compare(const struct compiler *c, const Etcd__Compare *from,
-                                        struct state_compare *to)
+static enum etcd_failure compile_compare(const struct compiler *c, const Etcd__Compare *from,
+                                         struct state_compare *to)
 {
     static const enum state_compare_type types[] = {
         STATE_COMPARE_VERSION, STATE_COMPARE_CREATE_REVISION, STATE_COMPARE_MOD_REVISION,
         STATE_COMPARE_VALUE, STATE_COMPARE_LEASE};
     struct span keys;
-    enum api_failure failure = compile_span(from->key, from->range_end, c->user, &keys);
+    enum etcd_failure failure = compile_span(from->key, from->range_end, c->user, &keys);
     bool has_operand =
         (int)from->target_union_case == (int)from->target + ETCD__COMPARE__TARGET_UNION_VERSION;
 
@@ -90,11 +90,11 @@ static enum api_failure compile_compare(const struct compiler *c, const Etcd__Co
 
 /* ---- Operations ---- */
 
-static enum api_failure set_keys(struct compiler *c, ProtobufCBinaryData key,
-                                 ProtobufCBinaryData end, struct state_op *to)
+static enum etcd_failure set_keys(struct compiler *c, ProtobufCBinaryData key,
+                                  ProtobufCBinaryData end, struct state_op *to)
 {
     struct span keys;
-    enum api_failure failure = compile_span(key, end, c->user, &keys);
+    enum etcd_failure failure = compile_span(key, end, c->user, &keys);
 
     to->key = keys.key;
     to->key_size = keys.key_size;
@@ -112,8 +112,8 @@ static uint64_t or_zero(int64_t number)
     return number > 0 ? (uint64_t)number : 0;
 }
 
-static enum api_failure compile_range(struct compiler *c, const Etcd__RequestOp *op,
-                                      struct state_op *to)
+static enum etcd_failure compile_range(struct compiler *c, const Etcd__RequestOp *op,
+                                       struct state_op *to)
 {
     const Etcd__RangeRequest *r = op->request_range;
     bool has_no_keys = r->count_only || r->max_mod_revision < 0 || r->max_create_revision < 0;
@@ -134,8 +134,8 @@ static enum api_failure compile_range(struct compiler *c, const Etcd__RequestOp 
     return set_keys(c, r->key, r->range_end, to);
 }
 
-static enum api_failure compile_put(struct compiler *c, const Etcd__RequestOp *op,
-                                    struct state_op *to)
+static enum etcd_failure compile_put(struct compiler *c, const Etcd__RequestOp *op,
+                                     struct state_op *to)
 {
     const Etcd__PutRequest *r = op->request_put;
 
@@ -146,21 +146,21 @@ static enum api_failure compile_put(struct compiler *c, const Etcd__RequestOp *o
                             .value = r->value.data,
                             .value_size = (uint32_t)r->value.len,
                             .lease = (uint64_t)r->lease};
-    enum api_failure failure = set_keys(c, r->key, (ProtobufCBinaryData){0}, to);
+    enum etcd_failure failure = set_keys(c, r->key, (ProtobufCBinaryData){0}, to);
     if (failure) {
         return failure;
     }
     if (r->ignore_value && r->value.len > 0) {
-        return API_VALUE_PROVIDED;
+        return ETCD_VALUE_PROVIDED;
     }
     if (r->ignore_lease && r->lease) {
-        return API_LEASE_PROVIDED;
+        return ETCD_LEASE_PROVIDED;
     }
-    return r->lease < 0 ? API_NO_LEASE : API_OK;
+    return r->lease < 0 ? ETCD_NO_LEASE : ETCD_OK;
 }
 
-static enum api_failure compile_delete(struct compiler *c, const Etcd__RequestOp *op,
-                                       struct state_op *to)
+static enum etcd_failure compile_delete(struct compiler *c, const Etcd__RequestOp *op,
+                                        struct state_op *to)
 {
     const Etcd__DeleteRangeRequest *r = op->request_delete_range;
     bool in_parts = c->in_parts && r->range_end.len > 0;
@@ -172,8 +172,8 @@ static enum api_failure compile_delete(struct compiler *c, const Etcd__RequestOp
 }
 
 /* Its failure counts at its place among the operations, as in etcd. */
-static enum api_failure compile_nested(struct compiler *c, const Etcd__RequestOp *op,
-                                       struct state_op *to)
+static enum etcd_failure compile_nested(struct compiler *c, const Etcd__RequestOp *op,
+                                        struct state_op *to)
 {
     const struct nested *child = &c->txns[c->txns[c->at.txn].next_child++];
 
@@ -184,18 +184,18 @@ static enum api_failure compile_nested(struct compiler *c, const Etcd__RequestOp
     return child->failure;
 }
 
-static enum api_failure compile_op(struct compiler *c, const Etcd__RequestOp *op,
-                                   struct state_op *to)
+static enum etcd_failure compile_op(struct compiler *c, const Etcd__RequestOp *op,
+                                    struct state_op *to)
 {
-    static enum api_failure (*const compilers[])(struct compiler *, const Etcd__RequestOp *,
-                                                 struct state_op *) = {
+    static enum etcd_failure (*const compilers[])(struct compiler *, const Etcd__RequestOp *,
+                                                  struct state_op *) = {
         [ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE] = compile_range,
         [ETCD__REQUEST_OP__REQUEST_REQUEST_PUT] = compile_put,
         [ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE] = compile_delete,
         [ETCD__REQUEST_OP__REQUEST_REQUEST_TXN] = compile_nested,
     };
 
-    return op->request_case ? compilers[op->request_case](c, op, to) : API_KEY_NOT_FOUND;
+    return op->request_case ? compilers[op->request_case](c, op, to) : ETCD_KEY_NOT_FOUND;
 }
 
 /* ---- Transactions ---- */
@@ -212,7 +212,7 @@ static void list(struct compiler *c, const Etcd__TxnRequest *request, struct bra
     c->txns[c->txns_count++] = (struct nested){.request = request, .in = in, .depth = depth};
 }
 
-static enum api_failure list_children(struct compiler *c, uint32_t position)
+static enum etcd_failure list_children(struct compiler *c, uint32_t position)
 {
     const Etcd__TxnRequest *r = c->txns[position].request;
     uint32_t depth = c->txns[position].depth;
@@ -220,7 +220,7 @@ static enum api_failure list_children(struct compiler *c, uint32_t position)
     c->elements += r->n_compare + r->n_success + r->n_failure;
     if (r->n_compare > STATE_OPS_MAX || r->n_success > STATE_OPS_MAX ||
         r->n_failure > STATE_OPS_MAX || c->elements > STATE_ELEMENTS_MAX) {
-        return API_TOO_MANY_OPS;
+        return ETCD_TOO_MANY_OPS;
     }
     c->txns[position].next_child = c->txns_count;
     for (size_t i = 0; i < r->n_success + r->n_failure; i++) {
@@ -229,13 +229,13 @@ static enum api_failure list_children(struct compiler *c, uint32_t position)
                  depth + 1);
         }
     }
-    return depth > STATE_DEPTH_MAX ? API_TOO_LARGE : API_OK;
+    return depth > STATE_DEPTH_MAX ? ETCD_TOO_LARGE : ETCD_OK;
 }
 
-static enum api_failure encode(struct compiler *c, uint32_t position)
+static enum etcd_failure encode(struct compiler *c, uint32_t position)
 {
     const Etcd__TxnRequest *r = c->txns[position].request;
-    enum api_failure failure = API_OK;
+    enum etcd_failure failure = ETCD_OK;
     struct state_txn txn;
 
     state_txn_init(&txn);
@@ -248,7 +248,8 @@ static enum api_failure encode(struct compiler *c, uint32_t position)
             compile_op(c, op_at(r, i),
                        c->at.is_else ? &txn.else_ops[txn.else_count++] : &txn.ops[txn.ops_count++]);
     }
-    return failure ? failure : error_from(state_txn_encode(&txn, &c->txns[position].encoded));
+    return failure || state_txn_encode(&txn, &c->txns[position].encoded) == 0 ? failure
+                                                                              : ETCD_TOO_LARGE;
 }
 
 /* ---- Keys that are written twice ---- */
@@ -281,10 +282,10 @@ static bool has_duplicate(const struct compiler *c)
     return false;
 }
 
-static enum api_failure compile_all(struct compiler *c)
+static enum etcd_failure compile_all(struct compiler *c)
 {
     for (uint32_t i = 0; i < c->txns_count; i++) {
-        enum api_failure failure = list_children(c, i);
+        enum etcd_failure failure = list_children(c, i);
 
         if (failure) {
             return failure;
@@ -293,17 +294,17 @@ static enum api_failure compile_all(struct compiler *c)
     for (uint32_t i = c->txns_count; i-- > 0;) {
         c->txns[i].failure = encode(c, i);
     }
-    return c->txns[0].failure || !has_duplicate(c) ? c->txns[0].failure : API_DUPLICATE_KEY;
+    return c->txns[0].failure || !has_duplicate(c) ? c->txns[0].failure : ETCD_DUPLICATE_KEY;
 }
 
-enum api_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
-                             bool in_parts, struct compiled *out)
+enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
+                              bool in_parts, struct compiled *out)
 {
     struct compiler c = {.user = user, .out = out, .in_parts = in_parts};
 
     *out = (struct compiled){0};
     list(&c, request, (struct branch){0}, 1);
-    enum api_failure failure = compile_all(&c);
+    enum etcd_failure failure = compile_all(&c);
     if (!failure) {
         out->txn = blob_copy(c.txns[0].encoded.data, c.txns[0].encoded.size);
         out->writes = c.writes_count > 0;

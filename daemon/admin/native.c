@@ -1,0 +1,161 @@
+/* The commands for keys, leases and locks: the socket as a transport of native/. */
+#include "native/native.h"
+
+#include <string.h>
+
+#include "admin/internal.h"
+#include "base/err.h"
+#include "call/calls.h"
+#include "native/report.h"
+#include "native/request.h"
+
+enum { UNSENT_BYTES = 64 << 10 }; /* unread by the client: above it, no more events are sent */
+
+/* ---- The sink ---- */
+
+static void cluster_text(const struct admin *a, char text[UUID_TEXT_SIZE])
+{
+    const struct uuid cluster = calls_cluster(a->ops.entrance->calls);
+
+    uuid_text(&cluster, text);
+}
+
+static void message(void *client, const void *message)
+{
+    const struct native_news *news = message;
+    struct admin_call *call = client;
+    struct buf json = BUF_INIT;
+    const struct buf *text = news->holder ? news->holder : &json;
+    char cluster[UUID_TEXT_SIZE];
+
+    if (news->topic == NATIVE_NEWS_BEGUN) {
+        cluster_text(call->conn->admin, cluster);
+        native_report_watching(&json, cluster, news->revision);
+    } else if (news->topic != NATIVE_NEWS_HOLDER) {
+        native_report_events(&json, news->events, news->events_count, news->revision);
+    }
+    (void)admin_answer_more(call, text->data, text->size);
+    buf_done(&json);
+}
+
+static void refuse(void *client, const struct call_error *error)
+{
+    admin_answer(client, error->code == -RD_ETOO_MANY ? -RD_ETOO_LARGE : error->code, error->leader,
+                 error->why, error->json, error->json ? strlen(error->json) : 0);
+}
+
+/* Only an error ends a stream. */
+static void end(void *client, const void *answer, const struct call_error *error)
+{
+    const struct buf *json = answer;
+
+    if (error) {
+        refuse(client, error);
+    } else {
+        admin_answer(client, 0, 0, NULL, json->data, json->size);
+    }
+}
+
+static bool has_room(void *client)
+{
+    return admin_call_unsent(client) < UNSENT_BYTES;
+}
+
+/* The connection takes no more requests while many replies are unread. */
+static bool fits(void *client, size_t size)
+{
+    (void)client;
+    (void)size;
+    return true;
+}
+
+static const struct sink sink = {
+    .message = message, .end = end, .cut = refuse, .has_room = has_room, .fits = fits};
+
+/* ---- Requests ---- */
+
+struct entrance *admin_add_entrance(struct calls *calls)
+{
+    return calls_add_entrance(calls, &(struct entrance){.keeps_order = true,
+                                                        .held_max = WATCHES_MAX,
+                                                        .too_many = call_too_many_watches});
+}
+
+/* A client that resumes a stream names the cluster in which it began. */
+static bool is_of_another_cluster(const struct admin_call *call, const struct admin_request *r)
+{
+    char cluster[UUID_TEXT_SIZE];
+
+    if (call->kind != ADMIN_STREAM || !r->text[0]) {
+        return false;
+    }
+    cluster_text(call->conn->admin, cluster);
+    return strcmp(r->text, cluster) != 0;
+}
+
+/* If a write cannot go to the node at once, later requests of its connection wait for its answer. */
+static void start(struct admin_call *call)
+{
+    struct admin_conn *c = call->conn;
+    struct call *native = call->native;
+
+    c->waits_for = native->kind == CALL_WRITE ? call : NULL;
+    calls_start(native);
+    if (c->waits_for && native->ask == ASK_WRITE) {
+        c->waits_for = NULL;
+    }
+    calls_ask(c->admin->ops.entrance->calls); /* before commands that ask the node themselves */
+}
+
+void admin_native_run(struct admin_call *call, const struct method *method, struct admin_request *r)
+{
+    if (is_of_another_cluster(call, r)) {
+        admin_answer(call, -RD_EWRONG_CLUSTER, 0,
+                     "this node is no longer in the cluster in which the watch began: list the "
+                     "keys again, and start a new watch",
+                     NULL, 0);
+        return;
+    }
+    call->native = native_call(call->conn->admin->ops.entrance, method, r,
+                               &(struct native_options){0}, &sink, call);
+    call->native->outlasts_leader = method == &native_methods[NATIVE_WATCH];
+    start(call);
+}
+
+/* ---- The table ---- */
+
+static const char needs_lock[] = "lock: the name of a lock is required";
+
+static const char *check_put_locked(const struct admin_request *r)
+{
+    return r->lock ? native_check_write(r) : needs_lock;
+}
+
+static const char *check_del_locked(const struct admin_request *r)
+{
+    return r->lock ? native_check_key(r) : needs_lock;
+}
+
+#define ROW(name, kind, check, op) {name, ADMIN_CHANGE, kind, check, NULL, &native_methods[op]}
+
+/* Writes with a lease or a lock have names of their own, because an earlier raftd ignores unknown
+ * fields. It would store a key that never ends, or take the fence for a term. */
+const struct admin_command admin_native_commands[] = {
+    ROW("put", ADMIN_ONCE, native_check_put, NATIVE_PUT),
+    ROW("put-leased", ADMIN_ONCE, native_check_put_leased, NATIVE_PUT),
+    ROW("put-locked", ADMIN_ONCE, check_put_locked, NATIVE_PUT),
+    ROW("del-locked", ADMIN_ONCE, check_del_locked, NATIVE_DELETE),
+    ROW("get", ADMIN_ONCE, native_check_key, NATIVE_GET),
+    ROW("del", ADMIN_ONCE, native_check_key, NATIVE_DELETE),
+    ROW("list", ADMIN_ONCE, native_check_prefix, NATIVE_LIST),
+    ROW("leases", ADMIN_ONCE, native_check_after, NATIVE_LEASES),
+    ROW("add-lease", ADMIN_ONCE, native_check_ttl, NATIVE_GRANT),
+    ROW("renew-lease", ADMIN_ONCE, native_check_lease, NATIVE_RENEW),
+    ROW("remove-lease", ADMIN_ONCE, native_check_lease, NATIVE_REVOKE),
+    ROW("holder", ADMIN_ONCE, native_check_name, NATIVE_HOLDER),
+    ROW("enter-lock", ADMIN_ONCE, native_check_contestant, NATIVE_ENTER),
+    ROW("hold-lock", ADMIN_ONCE, native_check_contestant, NATIVE_HOLD),
+    ROW("watch-key", ADMIN_STREAM, native_check_watch, NATIVE_WATCH),
+    ROW("watch-holder", ADMIN_STREAM, native_check_name, NATIVE_WATCH_HOLDER),
+    {0},
+};

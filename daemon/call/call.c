@@ -1,0 +1,362 @@
+#include "call/call.h"
+
+#include "base/check.h"
+#include "base/err.h"
+
+const char call_too_many_watches[] =
+    "10000 watches of keys are open on this node, the limit: watch "
+    "a prefix instead of many keys, or ask another member";
+
+/* ---- All calls ---- */
+
+enum lane method_lane(const struct method *method)
+{
+    return method && method->flags & METHOD_URGENT ? LANE_URGENT : LANE_NORMAL;
+}
+
+bool calls_lack_leader(const struct calls *calls, unsigned election_timeouts)
+{
+    return calls->leaderless_since &&
+           calls->now - calls->leaderless_since >=
+               (mono_ms)election_timeouts * calls->config.election_timeout_ms;
+}
+
+struct uuid calls_cluster(const struct calls *calls)
+{
+    struct raft_view view;
+
+    raft_view_get(node_raft(calls->config.node), &view);
+    return view.cluster;
+}
+
+/* ---- Queues ---- */
+
+void call_enqueue(struct call *call, struct call_queue *queue)
+{
+    if (call->queue) {
+        TAILQ_REMOVE(call->queue, call, link);
+    }
+    call->queue = queue;
+    if (queue) {
+        TAILQ_INSERT_TAIL(queue, call, link);
+    }
+}
+
+void call_resume(struct call *call)
+{
+    bool is_ordered = call->entrance->keeps_order && !(call->method->flags & METHOD_STREAM);
+
+    call->sleeps_until = UINT64_MAX;
+    call_enqueue(call,
+                 &call->entrance->ready[is_ordered ? LANE_URGENT : method_lane(call->method)]);
+}
+
+void call_wake(struct call *call)
+{
+    if (call->next && !call->ask && !call->queue) {
+        call_resume(call);
+    }
+}
+
+/* ---- Requests ---- */
+
+void call_feed(struct call *call, void *request, struct pool pool)
+{
+    struct call_input *input = mem_alloc(sizeof *input);
+
+    *input = (struct call_input){.request = request, .pool = pool, .came = call->calls->now};
+    STAILQ_INSERT_TAIL(&call->inputs, input, link);
+    call->inputs_count++;
+    call_wake(call);
+}
+
+void call_half_close(struct call *call)
+{
+    call->expects_more = false;
+    call_wake(call);
+}
+
+void *call_request(const struct call *call)
+{
+    return call->inputs_count ? STAILQ_FIRST(&call->inputs)->request : NULL;
+}
+
+void call_drop_request(struct call *call)
+{
+    struct call_input *input = STAILQ_FIRST(&call->inputs);
+
+    STAILQ_REMOVE_HEAD(&call->inputs, link);
+    call->inputs_count--;
+    pool_done(&input->pool);
+    mem_free(input);
+}
+
+/* ---- Life ---- */
+
+struct call *call_new(struct entrance *entrance, const struct method *method,
+                      const struct sink *sink, void *client)
+{
+    struct calls *calls = entrance->calls;
+    struct call *call = mem_alloc(sizeof *call);
+    uint32_t number = calls->first_free;
+
+    if (number == calls->slots_count) {
+        calls->slots = mem_grow(calls->slots, calls->slots_count++, &calls->slots_capacity,
+                                sizeof *calls->slots);
+        calls->slots[number].next_free = calls->slots_count;
+    }
+    calls->slots[number].call = call;
+    calls->first_free = calls->slots[number].next_free;
+    *call = (struct call){.calls = calls,
+                          .entrance = entrance,
+                          .method = method,
+                          .token = (uint64_t)number << 32U | CALL_TOKEN,
+                          .began = calls->now,
+                          .sink = sink,
+                          .client = client,
+                          .expects_more = method->flags & METHOD_MANY,
+                          .kind = method->kind,
+                          .sleeps_until = UINT64_MAX};
+    STAILQ_INIT(&call->inputs);
+    return call;
+}
+
+static void free_parts(struct call *call)
+{
+    if (call->own_done) {
+        call->own_done(call);
+    }
+    for (uint32_t i = 0; i < call->watches_count; i++) {
+        watch_close(call->watches[i].open);
+    }
+    while (call->inputs_count > 0) {
+        call_drop_request(call);
+    }
+    mem_free(call->own);
+    mem_free(call->contestant);
+    mem_free(call->watches);
+    mem_free(call->times);
+    blob_unref(call->txn);
+    answer_free(call->found);
+}
+
+static void call_free(struct call *call)
+{
+    struct calls *calls = call->calls;
+    uint32_t number = (uint32_t)(call->token >> 32U);
+
+    call_enqueue(call, NULL);
+    calls->slots[number] = (struct call_slot){.next_free = calls->first_free};
+    calls->first_free = number;
+    calls->running = calls->running == call ? NULL : calls->running;
+    call->entrance->held -= call->is_held;
+    free_parts(call);
+    mem_free(call);
+}
+
+static void finish(struct call *call)
+{
+    rd_assert(!call->next && !call->ask);
+    if (!call->undo || call->entrance->is_draining) {
+        call_free(call);
+        return;
+    }
+    call_yield(call, call->undo);
+    call->undo = call->stop = NULL;
+    call->client = NULL;
+    call->user = NULL;
+    call->timeout_ms = 0;
+    call->is_abandoned = call->is_doomed = false;
+}
+
+void call_send(struct call *call, const void *message)
+{
+    call->sink->message(call->client, message);
+    pool_done(&call->calls->scratch);
+}
+
+void call_reply(struct call *call, const void *answer)
+{
+    if (call->client) {
+        call->calls->counts[call->kind].answered++;
+        call->sink->end(call->client, answer, NULL);
+    }
+    finish(call);
+}
+
+void call_end(struct call *call, const struct call_error *error)
+{
+    rd_assert(error->code < 0);
+    if (call->client) {
+        call->calls->counts[call->kind].failed++;
+        call->sink->end(call->client, NULL, error);
+    }
+    finish(call);
+}
+
+void call_cut(struct call *call, const struct call_error *why)
+{
+    if (call->client) {
+        call->calls->counts[call->kind].failed += why != NULL;
+        call->sink->cut(call->client, why);
+    }
+    finish(call);
+}
+
+void call_fail(struct call *call, int code, const char *why)
+{
+    call_end(call, &(struct call_error){.code = code, .why = why});
+}
+
+bool call_failed(struct call *call)
+{
+    int code = call->code;
+
+    if (code) {
+        call_end(call,
+                 &(struct call_error){.code = code, .why = call->why, .leader = call->leader});
+    }
+    return code != 0;
+}
+
+/* ---- What steps work with ---- */
+
+void *call_own(struct call *call, size_t size, call_step *done)
+{
+    rd_assert(!call->own);
+    call->own_done = done;
+    return call->own = mem_zalloc(size);
+}
+
+const struct state *call_state(const struct call *call)
+{
+    return node_state(call->calls->config.node);
+}
+
+bool call_lacks_level(const struct call *call)
+{
+    return call->method->flags & METHOD_LEVEL_2 && state_level(call_state(call)) < 2;
+}
+
+struct buf *call_text(struct call *call)
+{
+    call->calls->text.size = 0;
+    return &call->calls->text;
+}
+
+mono_ms call_patience(const struct call *call)
+{
+    mono_ms election = (mono_ms)CALL_LEADERLESS_T * call->calls->config.election_timeout_ms;
+
+    return election > CALL_PATIENCE_MS ? election : CALL_PATIENCE_MS;
+}
+
+mono_ms call_deadline(const struct call *call)
+{
+    return call->timeout_ms ? call->began + call->timeout_ms
+                            : call->calls->now + call_patience(call);
+}
+
+uint64_t call_draw_lease(struct call *call)
+{
+    return call->calls->config.draw_lease(call->calls->config.arg);
+}
+
+/* ---- Watches. Places are used again, so a stream that lives for months does not grow ---- */
+
+static uint32_t free_place(struct call *call)
+{
+    uint32_t place = 0;
+
+    while (place < call->watches_count && call->watches[place].open) {
+        place++;
+    }
+    if (place == call->watches_count) {
+        call->watches = mem_grow(call->watches, call->watches_count++, &call->watches_capacity,
+                                 sizeof *call->watches);
+        call->watches[place] = (struct call_watch){0};
+    }
+    return place;
+}
+
+uint64_t call_watch_token(struct call *call)
+{
+    return call->token + free_place(call);
+}
+
+struct call_watch *call_watch(struct call *call, struct watch *opened)
+{
+    if (!opened) {
+        call_fail(call, -RD_ETOO_MANY, call_too_many_watches);
+        return NULL;
+    }
+    uint32_t place = free_place(call);
+    call->watches[place].open = opened;
+    return &call->watches[place];
+}
+
+void call_unwatch(struct call_watch *w)
+{
+    watch_close(w->open);
+    *w = (struct call_watch){0};
+}
+
+/* ---- Waiting ---- */
+
+void call_wait(struct call *call, call_step *next)
+{
+    rd_assert(!call->next);
+    call->next = next;
+}
+
+void call_sleep(struct call *call, mono_ms until, call_step *next)
+{
+    call_wait(call, next);
+    call->sleeps_until = until;
+    call->calls->review_at = mono_earlier(call->calls->review_at, until);
+}
+
+void call_yield(struct call *call, call_step *next)
+{
+    call_wait(call, next);
+    call_resume(call);
+}
+
+bool call_blocks(struct call *call, call_step *next)
+{
+    if (call->sink->has_room(call->client)) {
+        return false;
+    }
+    call_wait(call, next);
+    call_enqueue(call, &call->calls->blocked);
+    return true;
+}
+
+/* ---- Asking the node ---- */
+
+void call_ask(struct call *call, enum call_ask ask, mono_ms deadline, call_step *next)
+{
+    call_wait(call, next);
+    call->ask = ask;
+    call->deadline = deadline;
+    call->is_hopeless = false;
+    call_enqueue(call, &call->calls->asking);
+}
+
+/* A client that has not said how long it waits should try another member soon. */
+static void ask_if_led(struct call *call, enum call_ask ask, call_step *next)
+{
+    call_ask(call, ask, call_deadline(call), next);
+    call->is_hopeless = !call->timeout_ms && calls_lack_leader(call->calls, CALL_LEADERLESS_T);
+}
+
+void call_write(struct call *call, struct blob *txn, call_step *next)
+{
+    call->txn = txn;
+    ask_if_led(call, ASK_WRITE, next);
+}
+
+void call_read(struct call *call, call_step *next)
+{
+    ask_if_led(call, ASK_READ, next);
+}

@@ -1,0 +1,250 @@
+/* call.h - a call of a method, between its transport and the node: what handlers work with.
+ *
+ * A handler is a chain of steps. Each step does exactly one of three things last: it ends the call,
+ * it asks the node, or it waits. Steps never pass requests to the node directly, because they also
+ * run outside its turn. A call that has ended is freed at once, unless it has an `undo`.
+ *
+ * Pure, and it knows neither vocabularies nor transports. Threads: that of the node. */
+#ifndef RAFTD_CALL_CALL_H
+#define RAFTD_CALL_CALL_H
+
+#include <sys/queue.h>
+
+#include "base/user_line.h"
+#include "call/pool.h"
+#include "node/node.h"
+#include "state/watch.h"
+
+enum {
+    CALL_PATIENCE_MS = 5000, /* for the node's answer, and at least CALL_LEADERLESS_T */
+    CALL_LEADERLESS_T = 4,   /* election timeouts without a leader, until calls fail at once */
+    CALL_ISOLATED_T = 10,    /* the same, until held calls are cut */
+    CALL_RETRY_MS = 1000,
+    CALL_STEP_CHANGES = 4096, /* of the history, that a stream examines in one step */
+};
+#define CALL_TOKEN (UINT64_C(1) << 31U) /* the call's number is above it, a watch's place below */
+
+struct call;
+typedef void call_step(struct call *call);
+
+enum method_flag {
+    METHOD_LEVEL_2 = 1, /* the cluster is raised to level 2 before it runs */
+    METHOD_STREAM = 2,  /* answers with any number of messages */
+    METHOD_MANY = 4,    /* takes requests until call_half_close() */
+    METHOD_HELD = 8,    /* may stay open for ever, and counts for the limit of its entrance */
+    METHOD_URGENT = 16, /* does not wait behind a flood of other calls */
+};
+
+enum call_kind { CALL_UNCOUNTED, CALL_WRITE, CALL_READ, CALL_KINDS };
+
+struct call_count {
+    uint64_t answered, failed;
+};
+
+struct method {
+    call_step *run;
+    enum call_kind kind;
+    unsigned flags;
+};
+
+struct call_error { /* everything is borrowed */
+    int code;       /* negative RD_E... */
+    const char *why;
+    raft_id leader;   /* the node to ask instead; 0: not known */
+    const char *json; /* an object with more facts; may be NULL */
+    unsigned detail;  /* a vocabulary's own number for the failure; 0: the code says all */
+};
+
+/* A transport. Messages have the type of the method's vocabulary. After end() or cut() the client
+ * is not used again. */
+struct sink {
+    void (*message)(void *client, const void *message); /* one of a stream */
+    /* With the answer, with an error, or with neither after the last message of a stream. */
+    void (*end)(void *client, const void *answer, const struct call_error *error);
+    /* The call cannot go on here, but may on another member. `why` is NULL if the client has left. */
+    void (*cut)(void *client, const struct call_error *why);
+    void (*hold)(void *client);     /* the answer may take long: report it if the client leaves */
+    bool (*has_room)(void *client); /* for another message of a stream */
+    bool (*fits)(void *client, size_t answer_size);
+};
+
+enum call_ask { ASK_NOTHING, ASK_WRITE, ASK_READ, ASK_RENEW, ASK_TIME };
+
+struct call_watch {
+    struct watch *open; /* NULL: the place is free */
+    bool is_ready;
+};
+
+struct call_input { /* a request that no step has finished yet */
+    STAILQ_ENTRY(call_input) link;
+    void *request;
+    struct pool pool;
+    mono_ms came;
+};
+
+TAILQ_HEAD(call_queue, call);
+
+enum lane { LANE_URGENT, LANE_NORMAL, LANES };
+
+struct entrance { /* what the calls of one socket or port share */
+    struct calls *calls;
+    /* Calls that are not streams run in one lane, and their writes reach the node in that order.
+     * The answer to such a write has no `found`, and this node may not have applied it yet. */
+    bool keeps_order;
+    uint32_t held_max;
+    const char *too_many; /* the refusal above `held_max` */
+    void *context;        /* of a vocabulary */
+    bool is_resting;      /* in this turn, only urgent calls take steps */
+    bool is_draining;     /* calls_drain() */
+    uint32_t held;
+    uint64_t watches_cancelled;
+    mono_ms resumed_at; /* when a client last had room again */
+    struct call_queue ready[LANES];
+};
+
+struct call {
+    TAILQ_ENTRY(call) link;
+    struct call_queue *queue; /* NULL: it is in none */
+    struct calls *calls;
+    struct entrance *entrance;
+    const struct method *method;
+    uint64_t token;
+    mono_ms began;
+
+    /* A transport may set the last three before calls_start(). */
+    const struct sink *sink;
+    void *client;            /* NULL: it has left */
+    const struct user *user; /* NULL: it may use all keys */
+    uint32_t timeout_ms;  /* of the whole call; 0: CALL_PATIENCE_MS for each answer of the node */
+    bool outlasts_leader; /* CALL_ISOLATED_T does not apply */
+
+    STAILQ_HEAD(, call_input) inputs;
+    uint32_t inputs_count; /* a transport stops reading while there are many */
+    bool expects_more;
+
+    /* A handler may set these. */
+    enum call_kind kind;
+    call_step *leave;      /* runs instead if the client leaves; NULL: the call ends */
+    call_step *stop;       /* runs instead if the entrance drains; NULL: a held call is cut */
+    call_step *undo;       /* runs without the client after any end, unless the entrance drains */
+    call_step *checkpoint; /* calls_checkpoint(). It may send, and nothing else */
+
+    void *own; /* call_own() */
+    call_step *own_done;
+    struct contestant *contestant; /* contestant_begin() */
+    struct call_watch *watches;
+    uint32_t watches_count, watches_capacity;
+
+    call_step *next;      /* NULL: a step is running */
+    mono_ms sleeps_until; /* UINT64_MAX: it does not sleep */
+    bool is_held, is_abandoned, is_doomed;
+
+    enum call_ask ask; /* what the node is asked, until it answers */
+    bool is_hopeless;  /* the node is only asked for its refusal */
+    mono_ms deadline;
+    struct blob *txn;
+    uint64_t lease;
+    const uint64_t *leases; /* ASK_TIME: these instead, unless their count is 0. Borrowed */
+    uint32_t leases_count;
+
+    int code; /* the answer */
+    raft_id leader;
+    struct state_result result;
+    struct state_answer *found;
+    struct peer_leases *times;
+    struct peer_lease time; /* the first of them */
+    char why[NODE_MESSAGE_SIZE];
+};
+
+enum { CALLS_ENTRANCES_MAX = 2 };
+
+struct calls_config {
+    struct node *node; /* borrowed */
+    raft_id id;
+    uint32_t election_timeout_ms;
+    mono_ms (*clock)(void);            /* ends a lane's share of the turn */
+    uint64_t (*draw_lease)(void *arg); /* 1 to STATE_LEASE_ID_DRAWN */
+    void *arg;
+};
+
+struct calls {
+    struct calls_config config;
+    mono_ms now;
+    mono_ms leaderless_since; /* 0: a leader is known */
+    mono_ms review_at;
+    /* A stop has ended a stream whose client resumes. After a restart the history begins at the
+     * last checkpoint, so the process must not write another one. */
+    bool has_resumers;
+    struct call_count counts[CALL_KINDS];
+    struct entrance entrances[CALLS_ENTRANCES_MAX];
+    uint32_t entrances_count;
+    struct call_slot {
+        struct call *call; /* NULL: it is free */
+        uint32_t next_free;
+    } *slots; /* by the numbers of the calls */
+    uint32_t slots_count, slots_capacity;
+    uint32_t first_free; /* slots_count: none */
+    struct call *running;
+    struct call_queue asking, blocked;
+    struct pool scratch; /* for the message that is being built */
+    struct buf text;     /* call_text() */
+};
+
+/* ---- For transports ---- */
+
+/* The method runs in calls_start(). */
+struct call *call_new(struct entrance *entrance, const struct method *method,
+                      const struct sink *sink, void *client);
+/* Adds a request. The call takes the pool, and frees it after this request and the earlier ones. */
+void call_feed(struct call *call, void *request, struct pool pool);
+void call_half_close(struct call *call); /* no more requests will come */
+enum lane method_lane(const struct method *method);
+
+/* ---- For the turn ---- */
+
+void call_enqueue(struct call *call, struct call_queue *queue); /* NULL: takes it out */
+void call_resume(struct call *call);                            /* its next step is due */
+void call_wake(struct call *call);                              /* the same, only if it waits */
+void call_cut(struct call *call, const struct call_error *why); /* ends the call */
+bool calls_lack_leader(const struct calls *calls, unsigned election_timeouts);
+struct uuid calls_cluster(const struct calls *calls);
+
+/* ---- For steps ---- */
+
+/* Gives the call zeroed memory as `own`. `done` may be NULL, and frees what that memory owns. */
+void *call_own(struct call *call, size_t size, call_step *done);
+void *call_request(const struct call *call); /* the oldest one; NULL: none */
+void call_drop_request(struct call *call);
+const struct state *call_state(const struct call *call);
+bool call_lacks_level(const struct call *call); /* METHOD_LEVEL_2, and this node is at level 1 */
+struct buf *call_text(struct call *call);       /* empty, and shared by all steps */
+mono_ms call_patience(const struct call *call);
+mono_ms call_deadline(const struct call *call); /* for an answer of the node */
+uint64_t call_draw_lease(struct call *call);
+
+/* The token for the next watch of this call. call_watch() takes the watch that was opened with it,
+ * and returns its place. If that watch is NULL, it ends the call and returns NULL. */
+uint64_t call_watch_token(struct call *call);
+struct call_watch *call_watch(struct call *call, struct watch *opened);
+void call_unwatch(struct call_watch *w);
+extern const char call_too_many_watches[];
+
+/* `next` finds the answer in the call. call_write() takes the transaction. */
+void call_write(struct call *call, struct blob *txn, call_step *next);
+void call_read(struct call *call, call_step *next);
+void call_ask(struct call *call, enum call_ask ask, mono_ms deadline, call_step *next);
+
+/* A ready watch of the call, or call_feed(), ends the first two early. */
+void call_wait(struct call *call, call_step *next);
+void call_sleep(struct call *call, mono_ms until, call_step *next); /* UINT64_MAX: as call_wait() */
+void call_yield(struct call *call, call_step *next);  /* after the other calls that are ready */
+bool call_blocks(struct call *call, call_step *next); /* true: it waits until its client reads */
+
+void call_send(struct call *call, const void *message); /* one of a stream */
+/* These end the call. */
+void call_reply(struct call *call, const void *answer); /* NULL: the end of a stream */
+void call_end(struct call *call, const struct call_error *error);
+void call_fail(struct call *call, int code, const char *why);
+bool call_failed(struct call *call); /* only if its `code` is a failure */
+
+#endif

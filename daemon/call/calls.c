@@ -1,0 +1,428 @@
+#include "call/calls.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "call/refusal.h"
+
+enum { TEXT_KEEP = 256 << 10 }; /* a larger buffer is freed after its step */
+
+bool share_take(const struct calls *calls, struct share *share)
+{
+    mono_ms now = calls->config.clock();
+
+    share->until = share->steps ? share->until : now + SHARE_MS;
+    return share->steps++ < SHARE_STEPS && now < share->until;
+}
+
+enum lane entrance_lanes(const struct entrance *e)
+{
+    return e->is_resting ? LANE_NORMAL : LANES;
+}
+
+/* `visit` may end the call. */
+static void each_call(struct calls *calls, call_step *visit)
+{
+    for (uint32_t i = 0; i < calls->slots_count; i++) {
+        if (calls->slots[i].call) {
+            visit(calls->slots[i].call);
+        }
+    }
+}
+
+/* The call no longer waits for anything. Only when all answers of the node's turn are delivered,
+ * because the token is used again. */
+static void withdraw(struct call *call)
+{
+    if (call->ask && !call->queue) {
+        node_cancel(call->calls->config.node, call->token);
+    }
+    blob_unref(blob_take(&call->txn));
+    call->ask = ASK_NOTHING;
+    call->next = NULL;
+}
+
+/* ---- Life ---- */
+
+const struct call_error *calls_stop_error(bool may_change)
+{
+    static const struct call_error errors[] = {
+        {.code = -RD_ENOT_READY, .why = "this raftd is stopping: ask another member"},
+        {.code = -RD_EUNKNOWN_OUTCOME,
+         .why = "this raftd is stopping; the change may still happen"}};
+
+    return &errors[may_change];
+}
+
+void calls_init(struct calls *calls, const struct calls_config *config)
+{
+    *calls = (struct calls){.config = *config, .review_at = UINT64_MAX};
+    TAILQ_INIT(&calls->asking);
+    TAILQ_INIT(&calls->blocked);
+}
+
+struct entrance *calls_add_entrance(struct calls *calls, const struct entrance *model)
+{
+    rd_assert(calls->entrances_count < CALLS_ENTRANCES_MAX);
+    struct entrance *e = &calls->entrances[calls->entrances_count++];
+
+    *e = *model;
+    e->calls = calls;
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        TAILQ_INIT(&e->ready[lane]);
+    }
+    return e;
+}
+
+void calls_drain(struct entrance *entrance)
+{
+    entrance->is_draining = true;
+    entrance->calls->review_at = 0;
+}
+
+static void cut_at_stop(struct call *call)
+{
+    call->entrance->is_draining = true;
+    withdraw(call);
+    call_cut(call, calls_stop_error(call->kind == CALL_WRITE));
+}
+
+void calls_done(struct calls *calls)
+{
+    each_call(calls, cut_at_stop);
+    mem_free(calls->slots);
+    buf_done(&calls->text);
+}
+
+/* The review comes before the next step of any call, so a doomed one never runs without its user. */
+void calls_replace_users(struct calls *calls,
+                         const struct user *(*find)(const void *arg, const struct user *user),
+                         const void *arg)
+{
+    for (uint32_t i = 0; i < calls->slots_count; i++) {
+        struct call *call = calls->slots[i].call;
+
+        if (call && call->user) {
+            call->user = find(arg, call->user);
+            call->is_doomed = !call->user;
+        }
+    }
+    calls->review_at = 0;
+}
+
+void calls_abandon(struct call *call)
+{
+    call->is_abandoned = true;
+    call->calls->review_at = 0;
+}
+
+/* ---- New calls ---- */
+
+static void take_step(struct call *call, call_step *step)
+{
+    struct calls *calls = call->calls;
+
+    call->next = NULL;
+    calls->running = call;
+    step(call);
+    pool_done(&calls->scratch);
+    if (calls->text.capacity > TEXT_KEEP) {
+        buf_done(&calls->text);
+    }
+    rd_assert(!calls->running || calls->running->next); /* the rule of call.h */
+}
+
+static void refuse_held(struct call *call)
+{
+    call_fail(call, -RD_ETOO_MANY, call->entrance->too_many);
+}
+
+static void raised(struct call *call)
+{
+    if (call_lacks_level(call)) {
+        (void)call_failed(call);
+    } else {
+        call->code = 0;
+        call->method->run(call);
+    }
+}
+
+static void begin(struct call *call)
+{
+    struct entrance *e = call->entrance;
+
+    if (call->method->flags & METHOD_HELD) {
+        if (e->held >= e->held_max) { /* not at once, because Patroni asks again without a pause */
+            call_sleep(call, call->calls->now + CALL_RETRY_MS, refuse_held);
+            return;
+        }
+        call->is_held = true;
+        e->held++;
+    }
+    if (call_lacks_level(call)) {
+        call_write(call, state_txn_of(NULL, NULL), raised);
+    } else {
+        call->method->run(call);
+    }
+}
+
+void calls_start(struct call *call)
+{
+    bool may_last = call->method->flags & (METHOD_HELD | METHOD_MANY);
+
+    if (call->entrance->is_draining || (may_last && call->calls->leaderless_since)) {
+        call->calls->review_at = 0;
+    }
+    take_step(call, begin);
+}
+
+/* ---- The node's turn ---- */
+
+/* Any leader counts that may answer. On a slow link it may never have a valid lease, and a new one
+ * answers before this node has learnt of its first commit. */
+void calls_begin(struct calls *calls, mono_ms now)
+{
+    struct raft_view view;
+
+    calls->now = now;
+    raft_view_get(node_raft(calls->config.node), &view);
+    bool hears_one = view.leader && now < view.leader_contact + calls->config.election_timeout_ms;
+    if (view.state == RAFT_LEADER || hears_one) {
+        calls->leaderless_since = 0;
+    } else if (!calls->leaderless_since) {
+        calls->leaderless_since = now;
+        calls->review_at = 0;
+    }
+}
+
+static void ask_node(struct node *node, struct call *call)
+{
+    if (call->is_hopeless) {
+        blob_unref(blob_take(&call->txn));
+        node_refuse(node, call->token, call->ask == ASK_WRITE);
+    } else if (call->ask == ASK_WRITE) {
+        (call->entrance->keeps_order ? node_write : node_transact)(
+            node, call->token, blob_take(&call->txn), call->deadline);
+    } else if (call->ask == ASK_READ) {
+        node_read(node, call->token, call->deadline);
+    } else if (call->ask == ASK_RENEW) {
+        node_renew_lease(node, call->token, call->lease, call->deadline);
+    } else if (call->leases_count) {
+        node_time_leases(node, call->token, call->leases, call->leases_count, call->deadline);
+    } else {
+        node_time_leases(node, call->token, &call->lease, 1, call->deadline);
+    }
+}
+
+void calls_ask(struct calls *calls)
+{
+    struct call *call;
+
+    while ((call = TAILQ_FIRST(&calls->asking)) != NULL) {
+        call_enqueue(call, NULL);
+        ask_node(calls->config.node, call);
+    }
+}
+
+bool calls_own(uint64_t token)
+{
+    return token & CALL_TOKEN;
+}
+
+/* The next step may run in a later turn. A read is still linearizable then. */
+void calls_answer(struct calls *calls, struct node_answer *answer)
+{
+    struct call *call = calls->slots[answer->token >> 32U].call;
+
+    rd_assert(call && call->ask && !call->queue);
+    answer_free(call->found);
+    mem_free(call->times);
+    call->found = answer->found;
+    call->times = answer->leases;
+    answer->found = NULL;
+    answer->leases = NULL;
+    call->time = call->times ? call->times->items[0] : call->time;
+    call->code = call->is_hopeless && answer->code != -RD_EREMOVED ? -RD_ENO_LEADER : answer->code;
+    call->leader = answer->leader;
+    call->result = answer->result;
+    if (call->code) {
+        refusal_explain(answer, call->why, sizeof call->why);
+    }
+    call->ask = ASK_NOTHING;
+    call_resume(call);
+}
+
+void calls_wake(struct calls *calls, uint64_t token)
+{
+    struct call *call = calls->slots[token >> 32U].call;
+
+    call->watches[token % CALL_TOKEN].is_ready = true;
+    call_wake(call);
+}
+
+/* ---- The review: what time, clients and the process do to calls that wait ---- */
+
+/* A client must not trust the silence of a node that may be cut off from the others. */
+static mono_ms isolated_at(const struct call *call)
+{
+    mono_ms since = call->calls->leaderless_since;
+
+    if (!since || !call->is_held || !call->client || call->outlasts_leader) {
+        return UINT64_MAX;
+    }
+    return (since > call->began ? since : call->began) +
+           (mono_ms)CALL_ISOLATED_T * call->calls->config.election_timeout_ms;
+}
+
+static bool has_no_end(const struct call *call)
+{
+    bool is_ready = call->queue == &call->entrance->ready[LANE_URGENT] ||
+                    call->queue == &call->entrance->ready[LANE_NORMAL];
+
+    return !is_ready &&
+           (call->method->flags & METHOD_HELD ? call->ask != ASK_WRITE
+                                              : call->expects_more && call->inputs_count == 0);
+}
+
+/* NULL: it goes on. */
+static const struct call_error *reason_to_cut(const struct call *call)
+{
+    static const struct call_error no_user = {
+        .code = -RD_ENO_USER, .why = "the line of this user in [api] users has changed"};
+    static const struct call_error isolated = {
+        .code = -RD_ENO_QUORUM,
+        .why = "this node has had no leader for 10 election timeouts, and does not know what has "
+               "changed: ask another member"};
+
+    if (call->is_doomed) {
+        return &no_user;
+    }
+    if (call->calls->now >= isolated_at(call)) {
+        return &isolated;
+    }
+    return call->entrance->is_draining && has_no_end(call) ? calls_stop_error(false) : NULL;
+}
+
+void calls_drop(struct call *call)
+{
+    withdraw(call);
+    call->client = NULL;
+    call->stop = NULL;
+    if (call->leave) {
+        call->timeout_ms = 0;
+        call_yield(call, call->leave);
+    } else {
+        call_cut(call, NULL);
+    }
+}
+
+static void plan_review(struct call *call)
+{
+    struct calls *calls = call->calls;
+
+    if (calls->now >= call->sleeps_until) {
+        call_resume(call);
+    }
+    mono_ms at = mono_earlier(isolated_at(call), call->sleeps_until);
+    at = mono_earlier(at, call->entrance->is_draining ? calls->now + SHARE_MS : UINT64_MAX);
+    calls->review_at = mono_earlier(calls->review_at, at);
+}
+
+static void review(struct call *call)
+{
+    const struct call_error *why = reason_to_cut(call);
+    bool drains = call->entrance->is_draining;
+
+    if (drains && call->stop && !call->is_abandoned && !call->is_doomed) {
+        withdraw(call);
+        call_yield(call, call->stop);
+        call->stop = NULL;
+        plan_review(call);
+    } else if (why) {
+        withdraw(call);
+        call_cut(call, call->is_abandoned ? NULL : why);
+    } else if (call->is_abandoned && call->client) {
+        call->sink->cut(call->client, NULL);
+        calls_drop(call);
+    } else if (drains && call->ask && calls_lack_leader(call->calls, CALL_LEADERLESS_T)) {
+        withdraw(call);
+        call_end(call, calls_stop_error(true));
+    } else {
+        plan_review(call);
+    }
+}
+
+/* A removed node gets no more changes, so a call that has sent everything would wait for ever. */
+static void cut_if_idle(struct call *call)
+{
+    if (call->is_held && call->client && !call->ask && !call->queue) {
+        withdraw(call);
+        call_cut(call, &(struct call_error){.code = -RD_EREMOVED, .why = node_removed_text});
+    }
+}
+
+/* ---- Steps ---- */
+
+static void resume_blocked(struct calls *calls)
+{
+    for (struct call *call = TAILQ_FIRST(&calls->blocked), *next; call; call = next) {
+        next = TAILQ_NEXT(call, link);
+        if (call->sink->has_room(call->client)) {
+            call->entrance->resumed_at = calls->now;
+            call_resume(call);
+        }
+    }
+}
+
+static void run_lane(struct calls *calls, struct call_queue *lane)
+{
+    struct share share = {0};
+    struct call *call;
+
+    while ((call = TAILQ_FIRST(lane)) != NULL && share_take(calls, &share)) {
+        call_enqueue(call, NULL);
+        take_step(call, call->next);
+    }
+}
+
+void calls_run(struct calls *calls)
+{
+    if (calls->now >= calls->review_at) {
+        calls->review_at = UINT64_MAX;
+        each_call(calls, review);
+    }
+    resume_blocked(calls);
+    for (struct entrance *e = calls->entrances; e < calls->entrances + calls->entrances_count;
+         e++) {
+        for (enum lane lane = 0; lane < entrance_lanes(e); lane++) {
+            run_lane(calls, &e->ready[lane]);
+        }
+    }
+    if (node_is_removed(calls->config.node)) {
+        each_call(calls, cut_if_idle);
+    }
+}
+
+static void tell_checkpoint(struct call *call)
+{
+    if (call->checkpoint && !call->is_abandoned && call->sink->has_room(call->client)) {
+        call->checkpoint(call);
+    }
+}
+
+void calls_checkpoint(struct calls *calls)
+{
+    each_call(calls, tell_checkpoint);
+}
+
+mono_ms calls_due(struct calls *calls)
+{
+    bool is_idle = TAILQ_EMPTY(&calls->asking);
+
+    resume_blocked(calls);
+    for (struct entrance *e = calls->entrances; e < calls->entrances + calls->entrances_count;
+         e++) {
+        is_idle =
+            is_idle && TAILQ_EMPTY(&e->ready[LANE_URGENT]) && TAILQ_EMPTY(&e->ready[LANE_NORMAL]);
+    }
+    return is_idle ? calls->review_at : calls->now;
+}

@@ -1,0 +1,108 @@
+/* The answers of etcd's calls. */
+#include <endian.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "etcd/handlers.h"
+
+void *etcd_new(struct pool *pool, const ProtobufCMessageDescriptor *type)
+{
+    void *message = pool_keep(pool, mem_alloc(type->sizeof_message));
+
+    protobuf_c_message_init(type, message);
+    return message;
+}
+
+void *etcd_message(struct call *call, const ProtobufCMessageDescriptor *type)
+{
+    return etcd_new(&call->calls->scratch, type);
+}
+
+/* Not the current term, which may be that of a failed election: Patroni discards answers with a
+ * lower term than it has seen. */
+Etcd__ResponseHeader *etcd_header(struct call *call, uint64_t revision)
+{
+    Etcd__ResponseHeader *header = etcd_message(call, &etcd__response_header__descriptor);
+    const struct uuid cluster = calls_cluster(call->calls);
+
+    memcpy(&header->cluster_id, cluster.bytes, sizeof header->cluster_id);
+    header->cluster_id = be64toh(header->cluster_id);
+    header->member_id = call->calls->config.id;
+    header->revision = (int64_t)revision;
+    header->raft_term = state_term(call_state(call));
+    return header;
+}
+
+Etcd__ResponseHeader *etcd_header_now(struct call *call)
+{
+    return etcd_header(call, state_revision(call_state(call)));
+}
+
+/* protobuf-c has no const in its messages, but answers are only read. */
+ProtobufCBinaryData etcd_bytes(const uint8_t *data, size_t size)
+{
+    ProtobufCBinaryData bytes = {.len = size};
+
+    memcpy(&bytes.data, &data, sizeof data);
+    return bytes;
+}
+
+Etcd__KeyValue *etcd_kv(struct call *call, struct state_kv kv)
+{
+    Etcd__KeyValue *out = etcd_message(call, &etcd__key_value__descriptor);
+
+    out->key = etcd_bytes(kv.key, kv.key_size);
+    out->value = etcd_bytes(kv.value, kv.value_size);
+    out->create_revision = (int64_t)kv.create_revision;
+    out->mod_revision = (int64_t)kv.mod_revision;
+    out->version = (int64_t)kv.version;
+    out->lease = (int64_t)kv.lease;
+    return out;
+}
+
+/* ---- Ends ---- */
+
+void etcd_fail(struct call *call, enum etcd_failure failure)
+{
+    const struct call_error error = etcd_error(failure);
+
+    call_end(call, &error);
+}
+
+bool etcd_failed(struct call *call)
+{
+    return call->code != -RD_ECONFLICT && call_failed(call);
+}
+
+void etcd_reply(struct call *call, const ProtobufCMessage *message)
+{
+    size_t size = protobuf_c_message_get_packed_size(message);
+
+    if (size <= ETCD_ANSWER_MAX && call->sink->fits(call->client, size)) {
+        call_reply(call, message);
+    } else if (call->kind == CALL_WRITE) {
+        etcd_fail(call, ETCD_APPLIED_TOO_LARGE);
+    } else {
+        etcd_fail(call, size > ETCD_ANSWER_MAX ? ETCD_ANSWER_TOO_LARGE : ETCD_TOO_MANY);
+    }
+}
+
+void etcd_reply_header(struct call *call)
+{
+    Etcd__HeaderResponse answer = ETCD__HEADER_RESPONSE__INIT;
+
+    if (!etcd_failed(call)) {
+        answer.header = etcd_header(call, call->result.revision);
+        etcd_reply(call, &answer.base);
+    }
+}
+
+struct etcd_status etcd_status_of(const struct etcd_method *method, const struct call *call,
+                                  const struct call_error *error)
+{
+    struct etcd_status status = etcd_translate(
+        call && call_lacks_level(call) ? &(struct call_error){.detail = ETCD_NOT_CAPABLE} : error);
+
+    status.code = call && method->flags & ETCD_CONTEST ? CODE_UNKNOWN : status.code;
+    return status;
+}

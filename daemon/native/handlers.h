@@ -1,0 +1,39 @@
+/* handlers.h - the handlers of native.h, and what they share. For this directory only. */
+#ifndef RAFTD_NATIVE_HANDLERS_H
+#define RAFTD_NATIVE_HANDLERS_H
+
+#include "native/native.h"
+
+/* True: this node's state refuses the write, and the call has the code and the reason. */
+typedef bool native_objection(struct call *call);
+
+struct native { /* the `own` of each call */
+    struct admin_request request;
+    struct native_options options;
+    native_objection *objects;
+    call_step *write;
+    uint64_t *page;  /* the ids of a list of leases */
+    uint64_t told;   /* the revision that the client of a stream knows, or its lock_mark() */
+    mono_ms beat_at; /* the next heartbeat */
+};
+
+/* steps.c */
+struct native *native_of(const struct call *call);
+struct admin_request *native_request(const struct call *call);
+/* If the request has a TTL: gives it the id of a new lease, and raises the TTL to a valid one. */
+void native_draw_lease(struct call *call);
+void native_reply(struct call *call); /* with the text of the call */
+/* Runs `write`, unless there is an objection. This node may lag, so one counts only after a read. */
+void native_write_unless(struct call *call, native_objection *objects, call_step *write);
+native_objection native_lacks_leases;
+void native_beat(struct call *call, uint64_t revision);
+/* A stream waits for news, and sends a heartbeat if one is due. */
+void native_rest(struct call *call, uint64_t revision, call_step *next);
+
+call_step native_get, native_list, native_put, native_delete;           /* keys.c */
+call_step native_watch;                                                 /* watch.c */
+call_step native_add_lease, native_leases, native_renew, native_revoke; /* leases.c */
+call_step native_lock, native_unlock, native_enter, native_hold;        /* locks.c */
+call_step native_holder, native_watch_holder;
+
+#endif

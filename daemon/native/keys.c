@@ -1,0 +1,147 @@
+/* Reads and writes of keys. */
+#include "base/check.h"
+#include "base/err.h"
+#include "call/access.h"
+#include "call/contestant.h"
+#include "native/handlers.h"
+#include "native/lock.h"
+#include "native/report.h"
+#include "native/request.h"
+
+static bool may_use_keys(struct call *call, bool is_prefix)
+{
+    uint8_t end[STATE_KEY_MAX];
+    const struct span keys = native_span(native_request(call)->key, is_prefix, end);
+
+    return call_may_use(call, &keys);
+}
+
+/* ---- Reads ---- */
+
+static void read_then(struct call *call, bool is_prefix, call_step *next)
+{
+    if (may_use_keys(call, is_prefix)) {
+        (native_request(call)->stale ? call_yield : call_read)(call, next);
+    }
+}
+
+static void reply_key(struct call *call)
+{
+    const struct blob *key = native_request(call)->key;
+    struct state_kv kv;
+
+    if (call_failed(call)) {
+        return;
+    }
+    if (!state_get(call_state(call), key->data, key->size, &kv)) {
+        call_fail(call, -RD_ENOT_FOUND, "there is no such key");
+        return;
+    }
+    if (native_of(call)->options.is_raw) {
+        buf_put(call_text(call), kv.value, kv.value_size);
+    } else {
+        native_report_get(call_text(call), &kv);
+    }
+    native_reply(call);
+}
+
+void native_get(struct call *call)
+{
+    read_then(call, false, reply_key);
+}
+
+static void reply_list(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    const struct native_report_listed listed =
+        native_report_listed_of(r->key, r->from, r->limit, r->keys_only);
+
+    if (call_failed(call)) {
+        return;
+    }
+    if (native_report_list(call_text(call), call_state(call), &listed)) {
+        call_fail(call, -RD_ETOO_LARGE,
+                  "the list does not fit into one reply (7 MiB): give a prefix or a limit, or ask "
+                  "for the keys only");
+    } else {
+        native_reply(call);
+    }
+}
+
+void native_list(struct call *call)
+{
+    read_then(call, true, reply_list);
+}
+
+/* ---- Writes ---- */
+
+static bool is_put(const struct call *call)
+{
+    return call->method->run == native_put;
+}
+
+static bool has_stale_fence(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+
+    if (!r->lock || lock_admits(call_state(call), r, call->why, sizeof call->why)) {
+        return false;
+    }
+    call->code = -RD_ESTALE_FENCE;
+    return true;
+}
+
+static bool objects(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+
+    return has_stale_fence(call) || (r->lease && !r->ttl_ms && native_lacks_leases(call));
+}
+
+static void written(struct call *call)
+{
+    if (call->code == -RD_ECONFLICT) {
+        (void)has_stale_fence(call); /* the holder is a condition of the transaction, too */
+    }
+    if (call_failed(call)) {
+        return;
+    }
+    if (native_request(call)->lease) {
+        native_report_put_leased(call_text(call), call_state(call), call->lease, &call->result);
+    } else {
+        (is_put(call) ? native_report_put : native_report_del)(call_text(call), &call->result);
+    }
+    native_reply(call);
+}
+
+static void write_now(struct call *call)
+{
+    struct admin_request *r = native_request(call);
+    struct buf *txn = call_text(call);
+
+    rd_assert(native_txn(r, is_put(call) ? STATE_OP_PUT : STATE_OP_DELETE, call_state(call), txn) ==
+              0);
+    blob_unref(blob_take(&r->value));
+    call_write(call, blob_copy(txn->data, txn->size), written);
+}
+
+static void write_key(struct call *call)
+{
+    const struct blob *lock = native_request(call)->lock;
+
+    if (may_use_keys(call, false) && (!lock || contestant_begin(call, lock->data, lock->size))) {
+        native_write_unless(call, objects, write_now);
+    }
+}
+
+void native_put(struct call *call)
+{
+    native_draw_lease(call);
+    write_key(call);
+}
+
+void native_delete(struct call *call)
+{
+    native_request(call)->lease = 0;
+    write_key(call);
+}

@@ -1,0 +1,105 @@
+/* Key leases. An answer has the keys of a lease, so most requests begin with a linearizable read. */
+#include "base/err.h"
+#include "call/access.h"
+#include "call/refusal.h"
+#include "native/handlers.h"
+#include "native/report.h"
+#include "native/request.h"
+
+/* ---- One lease ---- */
+
+static void reply_lease(struct call *call)
+{
+    if (call->code == 0 && call->time.ttl_s == 0) {
+        call->code = -RD_ENO_LEASE;
+        refusal_no_lease(call->lease, call->why, sizeof call->why);
+    }
+    if (!call_failed(call) && call_may_use_lease(call)) {
+        native_report_lease(call_text(call), call_state(call), &call->time);
+        native_reply(call);
+    }
+}
+
+void native_add_lease(struct call *call)
+{
+    native_draw_lease(call);
+    const struct state_op grant = native_grant(native_request(call));
+
+    call->time = (struct peer_lease){
+        .id = grant.lease, .ttl_s = grant.ttl_s, .remaining_ms = grant.ttl_s * 1000};
+    call_write(call, state_txn_of(NULL, &grant), reply_lease);
+}
+
+static void ask_leader(struct call *call)
+{
+    if (!call_failed(call) && call_may_use_lease(call)) {
+        call_ask(call, call->method->run == native_renew ? ASK_RENEW : ASK_TIME,
+                 call_deadline(call), reply_lease);
+    }
+}
+
+void native_renew(struct call *call)
+{
+    call_read(call, ask_leader);
+}
+
+static void revoked(struct call *call)
+{
+    if (!call_failed(call)) {
+        native_report_revoked(call_text(call), call->lease, &call->result);
+        native_reply(call);
+    }
+}
+
+static void revoke_now(struct call *call)
+{
+    if (!call_failed(call)) {
+        call_revoke(call, revoked);
+    }
+}
+
+void native_revoke(struct call *call)
+{
+    if (user_is_confined(call->user)) {
+        call_read(call, revoke_now);
+    } else {
+        native_write_unless(call, native_lacks_leases, revoke_now);
+    }
+}
+
+/* ---- The list ---- */
+
+/* native_report_leases() leaves out a lease without a TTL. */
+static void reply_page(struct call *call)
+{
+    if (call_failed(call)) {
+        return;
+    }
+    for (uint32_t i = 0; i < call->leases_count; i++) {
+        if (user_lease_access(call->user, call_state(call), call->leases[i])) {
+            call->times->items[i].ttl_s = 0;
+        }
+    }
+    native_report_leases(call_text(call), call_state(call), call->times ? call->times->items : NULL,
+                         call->leases_count);
+    native_reply(call);
+}
+
+static void ask_times(struct call *call)
+{
+    uint64_t *ids = native_of(call)->page = mem_alloc(PEER_LEASES_MAX * sizeof *ids);
+
+    call->leases = ids;
+    call->leases_count =
+        native_report_leases_from(call_state(call), native_request(call)->after + 1, ids);
+    if (call->code || call->leases_count == 0) {
+        reply_page(call);
+    } else {
+        call_ask(call, ASK_TIME, call_deadline(call), reply_page);
+    }
+}
+
+void native_leases(struct call *call)
+{
+    call_read(call, call->lease ? ask_leader : ask_times);
+}

@@ -1,0 +1,224 @@
+/* Locks: contestants and observers. */
+#include "base/err.h"
+#include "call/contestant.h"
+#include "native/handlers.h"
+#include "native/lock.h"
+#include "native/report.h"
+
+enum { TTL_DEFAULT_MS = 10000 };
+
+/* NULL: the call has ended. */
+static struct contestant *begin(struct call *call)
+{
+    const struct blob *name = native_request(call)->key;
+    struct contestant *c = contestant_begin(call, name->data, name->size);
+
+    if (c) {
+        c->contest.only_contestants = true;
+    }
+    return c;
+}
+
+static struct state_kv holder_of(const struct call *call)
+{
+    return lock_holder(call_state(call), native_request(call)->key);
+}
+
+/* Begins the text of the call with the holder. The caller adds fields, and ends the object. */
+static struct jw put_holder(struct call *call, const struct state_kv *holder)
+{
+    struct jw json = jw_begin(call_text(call));
+
+    jw_object(&json, NULL);
+    lock_put_fields(&json, native_request(call)->key, holder);
+    return json;
+}
+
+/* ---- A contestant for which raftd waits ---- */
+
+static void refuse_held(struct call *call)
+{
+    const struct state_kv holder = holder_of(call);
+    struct buf *json = call_text(call);
+
+    buf_put_str(json, "{\"holder\":");
+    lock_report(json, native_request(call)->key, &holder);
+    buf_put_u8(json, '}');
+    call_end(call, &(struct call_error){
+                       .code = -RD_ECONFLICT,
+                       .why = "another client holds the lock: ask again, or give a longer wait",
+                       .json = buf_str(json)});
+}
+
+/* Even if it is large: a client that does not learn of its win would block the lock. */
+static void reply_won(struct call *call)
+{
+    const struct state_kv holder = holder_of(call);
+    struct jw json = put_holder(call, &holder);
+
+    jw_u64(&json, "ttl_ms", call->time.ttl_s * 1000);
+    jw_u64(&json, "remaining_ms", call->time.remaining_ms);
+    jw_object_end(&json);
+    call_reply(call, json.out);
+}
+
+void native_lock(struct call *call)
+{
+    struct admin_request *r = native_request(call);
+
+    r->ttl_ms = r->ttl_ms || r->lease ? r->ttl_ms : TTL_DEFAULT_MS;
+    native_draw_lease(call);
+    struct contestant *c = begin(call);
+    if (!c) {
+        return;
+    }
+    c->ttl_s = r->ttl_ms / 1000;
+    c->owns_lease = c->ttl_s > 0;
+    c->wait_ends = call->began + native_of(call)->options.wait_ms;
+    c->won = reply_won;
+    c->lost = refuse_held;
+    struct blob *value = blob_take(&r->value);
+    contestant_enter(call, value->data, value->size);
+    blob_unref(value);
+}
+
+static void unlocked(struct call *call)
+{
+    call->code = call->code == -RD_ECONFLICT ? 0 : call->code;
+    if (!call_failed(call)) {
+        native_report_del(call_text(call), &call->result);
+        native_reply(call);
+    }
+}
+
+static void unlock_now(struct call *call)
+{
+    call_write(call, contest_resign(&call->contestant->contest), unlocked);
+}
+
+void native_unlock(struct call *call)
+{
+    if (begin(call)) {
+        native_write_unless(call, native_lacks_leases, unlock_now);
+    }
+}
+
+/* ---- A contestant that asks again by itself. It leaves by the revocation of its lease ---- */
+
+static void entered(struct call *call)
+{
+    if (!call_failed(call)) {
+        native_report_put(call_text(call), &call->result);
+        native_reply(call);
+    }
+}
+
+static void enter_now(struct call *call)
+{
+    const struct blob *value = native_request(call)->value;
+
+    call_write(call,
+               contest_enter(&call->contestant->contest, value ? value->data : NULL,
+                             value ? value->size : 0, 0),
+               entered);
+}
+
+void native_enter(struct call *call)
+{
+    if (begin(call)) {
+        native_write_unless(call, native_lacks_leases, enter_now);
+    }
+}
+
+static void reply_standing(struct call *call)
+{
+    const struct uuid cluster = calls_cluster(call->calls);
+    char cluster_text[UUID_TEXT_SIZE];
+    struct raft_view view;
+    struct state_kv own;
+
+    if (call_failed(call)) {
+        return;
+    }
+    if (call->time.ttl_s == 0 ||
+        !contest_own_key(&call->contestant->contest, call_state(call), &own)) {
+        call_fail(call, -RD_ENO_LEASE, contestant_is_gone);
+        return;
+    }
+    const struct state_kv holder = holder_of(call);
+    struct jw json = put_holder(call, &holder);
+    raft_view_get(node_raft(call->calls->config.node), &view);
+    uuid_text(&cluster, cluster_text);
+    jw_bool(&json, "holds", holder.lease == call->lease);
+    jw_u64(&json, "lease_remaining_ms", call->time.ttl_s * 1000);
+    jw_u64(&json, "term", view.term);
+    jw_u64(&json, "node", call->calls->config.id);
+    jw_str(&json, "cluster_id", cluster_text);
+    jw_object_end(&json);
+    call_reply(call, json.out);
+}
+
+static void renew(struct call *call)
+{
+    if (!call_failed(call)) {
+        call_ask(call, ASK_RENEW, call_deadline(call), reply_standing);
+    }
+}
+
+/* The read comes first. A node that cannot apply entries would never see that its client has won,
+ * so it must not keep that client in the line. */
+void native_hold(struct call *call)
+{
+    if (begin(call)) {
+        call_read(call, renew);
+    }
+}
+
+/* ---- An observer ---- */
+
+static void reply_holder(struct call *call)
+{
+    if (call_failed(call)) {
+        return;
+    }
+    const struct state_kv holder = holder_of(call);
+    if (holder.lease) {
+        lock_report(call_text(call), native_request(call)->key, &holder);
+        native_reply(call);
+    } else {
+        call_fail(call, -RD_ENOT_FOUND, lock_is_free);
+    }
+}
+
+void native_holder(struct call *call)
+{
+    if (begin(call)) {
+        call_read(call, reply_holder);
+    }
+}
+
+/* Several changes of the holder between two steps are sent as one. */
+static void follow(struct call *call)
+{
+    if (call_failed(call) || call_blocks(call, follow) || !contestant_watch(call)) {
+        return;
+    }
+    const struct state_kv holder = holder_of(call);
+    if (native_of(call)->told != lock_mark(&holder)) {
+        struct buf *json = call_text(call);
+
+        native_of(call)->told = lock_mark(&holder);
+        lock_report(json, native_request(call)->key, &holder);
+        call_send(call, &(struct native_news){.topic = NATIVE_NEWS_HOLDER, .holder = json});
+    }
+    native_rest(call, 0, follow);
+}
+
+void native_watch_holder(struct call *call)
+{
+    call->lease = 0;
+    native_of(call)->beat_at = call->calls->now + native_of(call)->options.beat_ms;
+    if (begin(call)) {
+        call_read(call, follow);
+    }
+}

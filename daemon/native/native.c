@@ -1,0 +1,42 @@
+#include "native/handlers.h"
+
+#define STREAM (METHOD_LEVEL_2 | METHOD_STREAM | METHOD_HELD)
+
+const struct method native_methods[NATIVE_OPS] = {
+    [NATIVE_GET] = {native_get, CALL_READ, 0},
+    [NATIVE_LIST] = {native_list, CALL_READ, 0},
+    [NATIVE_PUT] = {native_put, CALL_WRITE, 0},
+    [NATIVE_DELETE] = {native_delete, CALL_WRITE, 0},
+    [NATIVE_WATCH] = {native_watch, CALL_UNCOUNTED, STREAM},
+    [NATIVE_GRANT] = {native_add_lease, CALL_WRITE, 0},
+    [NATIVE_LEASES] = {native_leases, CALL_READ, 0},
+    [NATIVE_RENEW] = {native_renew, CALL_READ, METHOD_URGENT},
+    [NATIVE_REVOKE] = {native_revoke, CALL_WRITE, METHOD_URGENT},
+    [NATIVE_LOCK] = {native_lock, CALL_WRITE, METHOD_LEVEL_2 | METHOD_HELD},
+    [NATIVE_UNLOCK] = {native_unlock, CALL_WRITE, METHOD_URGENT},
+    [NATIVE_ENTER] = {native_enter, CALL_WRITE, 0},
+    [NATIVE_HOLD] = {native_hold, CALL_READ, METHOD_URGENT},
+    [NATIVE_HOLDER] = {native_holder, CALL_READ, 0},
+    [NATIVE_WATCH_HOLDER] = {native_watch_holder, CALL_UNCOUNTED, STREAM},
+};
+
+static void done(struct call *call)
+{
+    admin_request_done(native_request(call));
+    mem_free(native_of(call)->page);
+}
+
+struct call *native_call(struct entrance *entrance, const struct method *method,
+                         struct admin_request *request, const struct native_options *options,
+                         const struct sink *sink, void *client)
+{
+    struct call *call = call_new(entrance, method, sink, client);
+    struct native *own = call_own(call, sizeof *own, done);
+
+    own->request = *request;
+    own->options = *options;
+    request->key = request->value = request->from = request->lock = NULL;
+    call->lease = request->lease;
+    call->timeout_ms = request->timeout_ms;
+    return call;
+}

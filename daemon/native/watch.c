@@ -1,0 +1,117 @@
+/* The stream of the changes of keys. Events are read from the history only while the client has
+ * room, so a slow client costs no memory. If it falls behind the history, its watch is cancelled. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/err.h"
+#include "call/access.h"
+#include "native/handlers.h"
+#include "native/report.h"
+#include "native/request.h"
+
+enum { NEWS_EVENTS = 256, NEWS_BYTES = 64 << 10 }; /* one message ends at either */
+
+static void refuse_compacted(struct call *call)
+{
+    uint64_t oldest = state_history(call_state(call)).oldest;
+    struct buf *json = call_text(call);
+
+    (void)snprintf(call->why, sizeof call->why,
+                   "the watch needs revision %" PRIu64 ", but the history of this node begins at "
+                   "%" PRIu64 ": list the keys again, and watch after the revision of that list",
+                   watch_revision(call->watches->open) + 1, oldest);
+    native_report_compacted(json, oldest);
+    call->entrance->watches_cancelled++;
+    call_end(call,
+             &(struct call_error){.code = -RD_ECOMPACTED, .why = call->why, .json = buf_str(json)});
+}
+
+static void tell_revision(struct call *call)
+{
+    uint64_t revision = watch_revision(call->watches->open);
+
+    if (native_of(call)->told < revision) {
+        native_beat(call, revision);
+    }
+}
+
+/* Sends at most one message. Returns the result of the last read. */
+static enum watch_found send_changes(struct call *call)
+{
+    struct watch *w = call->watches->open;
+    struct watch_event events[NEWS_EVENTS];
+    struct native_news news = {.topic = NATIVE_NEWS_CHANGES, .events = events};
+    enum watch_found found = WATCH_EVENT;
+    uint64_t budget = CALL_STEP_CHANGES, last = 0;
+
+    for (size_t size = 0;
+         size < NEWS_BYTES && news.events_count < NEWS_EVENTS &&
+         (found = watch_read(w, &budget, &events[news.events_count])) == WATCH_EVENT;) {
+        const struct state_kv *kv = &events[news.events_count++].kv;
+
+        size += kv->key_size + kv->value_size;
+        last = kv->mod_revision;
+    }
+    if (last) {
+        watch_skip(w, last); /* else the last event might not show that its revision is complete */
+        news.revision = watch_revision(w);
+        native_of(call)->told = news.revision < last ? news.revision : last;
+        call_send(call, &news);
+    } else if (found == WATCH_IDLE && !native_of(call)->options.beat_ms) {
+        tell_revision(call);
+    }
+    return found;
+}
+
+static void follow(struct call *call)
+{
+    call->calls->has_resumers |= call->entrance->is_draining;
+    if (call_blocks(call, follow)) {
+        return;
+    }
+    enum watch_found found = send_changes(call);
+    uint64_t revision = watch_revision(call->watches->open);
+    if (found == WATCH_CANCELLED) {
+        refuse_compacted(call);
+    } else if (found != WATCH_IDLE && revision < state_revision(call_state(call))) {
+        call_yield(call, follow);
+    } else if (call->entrance->is_draining) {
+        native_beat(call, revision);
+        call_reply(call, NULL);
+    } else {
+        native_rest(call, revision, follow);
+    }
+}
+
+static void begin(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    uint8_t end[STATE_KEY_MAX];
+    const struct watch_wish wish = {.span = native_span(r->key, r->prefix, end),
+                                    .start = r->after_set ? r->after + 1 : 0,
+                                    .token = call_watch_token(call)};
+
+    if (call_failed(call) ||
+        !call_watch(call, watch_open(state_watches(call_state(call)), &wish))) {
+        return;
+    }
+    native_of(call)->told = watch_revision(call->watches->open);
+    call_send(call,
+              &(struct native_news){.topic = NATIVE_NEWS_BEGUN, .revision = native_of(call)->told});
+    call->checkpoint = r->progress ? tell_revision : NULL;
+    call->stop = follow;
+    follow(call);
+}
+
+/* A watch from a given revision needs no leader. Another one begins after all writes that were
+ * acknowledged before it. */
+void native_watch(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    uint8_t end[STATE_KEY_MAX];
+    const struct span keys = native_span(r->key, r->prefix, end);
+
+    if (call_may_use(call, &keys)) {
+        (r->after_set ? call_yield : call_read)(call, begin);
+    }
+}
