@@ -5,7 +5,7 @@
  * The read watermark is set only while libevent does not parse. Otherwise the loop could hang:
  * if a reader leaves a full buffer unread (the line of a chunk that does not end), a bufferevent
  * with a watermark calls it again at once, without end. */
-#include "http/server_internal.h"
+#include "http/internal.h"
 
 #include <string.h>
 

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/check.h"
-#include "http/server_internal.h"
+#include "http/internal.h"
 #include "net/tunnel.h"
 
 #define PLAIN_TEXT "this port speaks HTTPS: ask https://, and trust the authority of [tls] ca\n"

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/shortage.h"
 #include "base/units.h"
-#include "http/server_internal.h"
+#include "http/internal.h"
 #include "net/socket.h"
 
 #define UNIX_PREFIX "unix:"

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "http/server_internal.h"
+#include "http/internal.h"
 
 enum { LITTLE_SEND_BUFFER = 16 << 10 };
 

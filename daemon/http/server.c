@@ -1,7 +1,7 @@
 /* Opens, runs and closes an HTTP server. */
 #include "base/check.h"
 #include "base/mem.h"
-#include "http/server_internal.h"
+#include "http/internal.h"
 #include "net/tunnel.h"
 
 /* All methods, so that raftd itself answers those that it does not allow. */

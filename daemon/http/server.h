@@ -1,5 +1,5 @@
 /* server.h - an HTTP/1.1 server: listeners, connections and their limits, HTTPS, answers and
- * streams. Discovery (http.h) and the [api] port each have one.
+ * streams. The [http] port and the [api] port each have one.
  *
  * Threads:   loop thread only.
  * Limits:    HTTP_HEADERS_MAX, HTTP_LINES_MAX and `body_max` for a request.

@@ -3,9 +3,9 @@
 
 #include "api/api.h"
 #include "config/config.h"
-#include "http/http.h"
 #include "manual/roff.h"
 #include "manual/template.h"
+#include "monitor/monitor.h"
 #include "raftd/metrics.h"
 
 struct options {
@@ -67,7 +67,7 @@ static void path_cb(void *arg, const char *path, const char *help)
     roff_put_text(arg, help);
 }
 
-static int put_each(void (*each)(http_path_cb *cb, void *arg), const char *word, struct buf *out)
+static int put_each(void (*each)(monitor_path_cb *cb, void *arg), const char *word, struct buf *out)
 {
     buf_put_str(out, ".Bl -tag -width Ds\n");
     each(path_cb, out);
@@ -77,7 +77,7 @@ static int put_each(void (*each)(http_path_cb *cb, void *arg), const char *word,
 
 static int put_paths(const char *word, struct buf *out)
 {
-    return put_each(http_each_path, word, out);
+    return put_each(monitor_each_path, word, out);
 }
 
 static int put_methods(const char *word, struct buf *out)

@@ -18,7 +18,7 @@ void server_reply(struct server *s, struct slot *slot, const struct buf *json)
 {
     s->counts.changes.answered += slot->is_change;
     if (slot->web) {
-        http_answer(slot->web, json->data, json->size);
+        monitor_answer(slot->web, json->data, json->size);
     } else {
         admin_answer(slot->call, 0, 0, NULL, json->data, json->size);
     }

@@ -121,7 +121,7 @@ bool server_certs_take(struct server *s, struct tls_context *fresh)
     s->certs = fresh;
     s->certs_warn_at = 0;
     net_set_tls(s->net, fresh);
-    http_set_tls(s->http, fresh);
+    monitor_set_tls(s->monitor, fresh);
     return true;
 }
 

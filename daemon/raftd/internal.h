@@ -12,7 +12,7 @@
 #include "api/api.h"
 #include "base/prng.h"
 #include "call/calls.h"
-#include "http/http.h"
+#include "monitor/monitor.h"
 #include "net/net.h"
 #include "node/node.h"
 #include "raftd/holders.h"
@@ -93,7 +93,7 @@ struct slot {                 /* an open request that is not a call of the engin
     bool is_view;               /* is answered even if the node reports an error */
     bool is_watching;           /* watch: the first line was sent */
     struct admin_call *call;    /* the client's request on the admin socket, */
-    struct http_call *web;      /* or over HTTP */
+    struct monitor_call *web;   /* or over HTTP */
     struct report_asked change; /* changes of the membership or the leader */
     struct backup *backup;      /* backup; owned */
 };
@@ -148,7 +148,7 @@ struct server {
     struct calls calls;
     struct entrance *socket; /* of the admin socket */
     struct admin *admin;
-    struct http *http;
+    struct monitor *monitor;
     struct api *api;
     struct metrics_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
@@ -296,10 +296,10 @@ void server_watchers_run(struct server *s);
 
 /* status.c: the node has changed, so all of `shown` is rendered again. */
 void server_status_forget(struct server *s);
-void server_web_status(void *server, struct http_call *call);
-void server_web_members(void *server, struct http_call *call);
+void server_web_status(void *server, struct monitor_call *call);
+void server_web_members(void *server, struct monitor_call *call);
 
-/* overview.c: as struct http_ops describes them */
+/* overview.c: as struct monitor_ops describes them */
 void server_overview_put(void *server, struct buf *out);
 void server_overview_put_history(void *server, struct buf *out);
 uint64_t server_overview_mark(void *server);

@@ -9,5 +9,5 @@ raftd_exe = executable('raftd',
   'log_disk.c', 'main.c', 'membership.c', 'notes.c', 'open.c', 'reload.c', 'slots.c',
   'history.c', 'overview.c', 'start_progress.c', 'status.c', 'turn.c', 'view.c', 'web.c',
   include_directories: inc,
-  dependencies: [raftd_parts, admin, api, config, http, net, node, store, wire, libevent],
+  dependencies: [raftd_parts, admin, api, config, monitor, net, node, store, wire, libevent],
   c_args: warnings, install: true, install_dir: get_option('sbindir'))

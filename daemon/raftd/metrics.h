@@ -6,7 +6,7 @@
 #define RAFTD_RAFTD_METRICS_H
 
 #include "api/api.h"
-#include "http/http.h"
+#include "monitor/monitor.h"
 #include "raftd/report.h"
 
 struct metrics_counts {        /* since the process started */

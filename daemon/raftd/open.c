@@ -516,7 +516,7 @@ void server_close(struct server *s)
         admin_flush(s->admin);
         admin_close(s->admin);
     }
-    http_close(s->http);
+    monitor_close(s->monitor);
     api_close(s->api);
     if (s->net) {
         net_close(s->net);

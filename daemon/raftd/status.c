@@ -69,7 +69,7 @@ const struct admin_command server_status_commands[] = {
 /* ---- HTTP ---- */
 
 /* The node's turn is over, so it is asked in the next one. */
-static void ask_from_web(struct server *s, struct http_call *call, server_answer_fn *answer)
+static void ask_from_web(struct server *s, struct monitor_call *call, server_answer_fn *answer)
 {
     uint64_t token = server_slot_open(s, answer, NULL);
     struct slot *slot = server_slot_find(s, token);
@@ -84,12 +84,12 @@ static void ask_from_web(struct server *s, struct http_call *call, server_answer
     server_inbox_push(s, INBOX_WEB)->token = token;
 }
 
-void server_web_status(void *server, struct http_call *call)
+void server_web_status(void *server, struct monitor_call *call)
 {
     ask_from_web(server, call, answer_status);
 }
 
-void server_web_members(void *server, struct http_call *call)
+void server_web_members(void *server, struct monitor_call *call)
 {
     ask_from_web(server, call, answer_members);
 }

@@ -128,7 +128,7 @@ static int take_output(struct server *s, const struct node_out *out)
     }
     server_watchers_run(s); /* before queries, which send new watchers their first line */
     server_queries_run(s);
-    http_turn(s->http, s->now);
+    monitor_turn(s->monitor, s->now);
     return 0;
 }
 
@@ -182,7 +182,7 @@ static mono_ms claim_ends(const struct server *s)
 {
     struct node_public p;
 
-    if (s->watches == 0 && !http_has_watchers(s->http)) {
+    if (s->watches == 0 && !monitor_has_watchers(s->monitor)) {
         return UINT64_MAX;
     }
     node_public_get(s->node, s->now, &p);
@@ -197,7 +197,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, server_stall_due(s));
     at = mono_earlier(at, systemd_watchdog(s->systemd, s->now));
     at = mono_earlier(at, claim_ends(s));
-    at = mono_earlier(at, http_due(s->http));
+    at = mono_earlier(at, monitor_due(s->monitor));
     at = mono_earlier(at, api_due(s->api));
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, server_checkpoint_due(s));

@@ -162,14 +162,15 @@ static void look(const struct server *s, struct node_public *p, struct report_we
     web->etag = etag_of(s, p, web);
 }
 
-static void state(void *server, struct http_state *out)
+static void state(void *server, struct monitor_state *out)
 {
     const struct server *s = server;
     struct node_public p;
     struct report_web web;
 
     look(s, &p, &web);
-    *out = (struct http_state){.etag = web.etag,
+    *out =
+        (struct monitor_state){.etag = web.etag,
                                .is_known = p.leader != 0,
                                .is_leader = p.is_leader,
                                .is_follower = p.state == NODE_FOLLOWER || p.state == NODE_LEARNER,
@@ -245,7 +246,7 @@ static void put_metrics(void *server, struct buf *out)
         .started_s = started_s(s),
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };
-    http_stats_get(s->http, &view.http);
+    monitor_stats_get(s->monitor, &view.http);
     api_stats_get(s->api, &view.api);
     metrics_put(out, &view);
 }
@@ -255,25 +256,25 @@ static void put_metrics(void *server, struct buf *out)
 int server_web_open(struct server *s)
 {
     const struct config *c = s->config;
-    const struct http_ops ops = {.server = s,
-                                 .state = state,
-                                 .put_leader = put_leader,
-                                 .put_ready = put_ready,
-                                 .put_health = put_health,
-                                 .put_metrics = put_metrics,
-                                 .put_overview = server_overview_put,
-                                 .put_history = server_overview_put_history,
-                                 .overview_mark = server_overview_mark,
-                                 .status = server_web_status,
-                                 .members = server_web_members};
-    struct http_config config = {.listen_count = c->http_listen.count,
-                                 .watchers_max = (uint32_t)c->http_max_watchers,
-                                 .tls = c->http_https ? s->certs : NULL,
-                                 /* a third of a lease */
-                                 .beat_ms = (uint32_t)(c->election_timeout_ms * 8 / 10 / 3)};
+    const struct monitor_ops ops = {.server = s,
+                                    .state = state,
+                                    .put_leader = put_leader,
+                                    .put_ready = put_ready,
+                                    .put_health = put_health,
+                                    .put_metrics = put_metrics,
+                                    .put_overview = server_overview_put,
+                                    .put_history = server_overview_put_history,
+                                    .overview_mark = server_overview_mark,
+                                    .status = server_web_status,
+                                    .members = server_web_members};
+    struct monitor_config config = {.listen_count = c->http_listen.count,
+                                    .watchers_max = (uint32_t)c->http_max_watchers,
+                                    .tls = c->http_https ? s->certs : NULL,
+                                    /* a third of a lease */
+                                    .beat_ms = (uint32_t)(c->election_timeout_ms * 8 / 10 / 3)};
 
     for (uint32_t i = 0; i < c->http_listen.count; i++) {
         config.listen[i] = c->http_listen.items[i];
     }
-    return http_open(s->base, &config, &ops, &s->http);
+    return monitor_open(s->base, &config, &ops, &s->monitor);
 }

@@ -14,7 +14,7 @@ fuzz_targets = {
   'config': [config],
   'conn': [net, raft],
   'frame': [wire],
-  'http': [http, libbsd],
+  'monitor': [monitor, libbsd],
   'node': [node, wire],
   'raft_step': [wire, raft],
   'state': [state],

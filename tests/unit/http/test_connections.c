@@ -38,11 +38,11 @@ static void test_idle_connections_are_kept_longer(void **state)
 
     client_send(&c, GET);
     expect_status(&c, 200);
-    fixture_pass(f, HTTP_IDLE_MS - HTTP_SWEEP_MS);
+    fixture_pass(f, MONITOR_IDLE_MS - HTTP_SWEEP_MS);
     client_expect_silence(&c);
     client_send(&c, GET);
     expect_status(&c, 200);
-    fixture_pass(f, HTTP_IDLE_MS + 2 * HTTP_SWEEP_MS);
+    fixture_pass(f, MONITOR_IDLE_MS + 2 * HTTP_SWEEP_MS);
     client_expect_end(&c);
     client_close(&c);
 }
@@ -69,7 +69,7 @@ static void test_no_deadline_while_the_daemon_is_asked(void **state)
     struct client c = client_open(f);
 
     client_send(&c, "GET /v1/status HTTP/1.1\r\n\r\n");
-    fixture_pass(f, 2 * (mono_ms)HTTP_IDLE_MS);
+    fixture_pass(f, 2 * (mono_ms)MONITOR_IDLE_MS);
     client_expect_silence(&c);
     fixture_answer(f, 0, "{}");
     expect_status(&c, 200);
@@ -79,7 +79,7 @@ static void test_no_deadline_while_the_daemon_is_asked(void **state)
 /* Above the limit the slowest connection is closed, not the newest. */
 static void test_limit_of_connections(void **state)
 {
-    enum { MOST = WATCHERS_MAX + HTTP_CONNECTIONS_SPARE, MORE = 100 };
+    enum { MOST = WATCHERS_MAX + MONITOR_CONNECTIONS_SPARE, MORE = 100 };
     static struct client crowd[MOST + MORE];
     struct fixture *f = *state;
     uint32_t ended = 0;
@@ -182,7 +182,7 @@ static void test_read_ahead_is_bounded(void **state)
             client_write(&c, flood, sizeof flood);
             fixture_pass(f, BEAT_MS);
         }
-        struct http_conn *conn = RB_ROOT(&f->http->server->conns);
+        struct http_conn *conn = RB_ROOT(&f->monitor->server->conns);
         assert_non_null(conn);
         assert_true(evbuffer_get_length(bufferevent_get_input(conn->bev)) <=
                     (size_t)2 * HTTP_HEADERS_MAX);

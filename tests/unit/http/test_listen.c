@@ -37,14 +37,14 @@ static void test_an_address_in_use(void **state)
 {
     struct fixture *f = *state;
     char other[160];
-    struct http *h = NULL;
+    struct monitor *h = NULL;
 
     (void)snprintf(other, sizeof other, "unix:%s/other.sock", f->directory);
-    struct http_config config = f->config;
+    struct monitor_config config = f->config;
     config.listen_count = 2;
     config.listen[1] = config.listen[0];
     config.listen[0] = other;
-    assert_int_equal(http_open(f->base, &config, &f->ops, &h), -RD_ECONFIG);
+    assert_int_equal(monitor_open(f->base, &config, &f->ops, &h), -RD_ECONFIG);
     assert_null(h);
     assert_int_not_equal(access(other + strlen("unix:"), F_OK), 0);
 }

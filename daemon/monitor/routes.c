@@ -1,7 +1,7 @@
 /* The table of paths. */
 #include "base/units.h"
-#include "http/internal.h"
-#include "http/page.h"
+#include "monitor/internal.h"
+#include "monitor/page.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,21 +13,22 @@
 #define TYPE_HTML "text/html; charset=utf-8"
 #define TYPE_METRICS "text/plain; version=0.0.4; charset=utf-8"
 
-struct http_route {
+struct monitor_route {
     const char *path;
-    void (*run)(struct http_call *call, const struct http_state *state);
+    void (*run)(struct monitor_call *call, const struct monitor_state *state);
     const char *help; /* sentences for the manual */
 };
 
 /* ---- Answers ---- */
 
-static void answer_text(struct http_call *call, int code, const char *text)
+static void answer_text(struct monitor_call *call, int code, const char *text)
 {
-    struct buf *body = &call->http->body;
+    struct buf *body = &call->monitor->body;
 
     body->size = 0;
     buf_put_str(body, text);
-    reply_send(call, &(struct http_reply){.code = code, .type = TYPE_TEXT, .body = body});
+    monitor_reply_send(call,
+                       &(struct monitor_reply){.code = code, .type = TYPE_TEXT, .body = body});
 }
 
 static void put_path(void *out, const char *path, const char *help)
@@ -35,21 +36,21 @@ static void put_path(void *out, const char *path, const char *help)
     buf_printf(out, "%s: %s\n", path, help);
 }
 
-static void answer_page(struct http_call *call)
+static void answer_page(struct monitor_call *call)
 {
-    struct buf *body = &call->http->body;
+    struct buf *body = &call->monitor->body;
 
     body->size = 0;
-    buf_put_str(body, (const char *)http_page);
-    http_put_header(call->request, "Content-Security-Policy", http_page_policy);
+    buf_put_str(body, (const char *)monitor_page);
+    http_put_header(call->request, "Content-Security-Policy", monitor_page_policy);
     http_put_header(call->request, "X-Content-Type-Options", "nosniff");
-    reply_send(call, &(struct http_reply){.code = 200, .type = TYPE_HTML, .body = body});
+    monitor_reply_send(call, &(struct monitor_reply){.code = 200, .type = TYPE_HTML, .body = body});
 }
 
 /* The text is for curl, and for health checks without a path. */
-static void run_index(struct http_call *call, const struct http_state *state)
+static void run_index(struct monitor_call *call, const struct monitor_state *state)
 {
-    struct buf *body = &call->http->body;
+    struct buf *body = &call->monitor->body;
 
     (void)state;
     http_put_header(call->request, "Vary", "Accept");
@@ -59,43 +60,44 @@ static void run_index(struct http_call *call, const struct http_state *state)
     }
     body->size = 0;
     buf_put_str(body, "raftd is running. Its paths:\n\n");
-    http_each_path(put_path, body);
-    reply_send(call, &(struct http_reply){.code = 200, .type = TYPE_TEXT, .body = body});
+    monitor_each_path(put_path, body);
+    monitor_reply_send(call, &(struct monitor_reply){.code = 200, .type = TYPE_TEXT, .body = body});
 }
 
-static void run_livez(struct http_call *call, const struct http_state *state)
+static void run_livez(struct monitor_call *call, const struct monitor_state *state)
 {
     (void)state;
     answer_text(call, 200, "ok\n");
 }
 
-static void run_readyz(struct http_call *call, const struct http_state *state)
+static void run_readyz(struct monitor_call *call, const struct monitor_state *state)
 {
-    struct http *h = call->http;
+    struct monitor *m = call->monitor;
     bool verbose = http_query_has(call->request, "verbose");
 
-    h->body.size = 0;
-    h->ops.put_ready(h->ops.server, verbose, &h->body);
-    reply_send(call, &(struct http_reply){
-                         .code = state->is_ready ? 200 : 503, .type = TYPE_TEXT, .body = &h->body});
+    m->body.size = 0;
+    m->ops.put_ready(m->ops.server, verbose, &m->body);
+    monitor_reply_send(call, &(struct monitor_reply){.code = state->is_ready ? 200 : 503,
+                                                     .type = TYPE_TEXT,
+                                                     .body = &m->body});
 }
 
-static void answer_health(struct http_call *call, bool yes, bool claim)
+static void answer_health(struct monitor_call *call, bool yes, bool claim)
 {
-    struct http *h = call->http;
+    struct monitor *m = call->monitor;
 
-    h->body.size = 0;
-    h->ops.put_health(h->ops.server, claim, &h->body);
-    reply_send(call,
-               &(struct http_reply){.code = yes ? 200 : 503, .type = TYPE_TEXT, .body = &h->body});
+    m->body.size = 0;
+    m->ops.put_health(m->ops.server, claim, &m->body);
+    monitor_reply_send(call, &(struct monitor_reply){
+                                 .code = yes ? 200 : 503, .type = TYPE_TEXT, .body = &m->body});
 }
 
-static void run_health_leader(struct http_call *call, const struct http_state *state)
+static void run_health_leader(struct monitor_call *call, const struct monitor_state *state)
 {
     answer_health(call, state->is_leader, state->is_leader);
 }
 
-static void run_health_follower(struct http_call *call, const struct http_state *state)
+static void run_health_follower(struct monitor_call *call, const struct monitor_state *state)
 {
     answer_health(call, state->is_follower && state->is_ready, false);
 }
@@ -148,10 +150,10 @@ static const char *parse_wait(const char *text, uint64_t *ms)
     if (units_parse_duration(text, ms)) {
         return "wait: a time with a unit, as in wait=30s or wait=500ms";
     }
-    return *ms > HTTP_WAIT_MAX_MS ? "wait: at most 10m; then ask again" : NULL;
+    return *ms > MONITOR_WAIT_MAX_MS ? "wait: at most 10m; then ask again" : NULL;
 }
 
-static const char *parse_wish(const struct http_call *call, uint64_t etag, struct wish *out)
+static const char *parse_wish(const struct monitor_call *call, uint64_t etag, struct wish *out)
 {
     const char *tags = http_header(call->request, "If-None-Match");
     const char *rest = http_query(call->request);
@@ -174,99 +176,102 @@ static const char *parse_wish(const struct http_call *call, uint64_t etag, struc
     return wrong;
 }
 
-static void run_leader(struct http_call *call, const struct http_state *state)
+static void run_leader(struct monitor_call *call, const struct monitor_state *state)
 {
     struct wish wish = {.is_known = false};
     const char *wrong = parse_wish(call, state->etag, &wish);
 
     if (wrong) {
-        reply_error(call, 400, "invalid", wrong);
+        monitor_reply_error(call, 400, "invalid", wrong);
     } else if (!wish.is_known) {
-        reply_leader(call, state);
+        monitor_reply_leader(call, state);
     } else if (wish.wait_ms == 0) {
-        reply_send(call, &(struct http_reply){.code = 304, .etag = state->etag});
+        monitor_reply_send(call, &(struct monitor_reply){.code = 304, .etag = state->etag});
     } else {
-        watchers_wait(call, state->etag, wish.wait_ms);
+        monitor_watchers_wait(call, state->etag, wish.wait_ms);
     }
 }
 
-static void run_watch(struct http_call *call, const struct http_state *state)
+static void run_watch(struct monitor_call *call, const struct monitor_state *state)
 {
     bool is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
 
     if (http_query_has(call->request, "overview")) {
-        watchers_view(call, is_ndjson);
+        monitor_watchers_view(call, is_ndjson);
     } else {
-        watchers_stream(call, is_ndjson, state);
+        monitor_watchers_stream(call, is_ndjson, state);
     }
 }
 
-static void answer_json(struct http_call *call, void (*put)(void *server, struct buf *out))
+static void answer_json(struct monitor_call *call, void (*put)(void *server, struct buf *out))
 {
-    struct http *h = call->http;
+    struct monitor *m = call->monitor;
 
-    h->body.size = 0;
-    put(h->ops.server, &h->body);
-    buf_put_u8(&h->body, '\n');
-    reply_send(call, &(struct http_reply){.code = 200, .type = HTTP_TYPE_JSON, .body = &h->body});
+    m->body.size = 0;
+    put(m->ops.server, &m->body);
+    buf_put_u8(&m->body, '\n');
+    monitor_reply_send(
+        call, &(struct monitor_reply){.code = 200, .type = HTTP_TYPE_JSON, .body = &m->body});
 }
 
-static void run_overview(struct http_call *call, const struct http_state *state)
+static void run_overview(struct monitor_call *call, const struct monitor_state *state)
 {
     (void)state;
-    answer_json(call, call->http->ops.put_overview);
+    answer_json(call, call->monitor->ops.put_overview);
 }
 
-static void run_history(struct http_call *call, const struct http_state *state)
+static void run_history(struct monitor_call *call, const struct monitor_state *state)
 {
     (void)state;
-    answer_json(call, call->http->ops.put_history);
+    answer_json(call, call->monitor->ops.put_history);
 }
 
-static void ask(struct http_call *call, void (*op)(void *server, struct http_call *call))
+static void ask(struct monitor_call *call, void (*op)(void *server, struct monitor_call *call))
 {
-    struct http *h = call->http;
+    struct monitor *m = call->monitor;
 
-    TAILQ_INSERT_TAIL(&h->asked, call, link);
-    op(h->ops.server, call);
+    TAILQ_INSERT_TAIL(&m->asked, call, link);
+    op(m->ops.server, call);
 }
 
-static void run_status(struct http_call *call, const struct http_state *state)
-{
-    (void)state;
-    ask(call, call->http->ops.status);
-}
-
-static void run_members(struct http_call *call, const struct http_state *state)
+static void run_status(struct monitor_call *call, const struct monitor_state *state)
 {
     (void)state;
-    ask(call, call->http->ops.members);
+    ask(call, call->monitor->ops.status);
 }
 
-void http_answer(struct http_call *call, const void *json, size_t json_size)
+static void run_members(struct monitor_call *call, const struct monitor_state *state)
 {
-    struct http *h = call->http;
-
-    TAILQ_REMOVE(&h->asked, call, link);
-    h->body.size = 0;
-    buf_put(&h->body, json, json_size);
-    buf_put_u8(&h->body, '\n');
-    reply_send(call, &(struct http_reply){.code = 200, .type = HTTP_TYPE_JSON, .body = &h->body});
+    (void)state;
+    ask(call, call->monitor->ops.members);
 }
 
-static void run_metrics(struct http_call *call, const struct http_state *state)
+void monitor_answer(struct monitor_call *call, const void *json, size_t json_size)
 {
-    struct http *h = call->http;
+    struct monitor *m = call->monitor;
+
+    TAILQ_REMOVE(&m->asked, call, link);
+    m->body.size = 0;
+    buf_put(&m->body, json, json_size);
+    buf_put_u8(&m->body, '\n');
+    monitor_reply_send(
+        call, &(struct monitor_reply){.code = 200, .type = HTTP_TYPE_JSON, .body = &m->body});
+}
+
+static void run_metrics(struct monitor_call *call, const struct monitor_state *state)
+{
+    struct monitor *m = call->monitor;
 
     (void)state;
-    h->body.size = 0;
-    h->ops.put_metrics(h->ops.server, &h->body);
-    reply_send(call, &(struct http_reply){.code = 200, .type = TYPE_METRICS, .body = &h->body});
+    m->body.size = 0;
+    m->ops.put_metrics(m->ops.server, &m->body);
+    monitor_reply_send(
+        call, &(struct monitor_reply){.code = 200, .type = TYPE_METRICS, .body = &m->body});
 }
 
 /* The table of paths. The manual has the same order. */
 /* clang-format off */
-static const struct http_route routes[] = {
+static const struct monitor_route routes[] = {
     {"/", run_index,
      "200 and this list, when the event loop answers. A browser (`Accept: text/html`) gets a "
      "page that shows the cluster."},
@@ -309,7 +314,7 @@ static const struct http_route routes[] = {
 
 enum { ROUTES_COUNT = sizeof routes / sizeof routes[0] };
 
-void http_each_path(http_path_cb *cb, void *arg)
+void monitor_each_path(monitor_path_cb *cb, void *arg)
 {
     for (size_t i = 0; i < ROUTES_COUNT; i++) {
         cb(arg, routes[i].path, routes[i].help);
@@ -318,7 +323,7 @@ void http_each_path(http_path_cb *cb, void *arg)
 
 /* ---- Requests ---- */
 
-static const struct http_route *find(const char *path)
+static const struct monitor_route *find(const char *path)
 {
     if (strcmp(path, "*") == 0) { /* `OPTIONS *` asks about the server as a whole */
         path = "/";
@@ -331,7 +336,7 @@ static const struct http_route *find(const char *path)
     return NULL;
 }
 
-static void refuse_path(struct http_call *call)
+static void refuse_path(struct monitor_call *call)
 {
     char text[512] = "there is no such path (keys and locks are on the [api] port); there are";
     size_t used = strlen(text);
@@ -340,21 +345,21 @@ static void refuse_path(struct http_call *call)
         used += (size_t)snprintf(text + used, sizeof text - used, "%s %s", i ? "," : "",
                                  routes[i].path);
     }
-    reply_error(call, 404, "not_found", text);
+    monitor_reply_error(call, 404, "not_found", text);
 }
 
-void routes_run(struct http_call *call, const struct http_state *state)
+void monitor_routes_run(struct monitor_call *call, const struct monitor_state *state)
 {
     if (http_is_gone(call->request)) {
-        reply_cut(call);
+        monitor_reply_cut(call);
         return;
     }
-    const struct http_route *route = find(http_path(call->request));
+    const struct monitor_route *route = find(http_path(call->request));
     enum http_method method = http_method(call->request);
     if (!route) {
         refuse_path(call);
     } else if (method >= HTTP_POST || method == HTTP_OTHER) {
-        reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
+        monitor_reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
     } else {
         route->run(call, state);
     }

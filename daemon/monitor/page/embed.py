@@ -1,4 +1,4 @@
-"""embed.py HTML CSS JS OUTPUT - makes one page of three files, and writes it as C with its policy (http/page.h)."""
+"""embed.py HTML CSS JS OUTPUT - makes one page of three files, and writes it as C with its policy (monitor/page.h)."""
 import base64
 import hashlib
 import pathlib
@@ -16,8 +16,8 @@ def main(paths: list[pathlib.Path]) -> None:
               "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
               "require-trusted-types-for 'script'")
     rows = ",\n".join(",".join(map(str, page[at:at + 32])) for at in range(0, len(page), 32))
-    paths[3].write_text(f'#include "http/page.h"\nconst char http_page_policy[] = "{policy}";\n'
-                        f"const unsigned char http_page[] = {{\n{rows}}};\n", encoding="ascii")
+    paths[3].write_text(f'#include "monitor/page.h"\nconst char monitor_page_policy[] = "{policy}";\n'
+                        f"const unsigned char monitor_page[] = {{\n{rows}}};\n", encoding="ascii")
 
 
 if __name__ == "__main__":

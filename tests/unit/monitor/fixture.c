@@ -20,7 +20,7 @@ enum { TURNS_MAX = 20000, QUIET_TURNS = 5, QUIET_TURNS_TLS = 15 };
 
 /* ---- The daemon ---- */
 
-static void op_state(void *server, struct http_state *out)
+static void op_state(void *server, struct monitor_state *out)
 {
     *out = ((struct fixture *)server)->state;
 }
@@ -78,7 +78,7 @@ static uint64_t op_mark(void *server)
     return f->state.etag;
 }
 
-static void op_ask(void *server, struct http_call *call)
+static void op_ask(void *server, struct monitor_call *call)
 {
     struct fixture *f = server;
 
@@ -88,11 +88,11 @@ static void op_ask(void *server, struct http_call *call)
 
 void fixture_answer(struct fixture *f, uint32_t position, const char *json)
 {
-    struct http_call *call = f->asked[position];
+    struct monitor_call *call = f->asked[position];
 
     assert_non_null(call);
     f->asked[position] = NULL;
-    http_answer(call, json, strlen(json));
+    monitor_answer(call, json, strlen(json));
 }
 
 /* ---- Setup and teardown ---- */
@@ -114,13 +114,13 @@ void fixture_open(struct fixture *f)
 {
     f->base = event_base_new();
     assert_non_null(f->base);
-    assert_int_equal(http_open(f->base, &f->config, &f->ops, &f->http), 0);
+    assert_int_equal(monitor_open(f->base, &f->config, &f->ops, &f->monitor), 0);
 }
 
 void fixture_close(struct fixture *f)
 {
-    http_close(f->http);
-    f->http = NULL;
+    monitor_close(f->monitor);
+    f->monitor = NULL;
     event_base_free(f->base);
 }
 
@@ -152,23 +152,23 @@ int fixture_setup(void **state)
     (void)snprintf(f->path, sizeof f->path, "%s/http.sock", f->directory);
     (void)snprintf(address, sizeof address, "unix:%s", f->path);
     f->now = 1000000;
-    f->state = (struct http_state){.etag = 0xabcd, .is_known = true, .is_follower = true};
-    f->config = (struct http_config){
+    f->state = (struct monitor_state){.etag = 0xabcd, .is_known = true, .is_follower = true};
+    f->config = (struct monitor_config){
         .listen_count = 1, .listen = {address}, .watchers_max = WATCHERS_MAX, .beat_ms = BEAT_MS};
     if (getenv("RAFTD_TEST_TLS")) {
         open_tls(f, address, sizeof address);
     }
-    f->ops = (struct http_ops){.server = f,
-                               .state = op_state,
-                               .put_leader = op_put_leader,
-                               .put_ready = op_put_ready,
-                               .put_health = op_put_health,
-                               .put_metrics = op_put_metrics,
-                               .put_overview = op_put_overview,
-                               .put_history = op_put_overview,
-                               .overview_mark = op_mark,
-                               .status = op_ask,
-                               .members = op_ask};
+    f->ops = (struct monitor_ops){.server = f,
+                                  .state = op_state,
+                                  .put_leader = op_put_leader,
+                                  .put_ready = op_put_ready,
+                                  .put_health = op_put_health,
+                                  .put_metrics = op_put_metrics,
+                                  .put_overview = op_put_overview,
+                                  .put_history = op_put_overview,
+                                  .overview_mark = op_mark,
+                                  .status = op_ask,
+                                  .members = op_ask};
     fixture_open(f);
     *state = f;
     return 0;
@@ -178,7 +178,7 @@ int fixture_teardown(void **state)
 {
     struct fixture *f = *state;
 
-    if (f->http) {
+    if (f->monitor) {
         for (uint32_t i = 0; i < f->asked_count; i++) {
             assert_null(f->asked[i]); /* an unanswered call would be a leak */
         }
@@ -186,7 +186,7 @@ int fixture_teardown(void **state)
         fixture_pass(f, 2 * HTTP_SWEEP_MS);
         assert_int_equal(fixture_stats(f).connections, 0);
         assert_int_equal(fixture_stats(f).watchers, 0);
-        assert_true(http_due(f->http) == UINT64_MAX);
+        assert_true(monitor_due(f->monitor) == UINT64_MAX);
         fixture_close(f);
     }
     assert_int_equal(rmdir(f->directory), 0);
@@ -199,17 +199,17 @@ int fixture_teardown(void **state)
 void fixture_turn(struct fixture *f)
 {
     assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
-    http_turn(f->http, f->now);
+    monitor_turn(f->monitor, f->now);
     /* Only work for the next turn may be due at once, or the loop would spin. */
-    assert_true(http_due(f->http) > f->now || !TAILQ_EMPTY(&f->http->fresh) ||
-                (f->http->server->tunnels && tunnels_has_work(f->http->server->tunnels)));
+    assert_true(monitor_due(f->monitor) > f->now || !TAILQ_EMPTY(&f->monitor->fresh) ||
+                (f->monitor->server->tunnels && tunnels_has_work(f->monitor->server->tunnels)));
 }
 
 void fixture_settle(struct fixture *f)
 {
     int turns = f->client_tls ? QUIET_TURNS_TLS : QUIET_TURNS;
 
-    for (int i = 0; i < turns || !TAILQ_EMPTY(&f->http->fresh); i++) {
+    for (int i = 0; i < turns || !TAILQ_EMPTY(&f->monitor->fresh); i++) {
         fixture_turn(f);
     }
 }
@@ -229,7 +229,7 @@ struct http_stats fixture_stats(struct fixture *f)
 {
     struct http_stats stats;
 
-    http_stats_get(f->http, &stats);
+    monitor_stats_get(f->monitor, &stats);
     return stats;
 }
 
@@ -258,7 +258,7 @@ struct client client_open_raw(struct fixture *f)
     } else {
         struct sockaddr_in at;
         socklen_t size = sizeof at;
-        assert_int_equal(getsockname(evconnlistener_get_fd(f->http->server->listeners[0]),
+        assert_int_equal(getsockname(evconnlistener_get_fd(f->monitor->server->listeners[0]),
                                      (struct sockaddr *)(void *)&at, &size),
                          0);
         c.fd = raw_connect(ntohs(at.sin_port));

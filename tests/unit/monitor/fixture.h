@@ -1,8 +1,8 @@
-/* fixture.h - the room `http` on a Unix socket in a temporary directory, a daemon whose answers
+/* fixture.h - the room `monitor` on a Unix socket in a temporary directory, a daemon whose answers
  * the test sets, and clients that send raw bytes. Time passes only when the test says so. With
  * RAFTD_TEST_TLS the room listens on loopback, and everything goes through HTTPS. */
-#ifndef TESTS_HTTP_FIXTURE_H
-#define TESTS_HTTP_FIXTURE_H
+#ifndef TESTS_MONITOR_FIXTURE_H
+#define TESTS_MONITOR_FIXTURE_H
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@
 
 #include "base/mem.h"
 #include "http/internal.h"
-#include "http/server_internal.h"
+#include "monitor/internal.h"
 #include "net/tls.h"
 
 enum { WATCHERS_MAX = 4, BEAT_MS = 100, ASKED_MAX = 512 };
@@ -23,17 +23,17 @@ enum { WATCHERS_MAX = 4, BEAT_MS = 100, ASKED_MAX = 512 };
 
 struct fixture {
     struct event_base *base;
-    struct http *http;
+    struct monitor *monitor;
     mono_ms now;
     char directory[64];
     char path[96];
-    struct http_config config;
-    struct http_ops ops;
-    struct http_state state;            /* what the daemon answers */
-    size_t leader_size;                 /* spaces before LEADER_JSON and overviews */
-    uint32_t overviews;                 /* number of those that were rendered */
-    uint32_t claims;                    /* number of claims that were sent */
-    struct http_call *asked[ASKED_MAX]; /* calls for status and members without an answer yet */
+    struct monitor_config config;
+    struct monitor_ops ops;
+    struct monitor_state state;            /* what the daemon answers */
+    size_t leader_size;                    /* spaces before LEADER_JSON and overviews */
+    uint32_t overviews;                    /* number of those that were rendered */
+    uint32_t claims;                       /* number of claims that were sent */
+    struct monitor_call *asked[ASKED_MAX]; /* calls for status and members without an answer yet */
     uint32_t asked_count;
     bool verbose;                  /* in the last /readyz */
     bool claim_shown;              /* in the last put_health() */

@@ -30,7 +30,7 @@ static void test_poll_is_answered_at_the_change(void **state)
     struct client c = watcher(f, POLL);
     struct answer a;
 
-    assert_true(http_has_watchers(f->http));
+    assert_true(monitor_has_watchers(f->monitor));
     fixture_pass(f, 4000);
     client_expect_silence(&c);
     change(f);
@@ -38,7 +38,7 @@ static void test_poll_is_answered_at_the_change(void **state)
     assert_int_equal(a.status, 200);
     assert_string_equal(answer_header(&a, "ETag"), "\"000000000000abce\"");
     assert_string_equal(a.body, LEADER_JSON "\n");
-    assert_false(http_has_watchers(f->http));
+    assert_false(monitor_has_watchers(f->monitor));
     client_send(&c, "GET /livez HTTP/1.1\r\n\r\n"); /* the connection stays open */
     client_answer(&c, false, &a);
     assert_int_equal(a.status, 200);
@@ -71,7 +71,7 @@ static void test_the_longest_poll(void **state)
     struct client c = watcher(f, "GET /v1/leader?after=000000000000abcd&wait=10m HTTP/1.1\r\n\r\n");
     struct answer a;
 
-    fixture_pass(f, HTTP_WAIT_MAX_MS - HTTP_SWEEP_MS);
+    fixture_pass(f, MONITOR_WAIT_MAX_MS - HTTP_SWEEP_MS);
     client_expect_silence(&c);
     fixture_pass(f, HTTP_SWEEP_MS);
     client_answer(&c, false, &a);
@@ -170,7 +170,7 @@ static void test_claims_are_counted(void **state)
     struct fixture *f = *state;
 
     for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
-        f->state = (struct http_state){.etag = 0xabcd, .is_known = true};
+        f->state = (struct monitor_state){.etag = 0xabcd, .is_known = true};
         struct client c = watcher(f, requests[i]);
         f->claims = 0;
         f->state.is_leader = true;
@@ -227,7 +227,7 @@ static bool stays_unread(struct fixture *f, struct evbuffer *output)
 /* Sends states until the client has left one unread. */
 static void fill(struct fixture *f)
 {
-    struct evbuffer *output = bufferevent_get_output(RB_ROOT(&f->http->server->conns)->bev);
+    struct evbuffer *output = bufferevent_get_output(RB_ROOT(&f->monitor->server->conns)->bev);
 
     f->leader_size = 16 << 10;
     while (!stays_unread(f, output)) {
@@ -242,7 +242,7 @@ static void test_stalled_reader(void **state)
     struct fixture *f = *state;
     struct client c = watcher(f, WATCH);
 
-    f->http->beat_at = UINT64_MAX - 1; /* a heartbeat would count as unread, too */
+    f->monitor->beat_at = UINT64_MAX - 1; /* a heartbeat would count as unread, too */
     fixture_pass(f, 2 * HTTP_STALL_MS);
     assert_int_equal(fixture_stats(f).watchers, 1); /* there was nothing to read */
     fill(f);
@@ -280,17 +280,17 @@ static void test_viewers_share_each_overview(void **state)
     struct client b = watcher(f, VIEW);
 
     client_until(&a, "event: overview\ndata: [1]\n\n");
-    assert_true(http_due(f->http) <= f->now + HTTP_VIEW_BEAT_MS);
-    f->now += HTTP_VIEW_BEAT_MS;
+    assert_true(monitor_due(f->monitor) <= f->now + MONITOR_VIEW_BEAT_MS);
+    f->now += MONITOR_VIEW_BEAT_MS;
     client_until(&a, BEAT);
     change(f);
-    f->now += HTTP_VIEW_MIN_MS;
+    f->now += MONITOR_VIEW_MIN_MS;
     fixture_turn(f);
     assert_int_equal(f->overviews, 2);
-    f->now += HTTP_VIEW_MIN_MS;
+    f->now += MONITOR_VIEW_MIN_MS;
     client_until(&a, "data: [3]\n\n");
     client_until(&b, "data: [3]\n\n");
-    f->now += HTTP_VIEW_MS;
+    f->now += MONITOR_VIEW_MS;
     client_until(&b, "data: [4]\n\n");
     assert_int_equal(f->overviews, 4);
     assert_int_equal(f->claims, 0);
@@ -313,7 +313,7 @@ static void test_viewers_have_their_own_limit(void **state)
     for (int i = 0; i <= WATCHERS_MAX; i++) {
         client_close(&viewers[i]);
     }
-    while (f->http->viewers.count > 0) {
+    while (f->monitor->viewers.count > 0) {
         fixture_turn(f);
     }
     c = watcher(f, "GET /v1/watch?overview HTTP/1.1\r\nAccept: application/x-ndjson\r\n\r\n");
@@ -329,7 +329,7 @@ static void test_a_slow_viewer_misses_overviews(void **state)
     f->leader_size = 1 << 20;
     for (int i = 0; i < 100; i++) {
         change(f);
-        f->now += HTTP_VIEW_MIN_MS;
+        f->now += MONITOR_VIEW_MIN_MS;
         fixture_turn(f);
     }
     assert_in_range(f->overviews, 2, 20);

@@ -1,4 +1,4 @@
-/* A client's bytes, from a real socket through evhttp and the room `http`. The first byte says
+/* A client's bytes, from a real socket through evhttp and the room `monitor`. The first byte says
  * how many turns come between the pieces, and how large the pieces are. Asserted: everything is
  * freed, and no turn is due without work. */
 #include <errno.h>
@@ -11,25 +11,25 @@
 
 #include "base/check.h"
 #include "http/internal.h"
-#include "http/server_internal.h"
+#include "monitor/internal.h"
 #include "target.h"
 
 enum { PIECE_MAX = 4096, TURNS_LAST = 20, ASKED_MAX = 64 };
 
 static struct {
     struct event_base *base;
-    struct http *http;
+    struct monitor *monitor;
     mono_ms now;
     uint64_t etag;
-    struct http_call *asked[ASKED_MAX];
+    struct monitor_call *asked[ASKED_MAX];
     size_t asked_count;
     char path[64];
 } room;
 
-static void op_state(void *server, struct http_state *out)
+static void op_state(void *server, struct monitor_state *out)
 {
     (void)server;
-    *out = (struct http_state){.etag = room.etag, .is_known = true, .is_leader = true};
+    *out = (struct monitor_state){.etag = room.etag, .is_known = true, .is_leader = true};
 }
 
 static void op_put(void *server, struct buf *out)
@@ -50,7 +50,7 @@ static void op_put_ready(void *server, bool verbose, struct buf *out)
     op_put(server, out);
 }
 
-static void op_ask(void *server, struct http_call *call)
+static void op_ask(void *server, struct monitor_call *call)
 {
     (void)server;
     rd_assert(room.asked_count < ASKED_MAX);
@@ -61,32 +61,32 @@ static void open_room(void)
 {
     static char directory[] = "/tmp/raftd-fuzz-XXXXXX";
     static char address[80];
-    const struct http_ops ops = {.state = op_state,
-                                 .put_leader = op_put,
-                                 .put_ready = op_put_ready,
-                                 .put_health = op_put_ready,
-                                 .put_metrics = op_put,
-                                 .put_overview = op_put,
-                                 .put_history = op_put,
-                                 .overview_mark = op_mark,
-                                 .status = op_ask,
-                                 .members = op_ask};
+    const struct monitor_ops ops = {.state = op_state,
+                                    .put_leader = op_put,
+                                    .put_ready = op_put_ready,
+                                    .put_health = op_put_ready,
+                                    .put_metrics = op_put,
+                                    .put_overview = op_put,
+                                    .put_history = op_put,
+                                    .overview_mark = op_mark,
+                                    .status = op_ask,
+                                    .members = op_ask};
 
     (void)signal(SIGPIPE, SIG_IGN);
     rd_assert(mkdtemp(directory));
     (void)snprintf(room.path, sizeof room.path, "%s/s", directory);
     (void)snprintf(address, sizeof address, "unix:%s", room.path);
-    const struct http_config config = {
+    const struct monitor_config config = {
         .listen_count = 1, .listen = {address}, .watchers_max = 4, .beat_ms = 100};
     room.base = event_base_new();
     room.now = 1;
     room.etag = 1;
-    rd_assert(room.base && http_open(room.base, &config, &ops, &room.http) == 0);
+    rd_assert(room.base && monitor_open(room.base, &config, &ops, &room.monitor) == 0);
 }
 
 static void close_room(void)
 {
-    http_close(room.http);
+    monitor_close(room.monitor);
     event_base_free(room.base);
     *strrchr(room.path, '/') = 0;
     (void)rmdir(room.path);
@@ -97,11 +97,11 @@ static void turn(mono_ms passed)
     room.now += passed;
     rd_assert(event_base_loop(room.base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     for (size_t i = 0; i < room.asked_count; i++) {
-        http_answer(room.asked[i], "{}", 2);
+        monitor_answer(room.asked[i], "{}", 2);
     }
     room.asked_count = 0;
-    http_turn(room.http, room.now);
-    rd_assert(http_due(room.http) > room.now || !TAILQ_EMPTY(&room.http->fresh));
+    monitor_turn(room.monitor, room.now);
+    rd_assert(monitor_due(room.monitor) > room.now || !TAILQ_EMPTY(&room.monitor->fresh));
 }
 
 static int connect_to_it(void)
@@ -127,7 +127,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct http_stats stats;
 
-    if (!room.http) {
+    if (!room.monitor) {
         open_room();
         (void)atexit(close_room);
     }
@@ -157,7 +157,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int i = 0; i < TURNS_LAST; i++) {
         turn(HTTP_SWEEP_MS);
     }
-    http_stats_get(room.http, &stats);
+    monitor_stats_get(room.monitor, &stats);
     rd_assert(stats.connections == 0 && stats.watchers == 0);
     return 0;
 }

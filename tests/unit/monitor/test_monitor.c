@@ -25,7 +25,7 @@ static void test_closed_with_everything_open(void **state)
     }
     clients[COUNT] = client_open(f);
     client_write(&clients[COUNT], "GET /v1/leader HTTP/1.1\r\n\r\n", 27);
-    while (TAILQ_EMPTY(&f->http->fresh)) { /* a request has arrived, and no turn has run */
+    while (TAILQ_EMPTY(&f->monitor->fresh)) { /* a request has arrived, and no turn has run */
         assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     }
     assert_int_equal(fixture_stats(f).connections, COUNT + 1);
@@ -33,7 +33,7 @@ static void test_closed_with_everything_open(void **state)
     for (size_t i = 0; i <= COUNT; i++) {
         client_close(&clients[i]);
     }
-    f->asked_count = 0; /* http_close() has freed them */
+    f->asked_count = 0; /* monitor_close() has freed them */
     fixture_open(f);
     assert_int_equal(fixture_descriptors(), before);
 }
@@ -41,12 +41,12 @@ static void test_closed_with_everything_open(void **state)
 static void test_close_without_a_server(void **state)
 {
     (void)state;
-    http_close(NULL);
+    monitor_close(NULL);
 }
 
 static void test_a_turn_answers_a_limited_number(void **state)
 {
-    enum { COUNT = 2 * HTTP_ANSWERS_MAX + 1 };
+    enum { COUNT = 2 * MONITOR_ANSWERS_MAX + 1 };
     static struct client clients[COUNT];
     struct fixture *f = *state;
     struct answer a;
@@ -61,12 +61,12 @@ static void test_a_turn_answers_a_limited_number(void **state)
     while (fixture_stats(f).requests < COUNT) {
         assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     }
-    http_turn(f->http, f->now);
-    assert_int_equal(f->asked_count, HTTP_ANSWERS_MAX);
-    assert_true(http_due(f->http) <= f->now);
+    monitor_turn(f->monitor, f->now);
+    assert_int_equal(f->asked_count, MONITOR_ANSWERS_MAX);
+    assert_true(monitor_due(f->monitor) <= f->now);
     fixture_settle(f);
     assert_int_equal(f->asked_count, COUNT);
-    assert_true(http_due(f->http) > f->now);
+    assert_true(monitor_due(f->monitor) > f->now);
     for (uint32_t i = 0; i < COUNT; i++) {
         fixture_answer(f, i, "{}");
     }
@@ -81,16 +81,16 @@ static void test_due(void **state)
     struct fixture *f = *state;
 
     fixture_settle(f);
-    assert_true(http_due(f->http) == UINT64_MAX); /* there is no connection */
+    assert_true(monitor_due(f->monitor) == UINT64_MAX); /* there is no connection */
     struct client c = client_open(f);
     fixture_settle(f);
-    assert_int_equal(http_due(f->http), f->now + HTTP_SWEEP_MS);
+    assert_int_equal(monitor_due(f->monitor), f->now + HTTP_SWEEP_MS);
     client_send(&c, "GET /v1/leader?after=000000000000abcd&wait=70ms HTTP/1.1\r\n\r\n");
     fixture_settle(f);
-    assert_int_equal(http_due(f->http), f->now + 70);
+    assert_int_equal(monitor_due(f->monitor), f->now + 70);
     client_close(&c);
     fixture_settle(f);
-    assert_true(http_due(f->http) > f->now);
+    assert_true(monitor_due(f->monitor) > f->now);
 }
 
 static void test_stats(void **state)

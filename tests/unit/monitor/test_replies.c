@@ -132,7 +132,7 @@ static void test_a_request_that_loses_its_connection(void **state)
     client_send(&c, "0\r\n\r\n");
     fixture_settle(f);
     assert_int_equal(f->asked_count, 1);
-    struct http_conn *conn = RB_ROOT(&f->http->server->conns);
+    struct http_conn *conn = RB_ROOT(&f->monitor->server->conns);
     client_close(&c);
     assert_int_equal(bufferevent_enable(conn->bev, EV_WRITE), 0);
     assert_int_equal(evbuffer_add(bufferevent_get_output(conn->bev), "late", 4), 0);
