@@ -88,7 +88,7 @@ const struct option option_table[OPTIONS] = {
      "space are refused with no_space; deletes work. The same on all nodes.",
      KIB(4), GIB(64), FIELD(state_max_bytes), OPTION_SIZE, 0},
     {"storage", "history_bytes", "16M",
-     "Memory for the latest changes of keys, once the cluster uses leases or watches. A watch that "
+     "Memory for the latest changes of keys. A watch that "
      "falls further behind is cancelled.",
      KIB(4), GIB(64), FIELD(history_bytes), OPTION_SIZE, 0},
 
@@ -125,7 +125,7 @@ const struct option option_table[OPTIONS] = {
      "Address and port for applications that speak etcd's v3 JSON protocol, such as LavinMQ and "
      "Patroni. They expect 127.0.0.1:2379. Or a Unix socket for the group of [admin], such as "
      "unix:/run/raftd/api.sock. One line for each, at most 8. Without users, every local user "
-     "can write through a loopback address. The port raises the cluster to level 2 for good.",
+     "can write through a loopback address.",
      0, 0, FIELD(api_listen), OPTION_HTTP, OPTION_EMPTY_OK | OPTION_REPEATABLE},
     {"api", "advertise", "",
      "URL of this port in the list of members, which Patroni connects to. Default: from listen; "

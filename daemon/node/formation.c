@@ -1,9 +1,9 @@
 /* How a new cluster forms from the `member` lines, and how an empty node finds its cluster.
  *
  * When all listed nodes have said hello with empty data and the same list, the one with the
- * lowest id chooses the cluster id and writes the first entry. Nodes with data never take part,
+ * lowest id chooses the cluster id and writes the first entries. Nodes with data never take part,
  * so an old member cannot be split off its cluster. Nothing is committed until a majority has
- * stored that entry. */
+ * stored these entries. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -102,6 +102,19 @@ void formation_reason(const struct node *n, char *text, size_t size)
     }
 }
 
+/* An empty transaction of version 2 raises the level. It is stored and sent together with the
+ * membership, so each leader has it, and no member has to be up later. NULL: level 1 stays. */
+static struct blob *first_command(struct node *n, const struct raft_membership *founders)
+{
+    if (n->config.founds_at_level_1 || !level_is_read_by_all(n, founders)) {
+        return NULL;
+    }
+    struct blob *txn = state_txn_of(NULL, NULL);
+    struct blob *command = proposals_command(n, &(struct request_id){0}, txn);
+    blob_unref(txn);
+    return command;
+}
+
 static void found_with(struct node *n, const struct raft_member *members, uint32_t count)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);
@@ -109,9 +122,16 @@ static void found_with(struct node *n, const struct raft_member *members, uint32
     for (uint32_t i = 0; i < count; i++) {
         membership_insert(m, &members[i]);
     }
-    core_step(n,
-              &(struct raft_event){.type = RAFT_EV_FOUND,
-                                   .found = {.cluster = &n->formation.cluster, .membership = m}});
+    struct blob *command = first_command(n, m);
+    core_step(
+        n, &(struct raft_event){
+               .type = RAFT_EV_FOUND,
+               .found = {.cluster = &n->formation.cluster, .membership = m, .command = command}});
+    level_note(n, &(struct raft_entry){.index = 2,
+                                       .term = raft_term_at(n->raft, 1),
+                                       .type = RAFT_ENTRY_COMMAND,
+                                       .data = command});
+    blob_unref(command);
     mem_free(m);
 }
 

@@ -56,6 +56,14 @@ static void find_lacking(const struct node *n, const struct raft_membership *m,
     }
 }
 
+bool level_is_read_by_all(const struct node *n, const struct raft_membership *m)
+{
+    struct peer_lacking lacking = {0};
+
+    find_lacking(n, m, &lacking);
+    return lacking.count == 0;
+}
+
 bool level_allows(const struct node *n, const struct blob *txn, struct peer_lacking *lacking)
 {
     lacking->count = 0;

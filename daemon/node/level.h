@@ -1,7 +1,8 @@
 /* level.h - the gate from level 1 to level 2.
  *
  * An earlier raftd cannot apply a transaction of version 2. So the leader accepts the first one only
- * while all members offer PEER_PROTOCOL_LEVEL_2, and a node that has one speaks no lower protocol. */
+ * while all members offer PEER_PROTOCOL_LEVEL_2, and a node that has one speaks no lower protocol.
+ * A founder writes one directly after the membership, under the same condition (formation.c). */
 #ifndef RAFTD_NODE_LEVEL_H
 #define RAFTD_NODE_LEVEL_H
 
@@ -19,6 +20,7 @@ void level_note(struct node *n, const struct raft_entry *entry);
 uint16_t level_protocol_min(const struct node *n);
 /* Is the peer connected, and does it read level 2? True for this node. */
 bool level_is_read_by(const struct node *n, raft_id id);
+bool level_is_read_by_all(const struct node *n, const struct raft_membership *m);
 /* Leader: may this transaction go into the log? If not, `lacking` gets the members that prevent it,
  * or none if the log has an entry that will raise the level. */
 bool level_allows(const struct node *n, const struct blob *txn, struct peer_lacking *lacking);

@@ -213,11 +213,15 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     reason_text(n, &view, out, now, out->reason, sizeof out->reason);
 }
 
-/* Entry 1 has the founders, and the first leader appends entry 2. */
+/* The founder writes one or two entries in its own term, and the first leader appends the next. */
 static bool is_formation(const struct node *n, const struct raft_view *view)
 {
-    return n->found.last == 0 && view->last >= 2 && raft_membership(n->raft)->index == 1 &&
-           self_member(n) && raft_term_at(n->raft, 2) == view->term;
+    if (n->found.last > 0 || view->last < 2 || raft_membership(n->raft)->index != 1 ||
+        !self_member(n)) {
+        return false;
+    }
+    raft_index next = raft_term_at(n->raft, 2) == raft_term_at(n->raft, 1) ? 3 : 2;
+    return view->last >= next && raft_term_at(n->raft, next) == view->term;
 }
 
 /* The others have had no time to answer a leader that was just elected. */

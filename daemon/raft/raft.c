@@ -313,6 +313,9 @@ static int on_found(struct raft *r, const struct raft_event *e)
     entry.data = membership_encode(m);
     rd_assert(raft_log_append(r, &entry) == 0);
     blob_unref(entry.data);
+    if (e->found.command) {
+        replication_append(r, RAFT_ENTRY_COMMAND, e->found.command);
+    }
     /* The others must learn of the cluster before they can vote. */
     bool alone = membership_voters(m) == 1;
     r->election_deadline = r->now + (alone ? 0 : r->config.election_timeout_ms / 5);

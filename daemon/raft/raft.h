@@ -128,6 +128,7 @@ struct raft_event {
         struct {
             const struct uuid *cluster;
             const struct raft_membership *membership; /* FOUND only; borrowed */
+            struct blob *command; /* FOUND only: the second entry, or NULL; borrowed */
         } found;
         const struct raft_piece *piece; /* SNAPSHOT_SEND; borrowed */
         struct {

@@ -31,10 +31,6 @@
     "It may or may not have been done: check which node leads, repeating it may move leadership "  \
     "again"
 
-#define LEVEL_2                                                                                    \
-    "The first lease or watch raises the cluster to level 2. That needs all members, and "         \
-    "afterwards no member can go back to a raftd without leases."
-
 #define OPTIONS(...) ((const enum option_id[]){__VA_ARGS__})
 
 /* ---- What an answer means for the exit status ---- */
@@ -241,7 +237,7 @@ const struct command command_table[] = {
          "CMD goes on while the cluster elects a leader or raftd restarts, for at least 0.4 of the "
          "TTL. Without a renewal, CMD is ended before the lease is. When CMD ends, the next holder "
          "starts at once. If raftctl is killed, the next one waits for the lease to "
-         "end.\n\n" LEVEL_2,
+         "end.",
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
                  "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",
@@ -258,8 +254,7 @@ const struct command command_table[] = {
      .help = "the holder of a lock; exit 7 if there is none",
      .details =
          "Prints the holder's value, a tab, and its fence and lease. --watch goes on after a "
-         "restart of raftd, and may leave out a holder that has already been replaced. Like "
-         "watch-key, --watch raises the cluster to level 2.",
+         "restart of raftd, and may leave out a holder that has already been replaced.",
      .examples = "  raftctl holder db | cut -f1\n",
      .fill = fill_holder,
      .render = render_holder,
@@ -278,7 +273,7 @@ const struct command command_table[] = {
      .details =
          "Keys have 1 to 480 bytes, values at most 1 MiB. Write -- before a value that "
          "begins with -, unless it is a number. With --ttl or --lease, the key is deleted when its "
-         "lease ends; see add-lease. A put without them makes the key permanent again.\n\n" LEVEL_2,
+         "lease ends; see add-lease. A put without them makes the key permanent again.",
      .examples = "  raftctl put maintenance on --ttl 15m\n",
      .fill = fill_put,
      .render = render_put},
@@ -341,7 +336,7 @@ const struct command command_table[] = {
                 "and the value. Each change is printed once and in order. If raftd restarts, the "
                 "command waits for it and continues. If this node no longer has a change that the "
                 "watch needs, the command fails with `compacted`: list the keys again, and watch "
-                "after the revision that list --json prints.\n\n" LEVEL_2,
+                "after the revision that list --json prints.",
      .examples = "  raftctl watch-key --prefix workers/\n"
                  "  raftctl watch-key app/limit --after 9102 --json\n",
      .run = watch_key_run},
@@ -370,7 +365,7 @@ const struct command command_table[] = {
      .details =
          "When a lease expires or is removed, its keys are deleted. It expires one TTL after its "
          "last renewal. A change of the leader extends it, and never ends it early. raftd raises "
-         "the TTL to whole seconds, and to at least 2s and four election timeouts.\n\n" LEVEL_2,
+         "the TTL to whole seconds, and to at least 2s and four election timeouts.",
      .examples = "  lease=$(raftctl add-lease --ttl 10s)\n"
                  "  raftctl put workers/a up --lease $lease\n"
                  "  while sleep 3; do raftctl renew-lease $lease; [ $? != 7 ] || break; done\n",

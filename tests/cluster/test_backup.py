@@ -373,7 +373,7 @@ def test_a_client_that_goes_away(single, number):
     if number != signal.SIGKILL:
         assert not list(single.dir.glob("b.*.tmp"))
     wait_until(lambda: len(os.listdir(readers)) <= before, 10, "its connection is closed")
-    assert node.ok("backup", single.dir / "again")["revision"] == 40
+    assert node.ok("backup", single.dir / "again")["revision"] == 41
     # Four backups at once are the limit. Those of ended clients do not count.
     for _ in range(5):
         assert node.ctl("backup", single.dir / "again").code == 0

@@ -7,9 +7,9 @@ from harness import SLOWDOWN
 
 def test_lines_are_answered_in_order_and_flushed(trio):
     with trio[2].batch() as batch:
-        assert batch.ask("put a 1")["revision"] == 1
+        assert batch.ask("put a 1")["revision"] == 2
         assert batch.ask("get a")["value"] == "1"
-        assert batch.ask("put a 2 --if-revision 1")["revision"] == 2
+        assert batch.ask("put a 2 --if-revision 2")["revision"] == 3
         assert batch.ask("status")["node"]["id"] == 2
         assert batch.ask("leader")["leader"]["id"] in (1, 2, 3)
         assert batch.ask("is-leader")["is_leader"] in (True, False)
@@ -43,7 +43,7 @@ def test_never_stops_at_an_error(single):
             answer = batch.ask(line)
             assert answer["error"]["code"] == code, (line, answer)
             assert answer["error"]["message"], line
-        assert batch.ask("put k v")["revision"] == 1
+        assert batch.ask("put k v")["revision"] == 2
         assert batch.end() == 1
 
 
@@ -66,7 +66,7 @@ def test_timeout_of_a_line(trio):
 
 def test_lost_daemon_exits_3(single):
     with single[1].batch() as batch:
-        assert batch.ask("put k v")["revision"] == 1
+        assert batch.ask("put k v")["revision"] == 2
         single[1].kill()
         answer = batch.ask("put k w")
         assert answer["error"]["code"] in ("unreachable", "unknown_outcome")
@@ -81,7 +81,7 @@ def test_a_large_batch_through_a_pipe(trio):
                           timeout=120 * SLOWDOWN)
     answers = [json.loads(x) for x in done.stdout.splitlines()]
     assert done.returncode == 0 and len(answers) == count
-    assert [a["revision"] for a in answers] == list(range(1, count + 1))
+    assert [a["revision"] for a in answers] == list(range(2, count + 2))
 
 
 def test_many_writes_of_a_file(trio):

@@ -20,14 +20,14 @@ def node(calm, request):
 
 def test_put_get_del(node):
     put = node.ok("put", "app/limit", "20")
-    assert put.keys() >= {"revision", "index", "term"} and put["revision"] == 1
+    assert put.keys() >= {"revision", "index", "term"} and put["revision"] == 2
     got = node.ok("get", "app/limit")
-    assert got == {"key": "app/limit", "value": "20", "create_revision": 1, "mod_revision": 1, "version": 1}
-    assert node.ok("put", "app/limit", "30")["revision"] == 2
+    assert got == {"key": "app/limit", "value": "20", "create_revision": 2, "mod_revision": 2, "version": 1}
+    assert node.ok("put", "app/limit", "30")["revision"] == 3
     got = node.ok("get", "app/limit")
-    assert (got["value"], got["create_revision"], got["mod_revision"], got["version"]) == ("30", 1, 2, 2)
+    assert (got["value"], got["create_revision"], got["mod_revision"], got["version"]) == ("30", 2, 3, 2)
     gone = node.ok("del", "app/limit")
-    assert (gone["deleted"], gone["revision"]) == (1, 3) and gone["index"] > put["index"]
+    assert (gone["deleted"], gone["revision"]) == (1, 4) and gone["index"] > put["index"]
     assert node.ok("del", "app/limit")["deleted"] == 0
 
 
@@ -41,17 +41,17 @@ def test_absent_key_exits_7(node):
 
 
 def test_if_revision(node):
-    assert node.ok("put", "k", "1", "--if-revision", "0")["revision"] == 1
+    assert node.ok("put", "k", "1", "--if-revision", "0")["revision"] == 2
     answer = node.ctl("put", "k", "2", "--if-revision", "0")
-    assert answer.code == 1 and answer.error == "conflict" and "1" in answer.message
-    node.ok("put", "k", "2", "--if-revision", "1")
-    answer = node.ctl("put", "k", "3", "--if-revision", "1")
-    assert answer.error == "conflict" and "2" in answer.message
-    answer = node.ctl("del", "k", "--if-revision", "1")
+    assert answer.code == 1 and answer.error == "conflict" and "2" in answer.message
+    node.ok("put", "k", "2", "--if-revision", "2")
+    answer = node.ctl("put", "k", "3", "--if-revision", "2")
+    assert answer.error == "conflict" and "3" in answer.message
+    answer = node.ctl("del", "k", "--if-revision", "2")
     assert answer.code == 1 and answer.error == "conflict"
     assert node.ok("get", "k")["value"] == "2"
-    assert node.ok("del", "k", "--if-revision", "2")["deleted"] == 1
-    answer = node.ctl("put", "k", "4", "--if-revision", "2")
+    assert node.ok("del", "k", "--if-revision", "3")["deleted"] == 1
+    answer = node.ctl("put", "k", "4", "--if-revision", "3")
     assert answer.error == "conflict" and "not exist" in answer.message
 
 
@@ -70,7 +70,7 @@ def test_list(node):
         node.ok("put", key, f"v-{key}")
     everything = node.ok("list")
     assert [kv["key"] for kv in everything["kvs"]] == ["a", "b", "b/1", "b/10", "b/2", "c"]
-    assert everything["revision"] == 6
+    assert everything["revision"] == 7
     assert [kv["key"] for kv in node.ok("list", "b/")["kvs"]] == ["b/1", "b/10", "b/2"]
     limited = node.ok("list", "b", "--limit", "2")
     assert [kv["key"] for kv in limited["kvs"]] == ["b", "b/1"] and limited["more"]
@@ -146,7 +146,7 @@ def test_over_limit_in_a_batch_leaves_the_connection_usable(calm):
                      f"put k {'v' * (3 * VALUE_MAX)}", f"get {'k' * (KEY_MAX + 1)}"):
             assert batch.ask(line)["error"]["code"] == "too_large"
         assert node.status()["last_index"] == before
-        assert batch.ask("put k v")["revision"] == 1
+        assert batch.ask("put k v")["revision"] == 2
         assert batch.ask("get k")["value"] == "v"
         assert batch.end() == 1
 
@@ -184,4 +184,4 @@ def test_replicas_are_equal(trio):
         for _ in range(200):
             assert "error" not in batch.line(20)
     states = trio.settled()
-    assert len({s["digest"]["value"] for s in states}) == 1 and states[0]["revision"] > 0
+    assert len({s["digest"]["value"] for s in states}) == 1 and states[0]["revision"] > 1

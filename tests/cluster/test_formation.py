@@ -2,6 +2,7 @@
 import pytest
 
 from harness import wait_until
+from key_watches import KeyWatch
 
 
 def test_member_lists_form_one_cluster(make_cluster):
@@ -20,6 +21,32 @@ def test_member_lists_form_one_cluster(make_cluster):
         assert [m["id"] for m in state["members"]] == [1, 2, 3]
         assert [m["address"] for m in state["members"]] == [n.address for n in cluster]
         assert [m["store_id"] for m in state["members"]] == [s["node"]["store_id"] for s in states]
+
+
+@pytest.mark.parametrize("victim", [1, 2, 3])
+@pytest.mark.parametrize("first", ["lock", "put --ttl", "watch-key"])
+def test_the_first_use_needs_only_a_majority(make_cluster, victim, first):
+    """The victim is killed as soon as one node knows of a commit. Node 1 is the first leader."""
+    cluster = make_cluster(3).start()
+    wait_until(lambda: cluster[victim].status()["commit_index"], 30, "the cluster has formed")
+    cluster[victim].kill()
+    node, other = cluster.others(cluster[victim])
+    if first == "lock":
+        assert node.run("lock", "m", "--", "true", timeout="30s").returncode == 0
+    elif first == "put --ttl":
+        assert node.ok("put", "k", "v", "--ttl", "1h", timeout="30s")["revision"] == 2
+    else:
+        with KeyWatch(node, "k", "--after", 1) as watch:
+            put = other.ok("put", "k", "v", timeout="30s")
+            assert [event["revision"] for event in watch.events(1)] == [put["revision"]]
+
+
+def test_a_new_cluster_shows_no_level(make_cluster):
+    node = make_cluster(1, founding=False)[1].start()
+    assert "level" not in node.run("status", text=True).stdout
+    node.ok("bootstrap")
+    assert "level" not in node.run("status", text=True).stdout
+    assert node.status()["level"] == 2
 
 
 def test_five_nodes_form(make_cluster):
@@ -121,7 +148,7 @@ def test_bootstrap_makes_one_voter(make_cluster):
     state = cluster.settled()[0]
     assert state["cluster"]["id"] == made["cluster_id"] and len(made["cluster_id"]) == 32
     assert state["is_leader"] and state["quorum"]["voters"] == 1
-    assert node.ok("put", "k", "v")["revision"] == 1
+    assert node.ok("put", "k", "v")["revision"] == 2
     assert node.ok("bootstrap") == made, "a repetition gets the same answer"
     node.restart()
     cluster.settled()

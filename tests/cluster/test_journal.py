@@ -59,7 +59,7 @@ def test_check_counts_the_journal_and_changes_nothing(single):
     assert data_of(node.start()) == done and "replayed the journal entries=20" in node.log_text()
     node.stop()
     found = check(node)
-    assert (found["format"], found["journal_entries"]) == (1, 0)
+    assert (found["format"], found["journal_entries"]) == (2, 0)
 
 
 def test_recover_keeps_the_entries_and_the_term_of_the_journal(calm):
@@ -167,7 +167,7 @@ def test_no_space_for_the_journal(small_disks, make_cluster):
     wait_until(lambda: disk_state(node) == "ok", 20, "it has space again")
     done = write(node, 20, "direct")
     node.kill()
-    assert check(node)["format"] == 1
+    assert check(node)["format"] == 2
     done |= crash(node.start())
     assert data_of(node.start()) == done
 

@@ -59,8 +59,8 @@ def test_del_prefix(single):
     done = node.run("batch", stdin=lines)
     answers = [json.loads(x) for x in done.stdout.splitlines()]
     assert done.returncode == 1
-    assert answers[3] == {"deleted": 2, "revision": 5} and answers[4] == {"deleted": 0, "revision": 5}
+    assert answers[3] == {"deleted": 2, "revision": 6} and answers[4] == {"deleted": 0, "revision": 6}
     assert "every key" in answers[5]["error"]["message"]
     assert [kv["key"] for kv in answers[6]["kvs"]] == ["b"]
-    assert node.run("del", "b", "--prefix").stdout == b"deleted 1, revision 6\n"
+    assert node.run("del", "b", "--prefix").stdout == b"deleted 1, revision 7\n"
     assert node.run("del", "b", "--prefix", "--if-revision", "3").returncode == 2

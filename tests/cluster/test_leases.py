@@ -19,29 +19,21 @@ def is_gone(node, key):
     return node.ctl("get", key).error == "not_found"
 
 
-@pytest.fixture(name="linked")
-def _linked(trio):
-    """The first lease needs all members."""
-    trio.linked()
-    return trio
-
-
-def test_the_life_of_a_lease_through_all_members(linked):
-    a, b, c = linked
+def test_the_life_of_a_lease_through_all_members(trio):
+    a, b, c = trio
     assert a.ok("leases") == {"leases": []} and b.ctl("renew-lease", "4d").error == "lease_not_found"
-    assert [n.status()["level"] for n in linked] == [1, 1, 1]
     lease = a.run("add-lease", "--ttl", "1h", text=True).stdout.strip()
     assert b.run("put", "k", "v", "--lease", lease, text=True).stdout == f"revision 2, lease {lease}\n"
     assert b.ok("get", "k", "--stale")["lease"] == lease
     assert c.ok("put", "stays", "v", "--lease", f"0x{lease.upper()}")["ttl_ms"] == 3600000
     c.ok("put", "stays", "v")
-    for node in linked:
+    for node in trio:
         (shown,) = node.ok("leases")["leases"]
         assert shown["keys"] == ["k"] and 0 < shown["remaining_ms"] <= shown["ttl_ms"] == 3600000
         assert node.ok("renew-lease", lease)["remaining_ms"] == 3600000
     assert re.fullmatch(rf"LEASE +TTL +REMAINING +KEYS\n{lease} +1h\w* +\w+  k\n",
                         a.run("leases", lease, text=True).stdout)
-    assert "keys      2, leases 1, watches 0, level 2\nhistory   from revision 1," in a.run("status", text=True).stdout
+    assert "keys      2, leases 1, watches 0\nhistory   from revision 1," in a.run("status", text=True).stdout
     assert "\nraftd_key_leases 1\n" in a.get("/metrics").text
     assert c.ok("remove-lease", lease) == {"lease": lease, "deleted": 1, "revision": 5}
     assert [kv["key"] for kv in a.ok("list")["kvs"]] == ["stays"]
@@ -61,15 +53,15 @@ def test_a_key_expires_but_not_early(single):
     assert single[1].status()["key_leases"] == 0
 
 
-def test_a_renewed_lease_outlives_its_leaders(linked):
+def test_a_renewed_lease_outlives_its_leaders(trio):
     """It is renewed until an equal lease, which was granted later, has expired."""
     ttl = f"{16 * ELECTION_TIMEOUT_S:g}s"
-    lease = linked[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
-    linked[1].ok("put", "abandoned", "v", "--ttl", ttl)
-    linked[1].ok("step-down")
-    linked[2].ok("renew-lease", lease)
-    linked.leader().kill()
-    node = linked.running()[0]
+    lease = trio[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
+    trio[1].ok("put", "abandoned", "v", "--ttl", ttl)
+    trio[1].ok("step-down")
+    trio[2].ok("renew-lease", lease)
+    trio.leader().kill()
+    node = trio.running()[0]
     wait_until(lambda: node.ok("renew-lease", lease) and is_gone(node, "abandoned"), 60, "the other lease expires")
     assert node.ok("get", "renewed")["lease"] == lease
 
@@ -123,4 +115,4 @@ def test_mistakes_change_nothing(single):
         assert answer[0] == 2 and says in answer.message, answer
     for words in (["remove-lease"], ["put", "k", "v", "--lease"]):
         assert single[1].ctl(*words, "4d").error == "lease_not_found"
-    assert single[1].status()["level"] == 1
+    assert single[1].status()["revision"] == 1

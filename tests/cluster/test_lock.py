@@ -15,7 +15,7 @@ from harness import CALM, RAFTCTL, Conversation, as_nobody, wait_until
 from proxy import behind_proxies, isolated
 from test_exec import STUBBORN
 from test_exec import run as run_exec
-from test_upgrade import _old, first_version, make_old  # noqa: F401 (a fixture)
+from test_upgrade import _old, first_version, make_old, upgraded_node  # noqa: F401 (a fixture)
 
 LONG = ("--ttl", "1h", "--grace", "1h")  # no renewal, expiry or grace time helps a test to pass
 ONCE = ("--wait-timeout", "0")
@@ -73,7 +73,7 @@ def test_each_end_of_the_command_releases_the_lock(node):
     assert not leases(node) and node.status()["keys"] == 0
 
 
-def test_mistakes_and_questions_keep_level_1(node):
+def make_mistakes(node):
     for name, options, says in [("", (), "0 bytes"), ("n" * 464, (), "464 bytes"), ("m", ("--ttl", "5"), "unit"),
                                 ("--", (), "missing before --")]:
         status, _, err = run(node, "true", name=name, options=options)
@@ -84,6 +84,17 @@ def test_mistakes_and_questions_keep_level_1(node):
     assert node.ctl("del", "--prefix", "k", *under(1)).code == 2
     for words in (["put", "k", "v"], ["put", "k", "v", "--ttl=1h"], ["put", "k", "v", "--lease=4d"], ["del", "k"]):
         assert node.ctl(*words, *under(node.status()["term"])).error == "stale_fence"
+
+
+def test_mistakes_and_questions_change_nothing(node):
+    make_mistakes(node)
+    assert node.status()["revision"] == 1
+
+
+@first_version
+def test_mistakes_and_questions_keep_level_1(make_cluster, old):
+    node = upgraded_node(make_cluster, old)
+    make_mistakes(node)
     assert node.status()["level"] == 1
 
 

@@ -10,7 +10,7 @@ from inject import Attached
 from test_access import request
 from test_quick_hand_over import leader_of
 from test_recovery import needs_strace
-from test_upgrade import _old, first_version, make_old  # noqa: F401
+from test_upgrade import _old, first_version, make_old, upgraded_node  # noqa: F401
 from viewing import changes, contend, viewers
 
 FILE = "log/leaders"
@@ -125,8 +125,10 @@ def test_the_history_of_another_cluster_is_not_shown(alone):
 
 
 @first_version
-def test_an_earlier_version_ignores_the_file(alone, old):
+def test_an_earlier_version_ignores_the_file(make_cluster, old):
+    alone = upgraded_node(make_cluster, old)
     alone.stop()
+    assert (alone.data / FILE).exists()
     make_old([alone], old)
     alone.ok("check", "--data-dir", alone.data)
     alone.start().ok("put", "k", "v")

@@ -82,6 +82,14 @@ def change_to(node, build):
                "all links are up")
 
 
+def upgraded_node(make_cluster, old):
+    """The only node of a cluster that the old version has founded, so it is at level 1."""
+    cluster = make_cluster(1, options=CALM)
+    make_old(cluster, old)
+    change_to(cluster.formed()[1], BUILD)
+    return cluster.leader()
+
+
 def protocols(node):
     return {m["id"]: m["protocol"] for m in node.status()["members"]}
 
@@ -185,6 +193,53 @@ def test_an_upgrade_that_switches_tls_on(make_cluster, old, tmp_path):
 # ---- Level 2 ----
 
 @each_version
+@pytest.mark.parametrize("old_founder", [1, 3])
+def test_founders_of_two_versions(make_cluster, old, old_founder):
+    """Node 1 writes the first entries."""
+    cluster = make_cluster(3)
+    make_old(cluster, BUILD)
+    cluster[old_founder].build = old
+    cluster.formed()
+    level = 2 if old_founder != 1 and PROTOCOLS[old.name] >= 4 else 1
+    assert cluster[2].status()["level"] == level
+    assert ("level 1" in cluster[2].run("status", text=True).stdout) == (level == 1)
+    assert cluster[old_founder].ok("put", "k", "v")["revision"] == level
+    cluster.settled()
+
+
+@later_versions
+def test_a_new_cluster_goes_back_to_a_release_with_leases(make_cluster, old):
+    cluster = make_cluster(3)
+    make_old(cluster, BUILD)
+    cluster.formed()
+    with Load(cluster.running, 6) as cluster.load:
+        roll(cluster, old)
+    cluster.load.check(cluster)
+    assert {s["level"] for s in cluster.settled()} == {2}
+
+
+@first_version
+def test_a_new_cluster_refuses_a_release_without_leases(make_cluster, old):
+    cluster = make_cluster(1, founding=False)
+    node = cluster.bootstrapped()
+    newcomer = cluster.add_node(start=False)
+    make_old([newcomer], old)
+    newcomer.start()
+    message = node.ctl("add-server", 2, newcomer.address).message
+    assert "node 2 (raftd 0.1.0)" in message and "upgrade" in message, message
+    assert cluster.roles(node) == {1: "voter"}
+
+
+@first_version
+def test_a_wrong_lease_keeps_level_1(make_cluster, old):
+    node = upgraded_node(make_cluster, old)
+    assert node.ok("leases") == {"leases": []}
+    for words in (["renew-lease"], ["remove-lease"], ["put", "k", "v", "--lease"]):
+        assert node.ctl(*words, "4d").error == "lease_not_found"
+    assert node.status()["level"] == 1
+
+
+@each_version
 def test_up_and_down_and_then_to_level_2(make_cluster, old):
     cluster = make_cluster(3)
     make_old(cluster, old)
@@ -255,8 +310,12 @@ def test_all_that_members_do_together(make_cluster, old, leads):
     """One of three members has the other version. It is added, promoted, takes writes, leads, and
     is removed."""
     cluster = make_cluster(2)
-    make_old(cluster, old if leads == "the old one leads" else BUILD)
+    make_old(cluster, old)
     cluster.formed()
+    if leads == "the new one leads":
+        for node in cluster:
+            change_to(node, BUILD)
+        cluster.leader()
     other = cluster.add_node(start=False)
     make_old([other], BUILD if leads == "the old one leads" else old)
     other.start()

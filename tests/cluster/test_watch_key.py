@@ -6,6 +6,7 @@ import pytest
 from far_behind import write_until
 from harness import CALM, wait_until
 from key_watches import KeyWatch, ManyWatches
+from test_upgrade import _old, first_version, upgraded_node  # noqa: F401 (a fixture)
 
 COMPACTED, TOO_LARGE = 1029, 1020
 
@@ -76,9 +77,7 @@ def test_a_stop_does_not_wait_for_a_client_that_does_not_read(make_cluster):
         node.stop(seconds=15)
 
 
-def test_a_watch_does_not_resume_in_another_cluster(single):
-    """It would miss changes, and raise a restored backup of level 1 to level 2 again."""
-    node = single[1]
+def restore_during_a_watch(node):
     node.ok("backup", node.dir / "backup")
     with KeyWatch(node, "k") as watch:
         has_watches(node, 1)
@@ -87,6 +86,17 @@ def test_a_watch_does_not_resume_in_another_cluster(single):
         node.ok("restore", node.dir / "backup", "--data-dir", node.data)
         node.start()
         assert watch.line(30)["error"]["code"] == "wrong_cluster"
+
+
+def test_a_watch_does_not_resume_in_another_cluster(single):
+    """It would miss changes."""
+    restore_during_a_watch(single[1])
+
+
+@first_version
+def test_a_watch_does_not_raise_the_level_of_a_restored_cluster(make_cluster, old):
+    node = upgraded_node(make_cluster, old)
+    restore_during_a_watch(node)
     assert node.status()["level"] == 1
 
 

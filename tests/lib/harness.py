@@ -615,8 +615,7 @@ class Cluster:
     def formed(self):
         """Start all nodes, and wait until all know the leader and have applied what it committed."""
         self.start()
-        if self.api:
-            wait_until(lambda: all(node.status()["level"] >= 2 for node in self), 30, "level 2, which [api] needs")
+        wait_until(lambda: all(node.status()["applied_index"] for node in self), 30, "the first entries are applied")
         self.settled()
         return self
 

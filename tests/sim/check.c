@@ -296,6 +296,7 @@ void check_turn(struct sim *s, struct sim_host *h)
     view_get(h, &v);
     take_membership(s, h);
     check_terms(s, h, &v);
+    gate_check_founding(s, h, &v);
     expiry_proposals(s, h, &v, &before);
     check_cut(s, h, &v);
     check_commit(s, h, &v, &before);

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "node/internal.h"
+
 /* ---- Versions ---- */
 
 void gate_start(struct sim *s, struct sim_host *h)
@@ -26,6 +28,11 @@ void gate_start(struct sim *s, struct sim_host *h)
 bool gate_is_old(const struct sim_host *h)
 {
     return h->protocol < PEER_PROTOCOL_LEVEL_2;
+}
+
+bool gate_founds_at_level_1(const struct sim *s, const struct sim_host *h)
+{
+    return s->is_founded_earlier || gate_is_old(h);
 }
 
 /* One host at each call. After the faults all at once, because old processes that the others refuse
@@ -119,24 +126,54 @@ void gate_check_send(struct sim *s, const struct sim_host *h, const struct node_
     }
 }
 
+static bool offers_level_2(const struct sim_offer *offer)
+{
+    return offer->is_linked && offer->protocol >= PEER_PROTOCOL_LEVEL_2;
+}
+
+static void note_version_2(struct sim *s, raft_index index, raft_term term)
+{
+    if (s->version_2_at[term] == 0) {
+        s->version_2_at[term] = index;
+    }
+    s->version_2_term = term > s->version_2_term ? term : s->version_2_term;
+    if (s->upgrade_at > s->now + sim_timeouts(s, 4)) { /* the operator notices the refusals */
+        s->upgrade_at = s->now + sim_timeouts(s, 4);
+    }
+}
+
+void gate_check_founding(struct sim *s, const struct sim_host *h, const struct raft_view *v)
+{
+    if (h->view.last > 0 || v->last == 0 || !uuid_equal(&v->cluster, &h->node->formation.cluster)) {
+        return;
+    }
+    raft_term term = raft_term_at(node_raft(h->node), 1);
+    bool raises = v->last > 1 && raft_term_at(node_raft(h->node), 2) == term;
+    bool has_to = !gate_founds_at_level_1(s, h);
+
+    for (uint32_t i = 0; i < s->knobs.hosts; i++) {
+        has_to =
+            has_to && (i == h->id - 1 || !h->force.of[i].role || offers_level_2(&h->offers[i]));
+    }
+    if (raises != has_to) {
+        sim_breaks(s, h, 24, "founds a cluster at level %d", raises ? 2 : 1);
+    }
+    if (raises) {
+        note_version_2(s, 2, term);
+    }
+}
+
 void gate_proposed(struct sim *s, const struct sim_host *h, const struct raft_entry *e,
                    const struct sim_members *before)
 {
     for (uint32_t i = 0; s->level_revision == 0 && i < s->knobs.hosts; i++) {
         const struct sim_offer *offer = &h->offers[i];
 
-        if (i != h->id - 1 && before->of[i].role && h->force.of[i].role &&
-            (!offer->is_linked || offer->protocol < PEER_PROTOCOL_LEVEL_2)) {
+        if (i != h->id - 1 && before->of[i].role && h->force.of[i].role && !offers_level_2(offer)) {
             sim_breaks(s, h, 24,
                        "proposes version 2; node %u offered protocol %u, and its link is %s", i + 1,
                        offer->protocol, offer->is_linked ? "up" : "down");
         }
     }
-    if (s->version_2_at[e->term] == 0) {
-        s->version_2_at[e->term] = e->index;
-    }
-    s->version_2_term = e->term > s->version_2_term ? e->term : s->version_2_term;
-    if (s->upgrade_at > s->now + sim_timeouts(s, 4)) { /* the operator notices the refusals */
-        s->upgrade_at = s->now + sim_timeouts(s, 4);
-    }
+    note_version_2(s, e->index, e->term);
 }

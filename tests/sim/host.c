@@ -166,11 +166,12 @@ void host_start(struct sim *s, struct sim_host *h)
     for (size_t i = 0; i < sizeof fresh.bytes; i++) {
         fresh.bytes[i] = (uint8_t)prng_next(&s->prng);
     }
+    gate_start(s, h);
+    config.founds_at_level_1 = gate_founds_at_level_1(s, h);
     h->node = node_new(&config, vdisk_load, &h->store->disk);
     node_set_stall_timeout(h->node, (uint32_t)(s->knobs.stall_after / 1000));
     states_source(h);
     restore(s, h);
-    gate_start(s, h);
     h->timeout_ms = config.raft.election_timeout_ms;
     h->expiry = (struct sim_expiry){.turn_at = host_clock(s, h)};
     h->history = (struct sim_history){.bytes_max = config.history_bytes,

@@ -226,6 +226,9 @@ static void apply_command(struct sim *s, const struct sim_host *h, const struct 
         }
         return;
     }
+    if (c->request.node == 0 && e->index == 2) { /* the founder's empty transaction */
+        return;
+    }
     struct sim_op *op = model_op(s, h, txn, e->index);
 
     if (request_is_new(s, h, &c->request)) {

@@ -625,6 +625,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     s->seed = seed;
     s->verbose = options->verbose;
     s->level_1 = options->level_1;
+    s->is_founded_earlier = options->level_1 || options->no_contests || seed % 4 < 2;
     prng_seed(&s->level_2_prng, seed ^ UINT64_C(0x1ea5e5) << 40);
     prng_seed(&s->prng, seed);
     current = s;

@@ -447,6 +447,7 @@ struct sim_options {
 struct sim {
     uint64_t seed;
     bool verbose, level_1;
+    bool is_founded_earlier; /* by a raftd that begins at level 1 */
     struct prng prng;
     struct prng level_2_prng; /* for all that `level_1` leaves out */
     sim_us now;
@@ -769,6 +770,8 @@ void watchers_finish(struct sim *s); /* each one reads all that its host has */
 void gate_start(struct sim *s, struct sim_host *h); /* chooses the version of a new process */
 bool gate_is_old(const struct sim_host *h);
 void gate_upgrade(struct sim *s);
+bool gate_founds_at_level_1(const struct sim *s, const struct sim_host *h);
+void gate_check_founding(struct sim *s, const struct sim_host *h, const struct raft_view *v);
 bool gate_needs_level_2(const struct peer_msg *msg);
 void gate_hello_given(struct sim_host *h, const struct peer_hello *hello, bool dialled);
 void gate_check_hello(struct sim *s, const struct sim_host *h, const struct peer_hello *own);

@@ -174,11 +174,11 @@ static void put_keys(const json_t *status, struct buf *out)
     uint64_t level = answer_number(status, "level", 0);
 
     if (level > 0) {
-        buf_printf(out,
-                   "keys      %" PRIu64 ", leases %" PRIu64 ", watches %" PRIu64 ", level %" PRIu64
-                   "\n",
+        /* A node that has applied nothing does not know the level of its cluster. */
+        bool is_upgraded = level == 1 && answer_number(status, "applied_index", 0) > 0;
+        buf_printf(out, "keys      %" PRIu64 ", leases %" PRIu64 ", watches %" PRIu64 "%s\n",
                    answer_number(status, "keys", 0), answer_number(status, "key_leases", 0),
-                   answer_number(status, "key_watches", 0), level);
+                   answer_number(status, "key_watches", 0), is_upgraded ? ", level 1" : "");
     }
     if (level > 1) {
         buf_printf(out, "history   from revision %" PRIu64,

@@ -728,9 +728,8 @@ const struct node_answer *rig_do(struct rig *g, raft_id via, const struct peer_c
     return rig_wait(g, token);
 }
 
-void rig_grow(struct rig *g, uint32_t count, uint32_t voters)
+static void grow(struct rig *g, uint32_t voters)
 {
-    rig_init(g, count, 0);
     node_begin(g->nodes[1], g->now, 0);
     node_bootstrap(g->nodes[1], 999999, g->now + 1000);
     assert_code(rig_wait(g, 999999), 0);
@@ -739,6 +738,27 @@ void rig_grow(struct rig *g, uint32_t count, uint32_t voters)
         assert_code(rig_do(g, 1, &add), 0);
     }
     assert_int_equal(rig_leader(g), 1);
+}
+
+void rig_grow(struct rig *g, uint32_t count, uint32_t voters)
+{
+    rig_init(g, count, 0);
+    grow(g, voters);
+}
+
+static void found_at_level_1(raft_id id, struct node_config *c)
+{
+    (void)id;
+    c->founds_at_level_1 = true;
+}
+
+void rig_grow_at_level_1(struct rig *g, uint32_t count, uint32_t voters)
+{
+    rig_init(g, count, 0);
+    g->configure = found_at_level_1;
+    rig_restart(g, 1);
+    g->configure = NULL;
+    grow(g, voters);
 }
 
 /* ---- Reads and writes ---- */

@@ -18,6 +18,7 @@
 #include "raft/membership.h"
 
 enum { RIG_NODES_MAX = 7, RIG_ANSWERS_MAX = 1024, RIG_QUEUE_MAX = 4096 };
+enum { RIG_FIRST_REVISION = 1 }; /* of a new cluster, before any write */
 
 struct rig_flight {
     raft_id from, to;
@@ -119,6 +120,8 @@ void rig_retire(struct rig *g, raft_id id, mono_ms timeout);
 /* A cluster of the first `voters` nodes, made with bootstrap and add-server. The others are in no
  * cluster. Node 1 leads. */
 void rig_grow(struct rig *g, uint32_t count, uint32_t voters);
+/* The same, but founded by an earlier raftd. */
+void rig_grow_at_level_1(struct rig *g, uint32_t count, uint32_t voters);
 void rig_change(struct rig *g, raft_id via, uint64_t token, const struct peer_change *change,
                 mono_ms timeout);
 struct peer_change rig_add(raft_id id); /* at its address */

@@ -25,13 +25,15 @@ static void configure(raft_id id, struct node_config *c)
     c->log_keep_entries = 8; /* the log is trimmed only after a checkpoint */
 }
 
-struct rig *cluster(void **state, uint32_t count, uint32_t voters)
+static void configure_earlier(raft_id id, struct node_config *c)
 {
-    struct rig *g = *state;
+    configure(id, c);
+    c->founds_at_level_1 = true;
+}
 
-    rig_init(g, count, 0);
-    g->configure = configure;
-    for (raft_id id = 1; id <= count; id++) {
+static struct rig *grow(struct rig *g, uint32_t voters)
+{
+    for (raft_id id = 1; id <= g->count; id++) {
         rig_restart(g, id);
     }
     node_bootstrap(g->nodes[1], ++last_token, g->now + PATIENCE_MS);
@@ -41,6 +43,25 @@ struct rig *cluster(void **state, uint32_t count, uint32_t voters)
     }
     rig_run(g, 1000);
     assert_int_equal(rig_leader(g), 1);
+    return g;
+}
+
+struct rig *cluster(void **state, uint32_t count, uint32_t voters)
+{
+    struct rig *g = *state;
+
+    rig_init(g, count, 0);
+    g->configure = configure;
+    return grow(g, voters);
+}
+
+struct rig *upgraded_cluster(void **state, uint32_t count, uint32_t voters)
+{
+    struct rig *g = *state;
+
+    rig_init(g, count, 0);
+    g->configure = configure_earlier;
+    grow(g, voters)->configure = configure;
     return g;
 }
 

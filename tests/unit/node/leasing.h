@@ -12,6 +12,8 @@ int leasing_setup(void **state);
 int leasing_teardown(void **state);
 /* As rig_grow(), with a large quota and a history. */
 struct rig *cluster(void **state, uint32_t count, uint32_t voters);
+/* The same, but an earlier raftd has founded it, so it is at level 1. */
+struct rig *upgraded_cluster(void **state, uint32_t count, uint32_t voters);
 
 struct blob *grant_of(uint64_t lease); /* for TTL_MS */
 struct blob *revocation_of(uint64_t lease);

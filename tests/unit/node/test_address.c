@@ -234,7 +234,9 @@ static void a_member_of_an_earlier_version_delays_the_change(void **state)
     (void)state;
     struct rig g;
 
-    begin(&g);
+    forget();
+    rig_grow_at_level_1(&g, 3, 3);
+    g.reaches = reaches;
     g.protocol[2] = PEER_PROTOCOL_ADDRESSES - 1;
     rig_restart(&g, 2);
     wall(2, "h3.private:7400");

@@ -367,7 +367,7 @@ static void a_hello_from_before_the_removal_does_not_count(void **state)
     assert_code(rig_wait(&g, 2), 0);
     assert_false(rig_answer(&g, 2)->result.repeated);
     rig_run(&g, 200);
-    assert_int_equal(state_revision(node_state(g.nodes[1])), 2);
+    assert_int_equal(state_revision(node_state(g.nodes[1])), RIG_FIRST_REVISION + 2);
     for (raft_id id = 1; id <= 3; id++) {
         assert_true(state_digest(node_state(g.nodes[id])) == state_digest(node_state(g.nodes[1])));
     }
@@ -572,7 +572,7 @@ static void a_change_may_be_done_if_the_next_leader_cannot_be_asked(void **state
     struct peer_change c = {.kind = PEER_CHANGE_ADDRESS, .id = 2, .address = "h2.new:7400"};
     struct peer_change t = {.kind = PEER_CHANGE_TRANSFER, .id = 3};
 
-    rig_grow(&g, 3, 3);
+    rig_grow_at_level_1(&g, 3, 3);
     g.protocol[3] = PEER_PROTOCOL_ADDRESSES - 1;
     rig_restart(&g, 3);
     rig_run(&g, 3000);

@@ -154,7 +154,7 @@ static void keys_of_one_transaction_have_one_holder(void **state)
 
 static void a_key_of_revision_1_wins(void **state)
 {
-    struct rig *g = cluster(state, 1, 1);
+    struct rig *g = upgraded_cluster(state, 1, 1);
 
     succeeds(g, submit(g, 1, rig_put("m/1", "")));
     grant(g, 1);

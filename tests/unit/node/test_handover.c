@@ -133,7 +133,7 @@ static void writes_wait_and_are_not_lost(void **state)
         assert_code(rig_answer(&g, t), 0);
     }
     for (raft_id id = 1; id <= 3; id++) {
-        assert_int_equal(state_revision(node_state(g.nodes[id])), token);
+        assert_int_equal(state_revision(node_state(g.nodes[id])), RIG_FIRST_REVISION + token);
     }
     rig_done(&g);
 }

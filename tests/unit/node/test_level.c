@@ -1,4 +1,4 @@
-/* The gate from level 1 to level 2. */
+/* The level of a new cluster, and the gate from level 1 to level 2. */
 #include "leasing.h"
 
 static void restart_with(struct rig *g, raft_id id, uint16_t protocol)
@@ -38,9 +38,104 @@ static bool drop_level_2(struct rig *g, raft_id from, raft_id to, const struct p
            (msg->type == PEER_FORWARD && msg->forward.txn->data[0] == 2);
 }
 
+/* ---- New clusters ---- */
+
+static void assert_levels(const struct rig *g, unsigned level)
+{
+    for (raft_id id = 1; id <= g->count; id++) {
+        assert_int_equal(state_level(state_at(g, id)), level);
+    }
+}
+
+static struct rig *three_founders(void **state)
+{
+    rig_init(*state, 3, 3);
+    return *state;
+}
+
+static void a_formed_cluster_is_at_level_2(void **state)
+{
+    struct rig *g = three_founders(state);
+
+    rig_run(g, 2000);
+    assert_levels(g, 2);
+    assert_int_equal(state_revision(state_at(g, 2)), 1);
+    assert_int_equal(succeeds(g, submit(g, 2, rig_put("k", "v")))->result.revision, 2);
+}
+
+static void a_bootstrapped_cluster_is_at_level_2(void **state)
+{
+    struct rig *g = *state;
+
+    rig_grow(g, 1, 1);
+    assert_levels(g, 2);
+}
+
+static void the_founder_refuses_an_old_hello_at_once(void **state)
+{
+    struct rig *g = three_founders(state);
+
+    g->disk_held[1] = true;
+    run_until(g, rig_view(g, 1).last > 0);
+    assert_int_equal(protocol_min(g, 1), 4);
+}
+
+/* Each node, at each moment from the first entry on a second disk until after the first commit. */
+static void the_first_lease_needs_only_a_majority(void **state)
+{
+    for (raft_id victim = 1; victim <= 3; victim++) {
+        for (mono_ms delay = 0; delay < 20; delay++) {
+            struct rig *g = three_founders(state);
+
+            run_until(g, g->disks[2].entries_count > 0 || g->disks[3].entries_count > 0);
+            rig_run(g, delay);
+            rig_kill(g, victim);
+            uint64_t first = submit(g, victim % 3 + 1, grant_of(1));
+            succeeds(g, submit(g, (victim + 1) % 3 + 1, grant_of(2)));
+            succeeds(g, first);
+            rig_done(g);
+        }
+    }
+    (void)three_founders(state); /* for the teardown */
+}
+
+static void an_old_founder_keeps_level_1(void **state)
+{
+    struct rig *g = three_founders(state);
+
+    g->protocol[3] = 2;
+    rig_run(g, 2000);
+    assert_int_equal(succeeds(g, submit(g, 3, rig_put("k", "v")))->result.revision, 1);
+    assert_levels(g, 1);
+}
+
+static void an_old_node_cannot_join_a_new_cluster(void **state)
+{
+    struct rig *g = cluster(state, 2, 1);
+
+    g->protocol[2] = 2;
+    assert_says(add(g, 1, 2), "protocol");
+    assert_null(rig_member(g, 1, 2));
+}
+
+/* ---- Upgraded clusters ---- */
+
+static void an_upgrade_does_not_raise_the_level(void **state)
+{
+    struct rig *g = upgraded_cluster(state, 3, 3);
+
+    for (raft_id id = 1; id <= 3; id++) {
+        rig_restart(g, id);
+        rig_run(g, 3000);
+    }
+    succeeds(g, submit(g, 2, rig_put("k", "v")));
+    assert_levels(g, 1);
+    assert_int_equal(protocol_min(g, rig_leader(g)), 2);
+}
+
 static void raising_the_level_takes_one_revision(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     assert_int_equal(succeeds(g, transact(g, 2, rig_put("k", "v")))->result.revision, 1);
     assert_int_equal(state_level(state_at(g, 2)), 1);
@@ -52,7 +147,7 @@ static void raising_the_level_takes_one_revision(void **state)
 
 static void an_old_voter_and_an_absent_learner_are_named(void **state)
 {
-    struct rig *g = cluster(state, 4, 3);
+    struct rig *g = upgraded_cluster(state, 4, 3);
 
     assert_code(add_learner(g, 1, 4), 0);
     restart_with(g, 3, 3);
@@ -65,7 +160,7 @@ static void an_old_voter_and_an_absent_learner_are_named(void **state)
 
 static void an_absent_voter_and_an_old_learner_are_named(void **state)
 {
-    struct rig *g = cluster(state, 4, 3);
+    struct rig *g = upgraded_cluster(state, 4, 3);
 
     assert_code(add_learner(g, 1, 4), 0);
     restart_with(g, 4, 3);
@@ -76,7 +171,7 @@ static void an_absent_voter_and_an_old_learner_are_named(void **state)
 
 static void a_write_with_a_short_deadline_names_the_member(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     rig_kill(g, 3);
     for (raft_id via = 1; via <= 2; via++) {
@@ -88,7 +183,7 @@ static void a_write_with_a_short_deadline_names_the_member(void **state)
 
 static void a_write_waits_for_a_member_that_restarts(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     rig_kill(g, 3);
     uint64_t own = submit(g, 1, grant_of(1));
@@ -101,7 +196,7 @@ static void a_write_waits_for_a_member_that_restarts(void **state)
 
 static void an_old_leader_gets_nothing_of_level_2(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     g->protocol[1] = 3;
     restart_with(g, 2, 0);
@@ -113,7 +208,7 @@ static void an_old_leader_gets_nothing_of_level_2(void **state)
 
 static void the_protocol_rises_with_the_entry_in_the_log(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     memset(g->disk_held, true, sizeof g->disk_held);
     submit(g, 1, rig_put("k", "v")); /* the next entry cannot go to a disk yet */
@@ -129,7 +224,7 @@ static void the_protocol_rises_with_the_entry_in_the_log(void **state)
 
 static void the_protocol_falls_when_the_entry_is_replaced(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     submit(g, 1, grant_of(1));
     submit(g, 1, grant_of(2));
@@ -150,7 +245,7 @@ static void the_protocol_falls_when_the_entry_is_replaced(void **state)
 
 static void the_protocol_rises_with_a_snapshot(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
     uint64_t token = submit(g, 1, state_txn_of(NULL, NULL));
 
     rig_cut(g, 3, true);
@@ -170,7 +265,7 @@ static void the_protocol_rises_with_a_snapshot(void **state)
 
 static void an_old_hello_is_refused_by_name(void **state)
 {
-    struct rig *g = cluster(state, 4, 3);
+    struct rig *g = upgraded_cluster(state, 4, 3);
 
     grant(g, 1);
     g->protocol[4] = 3;
@@ -190,7 +285,7 @@ static void an_old_hello_is_refused_by_name(void **state)
 
 static void members_may_be_away_at_level_2(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     grant(g, 1);
     rig_kill(g, 1); /* before the others know of the commit */
@@ -202,7 +297,7 @@ static void members_may_be_away_at_level_2(void **state)
 /* The writes have waited long when the new leader gets them, and its state is still at level 1. */
 static void a_restarted_cluster_does_not_close_the_gate(void **state)
 {
-    struct rig *g = cluster(state, 3, 3);
+    struct rig *g = upgraded_cluster(state, 3, 3);
 
     grant(g, 1);
     rig_kill(g, 1);
@@ -220,6 +315,13 @@ static void a_restarted_cluster_does_not_close_the_gate(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        rig_test(a_formed_cluster_is_at_level_2),
+        rig_test(a_bootstrapped_cluster_is_at_level_2),
+        rig_test(the_founder_refuses_an_old_hello_at_once),
+        rig_test(the_first_lease_needs_only_a_majority),
+        rig_test(an_old_founder_keeps_level_1),
+        rig_test(an_old_node_cannot_join_a_new_cluster),
+        rig_test(an_upgrade_does_not_raise_the_level),
         rig_test(raising_the_level_takes_one_revision),
         rig_test(an_old_voter_and_an_absent_learner_are_named),
         rig_test(an_absent_voter_and_an_old_learner_are_named),

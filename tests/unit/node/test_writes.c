@@ -23,7 +23,7 @@ static void every_node_takes_writes(void **state)
     rig_run(&g, 200);
     for (raft_id id = 1; id <= 3; id++) {
         assert_int_equal(rig_answer(&g, 10 + id)->code, 0);
-        assert_int_equal(state_revision(node_state(g.nodes[id])), 3);
+        assert_int_equal(state_revision(node_state(g.nodes[id])), RIG_FIRST_REVISION + 3);
         assert_true(state_digest(node_state(g.nodes[id])) == state_digest(node_state(g.nodes[1])));
     }
     rig_done(&g);
@@ -40,7 +40,7 @@ static void a_lost_reply_is_replaced_by_the_log(void **state)
     rig_write(&g, follower, 1, "k", "v", 5000);
     rig_run(&g, 200);
     assert_int_equal(rig_answer(&g, 1)->code, 0);
-    assert_int_equal(state_revision(node_state(g.nodes[follower])), 1);
+    assert_int_equal(state_revision(node_state(g.nodes[follower])), RIG_FIRST_REVISION + 1);
     rig_done(&g);
 }
 
@@ -130,11 +130,11 @@ static void a_write_outlives_its_leader_and_is_applied_once(void **state)
     rig_cut(&g, leader, true);
     rig_run(&g, 3000);
     assert_int_equal(rig_answer(&g, 1)->code, 0);
-    assert_int_equal(state_revision(node_state(g.nodes[follower])), 1);
+    assert_int_equal(state_revision(node_state(g.nodes[follower])), RIG_FIRST_REVISION + 1);
     rig_cut(&g, leader, false);
     (void)rig_leader(&g);
     rig_run(&g, 500);
-    assert_int_equal(state_revision(node_state(g.nodes[leader])), 1);
+    assert_int_equal(state_revision(node_state(g.nodes[leader])), RIG_FIRST_REVISION + 1);
     rig_done(&g);
 }
 
@@ -181,7 +181,7 @@ static void a_write_of_a_former_leader_completes_elsewhere(void **state)
     rig_cut(&g, leader, false);
     rig_run(&g, 2000);
     assert_int_equal(rig_answer(&g, 1)->code, 0);
-    assert_int_equal(rig_answer(&g, 1)->result.revision, 1);
+    assert_int_equal(rig_answer(&g, 1)->result.revision, RIG_FIRST_REVISION + 1);
     rig_done(&g);
 }
 
@@ -325,7 +325,7 @@ static void a_stranger_cannot_write(void **state)
     node_begin(g.nodes[leader], g.now, 0);
     node_message(g.nodes[leader], 99, &msg);
     rig_run(&g, 300);
-    assert_int_equal(state_revision(node_state(g.nodes[leader])), 0);
+    assert_int_equal(state_revision(node_state(g.nodes[leader])), RIG_FIRST_REVISION);
     rig_done(&g);
 }
 
@@ -498,7 +498,7 @@ static void a_leader_with_a_full_log_refuses_writes(void **state)
     rig_run(&g, 50);
     assert_refused(&g, 3, "the log fills 93% of storage.map_size (1M)");
     assert_refused(&g, 4, "bytes, fills more than 90% of storage.map_size");
-    assert_int_equal(state_revision(node_state(g.nodes[leader])), 2);
+    assert_int_equal(state_revision(node_state(g.nodes[leader])), RIG_FIRST_REVISION + 2);
     rig_run(&g, 5000);
     assert_int_equal(rig_leader(&g), leader);
 
@@ -595,7 +595,7 @@ static void a_full_log_does_not_decide_on_earlier_attempts(void **state)
     }
     rig_run(&g, 3000);
     assert_int_equal(rig_answer(&g, 1)->code, 0);
-    assert_int_equal(state_revision(node_state(g.nodes[follower])), 1);
+    assert_int_equal(state_revision(node_state(g.nodes[follower])), RIG_FIRST_REVISION + 1);
     rig_done(&g);
 }
 

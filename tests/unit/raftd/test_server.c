@@ -133,18 +133,18 @@ static void test_bootstrap_then_data(void **state)
     (void)snprintf(cluster, sizeof cluster, "%s", process_command(p, "bootstrap"));
     expect_has(cluster, "{\"cluster_id\":\"");
     assert_string_equal(process_command(p, "bootstrap"), cluster); /* changes are idempotent */
-    expect_has(put(p, "a", "1"), "{\"revision\":1,\"index\":");
-    expect_has(put(p, "ab", "2"), "{\"revision\":2,\"index\":");
-    expect_has(get(p, "a"), "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,"
-                            "\"mod_revision\":1,\"version\":1}");
+    expect_has(put(p, "a", "1"), "{\"revision\":2,\"index\":");
+    expect_has(put(p, "ab", "2"), "{\"revision\":3,\"index\":");
+    expect_has(get(p, "a"), "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":2,"
+                            "\"mod_revision\":2,\"version\":1}");
     expect_has(get(p, "none"), "error not_found: ");
-    expect_has(process_command(p, "list"), "{\"revision\":2,\"kvs\":[{\"key\":\"a\"");
+    expect_has(process_command(p, "list"), "{\"revision\":3,\"kvs\":[{\"key\":\"a\"");
     struct admin_request some = {.command = "list", .key = blob_of("a"), .limit = 1, .stale = true};
     expect_has(process_ask(p, &some), "\"more\":true,");
     struct admin_request stale = {.command = "get", .key = blob_of("ab"), .stale = true};
     expect_has(process_ask(p, &stale), "\"value\":\"2\"");
     struct admin_request del = {.command = "del", .key = blob_of("a")};
-    expect_has(process_ask(p, &del), "{\"deleted\":1,\"revision\":3,");
+    expect_has(process_ask(p, &del), "{\"deleted\":1,\"revision\":4,");
     struct admin_request again = {.command = "del", .key = blob_of("a")};
     expect_has(process_ask(p, &again), "{\"deleted\":0,");
 }
@@ -162,8 +162,8 @@ static void test_conditions(void **state)
                                      .key = blob_of("k"),
                                      .value = blob_of("2"),
                                      .if_revision_set = true,
-                                     .if_revision = 1};
-    expect_has(process_ask(p, &matching), "{\"revision\":2,");
+                                     .if_revision = 2};
+    expect_has(process_ask(p, &matching), "{\"revision\":3,");
     struct admin_request fenced = {.command = "put",
                                    .key = blob_of("k"),
                                    .value = blob_of("3"),
@@ -377,7 +377,7 @@ static void test_data_directory_is_taken_once(void **state)
     start_leader(p);
     struct process second = *p;
     assert_int_equal(process_run(&second, arguments), RD_EXIT_CONFIG);
-    expect_has(put(p, "k", "v"), "{\"revision\":1,"); /* the first is unharmed */
+    expect_has(put(p, "k", "v"), "{\"revision\":2,"); /* the first is unharmed */
 }
 
 static void test_foreign_directory_is_refused(void **state)
@@ -481,7 +481,7 @@ static void start_pair(struct process *p, struct process *other)
     process_start(p);
     process_start(other);
     process_wait_leader(p);
-    expect_has(put(p, "first", "1"), "{\"revision\":1,");
+    expect_has(put(p, "first", "1"), "{\"revision\":2,");
 }
 
 static void test_an_open_write_is_answered_at_the_end(void **state)
@@ -501,7 +501,7 @@ static void test_an_open_write_is_answered_at_the_end(void **state)
     process_send(p, &r); /* without a majority it stays open */
     admin_request_done(&r);
     uint64_t id = p->id;
-    expect_has(process_command(p, "status"), "\"revision\":1,"); /* so the write is in */
+    expect_has(process_command(p, "status"), "\"revision\":2,"); /* so the write is in */
     assert_int_equal(process_stop(p, SIGTERM), 0);
     p->id = id;
     expect_has(process_reply(p), "error unknown_outcome: ");
@@ -541,7 +541,7 @@ static void start_with_hanging_disk(struct process *p, struct held *held)
 
     process_configure(p, "[storage]\nmap_size = 64M\nstall_timeout = 200ms\n");
     start_leader(p);
-    expect_has(put(p, "before", "v"), "{\"revision\":1,");
+    expect_has(put(p, "before", "v"), "{\"revision\":2,");
     (void)snprintf(path, sizeof path, "%s/data/log", p->directory);
     assert_int_equal(mdb_env_create(&held->env), 0);
     assert_int_equal(mdb_env_set_maxdbs(held->env, 4), 0);
