@@ -6,7 +6,7 @@
 #include "manual/roff.h"
 #include "manual/template.h"
 #include "monitor/monitor.h"
-#include "raftd/metrics.h"
+#include "raftd/show/metrics.h"
 
 struct options {
     struct buf *out;

@@ -5,36 +5,36 @@
 
 enum { SOCKET_MODE = 0660 };
 
-void server_access_done(struct server_access *access)
+void raftd_access_done(struct raftd_access *access)
 {
     users_free(access->users);
     tls_context_unref(access->tls);
-    *access = (struct server_access){0};
+    *access = (struct raftd_access){0};
 }
 
-int server_access_load(const struct config *files, const struct config *config, const char *path,
-                       struct buf *errors, struct server_access *out)
+int raftd_access_load(const struct config *files, const struct config *config, const char *path,
+                      struct buf *errors, struct raftd_access *out)
 {
-    *out = (struct server_access){0};
+    *out = (struct raftd_access){0};
     int code = config->api_users[0] ? users_load(config->api_users, errors, &out->users) : 0;
 
     if (code == 0 && config->api_https) {
-        code = server_certs_load(files->tls_cert[0] ? files : config, config, config->api_client_ca,
-                                 path, errors, &out->tls);
+        code = raftd_certs_load(files->tls_cert[0] ? files : config, config, config->api_client_ca,
+                                path, errors, &out->tls);
     }
     if (code) {
-        server_access_done(out);
+        raftd_access_done(out);
     }
     return code;
 }
 
-bool server_access_take(struct server *s, struct server_access *access)
+bool raftd_access_take(struct server *s, struct raftd_access *access)
 {
     bool changed = access->users && api_set_users(s->api, access->users);
 
     access->users = NULL;
     api_set_tls(s->api, access->tls);
-    server_access_done(access);
+    raftd_access_done(access);
     return changed;
 }
 
@@ -57,16 +57,16 @@ static int find_sockets(const struct server *s, struct http_listen *out, struct 
     return 0;
 }
 
-int server_api_open(struct server *s)
+int raftd_api_open(struct server *s)
 {
     const struct config *c = s->config;
     struct api_config config = {.is_open = config_api_may_be_remote(c),
                                 .streams_max = (uint32_t)c->api_max_streams};
-    struct server_access access;
+    struct raftd_access access;
     struct buf errors = BUF_INIT;
 
     if (find_sockets(s, &config.listen, &errors) ||
-        server_access_load(c, c, s->source->path, &errors, &access)) {
+        raftd_access_load(c, c, s->source->path, &errors, &access)) {
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
         buf_done(&errors);
         return -RD_ECONFIG;

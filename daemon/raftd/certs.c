@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -26,8 +25,8 @@ static void put_error(const struct config *files, const char *path, enum tls_fil
     }
 }
 
-int server_certs_load(const struct config *files, const struct config *names, const char *client_ca,
-                      const char *path, struct buf *errors, struct tls_context **out)
+int raftd_certs_load(const struct config *files, const struct config *names, const char *client_ca,
+                     const char *path, struct buf *errors, struct tls_context **out)
 {
     const struct tls_files these = {.cert = files->tls_cert,
                                     .key = files->tls_key,
@@ -47,7 +46,7 @@ int server_certs_load(const struct config *files, const struct config *names, co
     return code;
 }
 
-void server_certs_advise(const struct config *config, const char *path, struct buf *out)
+void raftd_certs_advise(const struct config *config, const char *path, struct buf *out)
 {
     if ((config->http_https || config->api_https) && !tls_name_is_host(config->cluster_name)) {
         buf_printf(
@@ -59,10 +58,10 @@ void server_certs_advise(const struct config *config, const char *path, struct b
     }
 }
 
-int server_certs_open(struct server *s)
+int raftd_certs_open(struct server *s)
 {
     struct buf errors = BUF_INIT;
-    int code = server_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
+    int code = raftd_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
 
     if (code) { /* they were correct when the configuration was checked */
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
@@ -93,14 +92,14 @@ static int check_times(const struct server *s, const struct tls_context *x,
     return -RD_ECONFIG;
 }
 
-int server_certs_reload(struct server *s, const struct config *fresh, struct buf *errors,
-                        struct tls_context **out)
+int raftd_certs_reload(struct server *s, const struct config *fresh, struct buf *errors,
+                       struct tls_context **out)
 {
     *out = NULL;
     if (!s->certs || !fresh->tls_cert[0]) {
         return 0; /* switching TLS on or off needs a restart */
     }
-    int code = server_certs_load(fresh, s->config, NULL, s->source->path, errors, out);
+    int code = raftd_certs_load(fresh, s->config, NULL, s->source->path, errors, out);
     if (code == 0 && !tls_context_equals(*out, s->certs)) {
         code = check_times(s, *out, fresh, errors);
     }
@@ -111,7 +110,7 @@ int server_certs_reload(struct server *s, const struct config *fresh, struct buf
     return code;
 }
 
-bool server_certs_take(struct server *s, struct tls_context *fresh)
+bool raftd_certs_take(struct server *s, struct tls_context *fresh)
 {
     if (!fresh || tls_context_equals(fresh, s->certs)) {
         tls_context_unref(fresh);
@@ -127,34 +126,6 @@ bool server_certs_take(struct server *s, struct tls_context *fresh)
 
 /* ---- Growing old ---- */
 
-static void date_text(int64_t seconds, char text[REPORT_DATE_SIZE])
-{
-    time_t t = (time_t)seconds;
-    struct tm tm;
-
-    (void)gmtime_r(&t, &tm);
-    if (strftime(text, REPORT_DATE_SIZE, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0) {
-        text[0] = 0;
-    }
-}
-
-void server_certs_view(const struct server *s, struct report_tls *out)
-{
-    *out = (struct report_tls){.is_on = s->certs != NULL,
-                               .is_optional = s->config->tls_optional,
-                               .https = s->config->http_https};
-    if (s->certs) {
-        struct tls_times times = tls_context_times(s->certs);
-        int64_t now = (int64_t)(mono_wall_ms() / 1000);
-        out->cert_until_s = times.cert_until;
-        out->cert_left_s = times.cert_until - now;
-        out->ca_until_s = times.ca_until;
-        out->ca_left_s = times.ca_until - now;
-        date_text(times.cert_until, out->cert_until);
-        date_text(times.ca_until, out->ca_until);
-    }
-}
-
 static void warn_of(const char *option, const char *which, const char *until, int64_t left_s)
 {
     if (left_s >= CERTS_WARN_S) {
@@ -168,7 +139,7 @@ static void warn_of(const char *option, const char *which, const char *until, in
               LOG_STR("do", "replace it, then run: raftctl reload"), LOG_END);
 }
 
-void server_certs_turn(struct server *s)
+void raftd_certs_turn(struct server *s)
 {
     struct report_tls view;
 
@@ -176,7 +147,7 @@ void server_certs_turn(struct server *s)
         return;
     }
     s->certs_warn_at = s->now + (mono_ms)CERTS_DAY_S * 1000;
-    server_certs_view(s, &view);
+    show_certs(s, &view);
     if (mono_wall_ms() / 1000 < (uint64_t)tls_context_times(s->certs).cert_from) {
         log_error("raftd", "the certificate is not valid yet: compare the clocks",
                   LOG_STR("option", "tls.cert"));
@@ -185,7 +156,7 @@ void server_certs_turn(struct server *s)
     warn_of("tls.ca", "the authority that expires first", view.ca_until, view.ca_left_s);
 }
 
-mono_ms server_certs_due(const struct server *s)
+mono_ms raftd_certs_due(const struct server *s)
 {
     return s->certs ? s->certs_warn_at : UINT64_MAX;
 }

@@ -6,7 +6,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "raftd/internal.h"
-#include "state/stream.h"
 
 enum {
     CHECKPOINT_EVERY_MS = 1000,
@@ -44,7 +43,7 @@ static int rebuild(struct server *s, const char *why)
     return 0;
 }
 
-int server_state_load(struct server *s)
+int raftd_state_load(struct server *s)
 {
     int code = store_state_load(s->store, row_cb, s, &s->mark);
 
@@ -63,7 +62,7 @@ static int refuse_short_log(const struct server *s)
     return -RD_ECORRUPT;
 }
 
-int server_state_restore(struct server *s)
+int raftd_state_restore(struct server *s)
 {
     const struct node_mark mark = {s->mark.at, s->mark.revision, s->mark.digest, s->mark.installed};
 
@@ -76,75 +75,6 @@ int server_state_restore(struct server *s)
     return node_restore_applied(s->node, &mark)
                ? rebuild(s, "it does not fit any entry of this log, or its digest is wrong")
                : 0;
-}
-
-/* ---- Snapshots for members ---- */
-
-struct snapshot { /* reads one row ahead, because it has to know which piece is the last */
-    struct store_snapshot *rows;
-    struct store_row next;
-    int more; /* result of store_snapshot_next() for `next` */
-};
-
-void *server_snapshot_open(struct server *s, struct node_mark *mark)
-{
-    struct store_mark found;
-    struct store_snapshot *rows = store_snapshot_open(s->store, &found);
-
-    if (!rows) {
-        return NULL;
-    }
-    s->rows_readers++;
-    struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
-    snapshot->rows = rows;
-    snapshot->more = store_snapshot_next(rows, &snapshot->next);
-    *mark = (struct node_mark){found.at, found.revision, found.digest, false};
-    return snapshot;
-}
-
-static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
-{
-    void *snapshot = server_snapshot_open(arg, mark);
-
-    if (snapshot) {
-        log_notice("raftd",
-                   "sending a snapshot: the log no longer has the entries that the node needs",
-                   LOG_U64("to", to), LOG_U64("index", mark->at.index),
-                   LOG_U64("revision", mark->revision));
-    }
-    return snapshot;
-}
-
-int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf *out)
-{
-    struct snapshot *s = snapshot;
-    size_t until = out->size + bytes_max;
-
-    (void)arg;
-    while (s->more > 0 && out->size < until) {
-        const struct store_row *row = &s->next;
-        stream_put_row(out, row->key, row->key_size, row->value, row->value_size);
-        s->more = store_snapshot_next(s->rows, &s->next);
-    }
-    return s->more;
-}
-
-void server_snapshot_close(void *arg, void *snapshot)
-{
-    struct snapshot *closed = snapshot;
-    struct server *s = arg;
-
-    s->rows_readers--;
-    store_snapshot_close(closed->rows);
-    mem_free(closed);
-}
-
-void server_set_source(struct server *s)
-{
-    const struct node_source source = {s, open_snapshot, server_snapshot_read,
-                                       server_snapshot_close};
-
-    node_set_source(s->node, &source);
 }
 
 /* ---- While it runs ---- */
@@ -192,7 +122,7 @@ static void note_format(struct server *s)
     }
 }
 
-void server_checkpoint_take(struct server *s)
+void raftd_checkpoint_take(struct server *s)
 {
     int code;
 
@@ -227,7 +157,7 @@ static bool waits_for_readers(const struct server *s)
     return s->rows_readers > 0 && (soon || s->disk_low);
 }
 
-mono_ms server_checkpoint_due(const struct server *s)
+mono_ms raftd_checkpoint_due(const struct server *s)
 {
     bool much = node_checkpoint_bytes(s->node) >= CHECKPOINT_BYTES && !s->checkpoint_failed;
 
@@ -250,14 +180,9 @@ mono_ms server_checkpoint_due(const struct server *s)
     return much ? s->now : s->checkpoint_at;
 }
 
-void server_checkpoint_want(struct server *s, raft_index index)
+bool raftd_checkpoint_turn(struct server *s)
 {
-    s->checkpoint_wanted = index > s->checkpoint_wanted ? index : s->checkpoint_wanted;
-}
-
-bool server_checkpoint_turn(struct server *s)
-{
-    bool is_due = server_checkpoint_due(s) <= s->now;
+    bool is_due = raftd_checkpoint_due(s) <= s->now;
 
     if (is_due) {
         submit(s);
@@ -267,15 +192,15 @@ bool server_checkpoint_turn(struct server *s)
 
 /* ---- A clean stop: nothing is left to replay, unless streams will resume (call/call.h) ---- */
 
-void server_checkpoint_last(struct server *s)
+void raftd_checkpoint_last(struct server *s)
 {
     struct pollfd ready = {.fd = store_state_event_fd(s->store), .events = POLLIN};
 
     if (!store_state_is_idle(s->store)) {
         (void)poll(&ready, 1, CHECKPOINT_LAST_MS);
     }
-    server_checkpoint_take(s);
-    if (store_state_is_idle(s->store) && server_checkpoint_due(s) != UINT64_MAX) {
+    raftd_checkpoint_take(s);
+    if (store_state_is_idle(s->store) && raftd_checkpoint_due(s) != UINT64_MAX) {
         submit(s); /* store_close() waits for it */
     }
 }

@@ -4,7 +4,7 @@
 
 #define FILE_NAME "leaders"
 
-void server_history_open(struct server *s)
+void raftd_history_open(struct server *s)
 {
     struct server_history *h = &s->history;
     struct buf found = BUF_INIT;
@@ -33,7 +33,7 @@ static void save(struct server *s)
     }
 }
 
-void server_history_turn(struct server *s)
+void raftd_history_turn(struct server *s)
 {
     node_witness(s->node, &s->history.leaders);
     if (s->history.file && store_memo_is_ready(s->history.file)) {
@@ -41,7 +41,7 @@ void server_history_turn(struct server *s)
     }
 }
 
-void server_history_close(struct server *s)
+void raftd_history_close(struct server *s)
 {
     struct server_history *h = &s->history;
 

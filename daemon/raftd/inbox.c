@@ -1,8 +1,38 @@
-/* What arrived since the last turn, in order, for the node. */
+/* What arrived from other nodes since the last turn. libevent's callbacks do not change the node.
+ * They put its events into the inbox, in order of arrival, and the next turn passes them on. */
+#include <stdio.h>
+
 #include "base/log.h"
 #include "raftd/internal.h"
 
-struct inbox_item *server_inbox_push(struct server *s, enum inbox_kind kind)
+enum {
+    INBOX_MAX = 65536,     /* more peer messages are dropped: Raft sends them again */
+    INBOX_KEEP = 4096,     /* a larger inbox is freed after the burst */
+    UNBELIEVED_MS = 60000, /* at most one log line of impossible messages in this time */
+};
+
+enum inbox_kind {
+    INBOX_MESSAGE,
+    INBOX_HELLO,
+    INBOX_LINK_DOWN,
+    INBOX_REFUSED,
+    INBOX_UNREACHABLE,
+};
+
+struct inbox_item {
+    enum inbox_kind kind;
+    raft_id from;
+    union {
+        struct peer_msg message;      /* owned */
+        struct peer_hello *hello;     /* owned */
+        struct peer_refusal *refusal; /* owned; UNREACHABLE uses code and why */
+    };
+};
+
+/* ---- The callbacks of the links: they queue ---- */
+
+/* The caller fills in the item. */
+static struct inbox_item *inbox_push(struct server *s, enum inbox_kind kind)
 {
     if (s->inbox_count == s->inbox_capacity) {
         s->inbox_capacity = s->inbox_capacity ? s->inbox_capacity * 2 : 256;
@@ -13,7 +43,8 @@ struct inbox_item *server_inbox_push(struct server *s, enum inbox_kind kind)
     return item;
 }
 
-struct inbox_item *server_inbox_find(struct server *s, enum inbox_kind kind, raft_id from)
+/* The last waiting item of this kind from this peer, or NULL. Borrowed until the next push. */
+static struct inbox_item *inbox_find(struct server *s, enum inbox_kind kind, raft_id from)
 {
     for (uint32_t i = s->inbox_count; i > 0; i--) {
         struct inbox_item *item = &s->inbox[i - 1];
@@ -24,17 +55,134 @@ struct inbox_item *server_inbox_find(struct server *s, enum inbox_kind kind, raf
     return NULL;
 }
 
+static void peer_refused_cb(void *arg, raft_id peer, const struct peer_refusal *refusal)
+{
+    struct server *s = arg;
+    struct inbox_item *item = inbox_find(s, INBOX_REFUSED, peer);
+
+    if (item) {
+        *item->refusal = *refusal;
+        return;
+    }
+    if (s->inbox_count >= INBOX_MAX) {
+        s->inbox_dropped++;
+        return;
+    }
+    item = inbox_push(s, INBOX_REFUSED);
+    item->from = peer;
+    item->refusal = mem_dup(refusal, sizeof *refusal);
+}
+
+static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
+{
+    struct server *s = arg;
+    int code = node_hello_check(s->node, hello, refusal);
+
+    if (code) {
+        /* A peer that does not fit us refuses us, too, but its refusal may not reach us. So ours
+         * is shown to the operator of this node. If the peer was removed, that does not concern
+         * this node. */
+        struct peer_refusal ours = *refusal;
+        ours.cluster = (struct uuid){{0}};
+        ours.index = 0;
+        peer_refused_cb(s, hello->id, &ours);
+    }
+    return code;
+}
+
+/* Only the last failure of each peer in a turn counts. */
+static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why)
+{
+    struct inbox_item *item = inbox_find(arg, INBOX_UNREACHABLE, peer);
+
+    if (!item) {
+        item = inbox_push(arg, INBOX_UNREACHABLE);
+        item->from = peer;
+        item->refusal = mem_zalloc(sizeof *item->refusal);
+    }
+    item->refusal->code = code;
+    (void)snprintf(item->refusal->why, sizeof item->refusal->why, "%s", why);
+}
+
+static void peer_greeting_cb(void *arg, struct peer_hello *out)
+{
+    const struct server *s = arg;
+
+    node_hello_get(s->node, out);
+}
+
+static enum node_standing peer_standing_cb(void *arg, const struct peer_hello *hello)
+{
+    const struct server *s = arg;
+
+    return node_hello_standing(s->node, hello);
+}
+
+/* Only the last hello and the last refusal of each peer in a turn count. */
+static void peer_hello_cb(void *arg, const struct peer_hello *hello)
+{
+    struct inbox_item *item = inbox_find(arg, INBOX_HELLO, hello->id);
+
+    if (item) {
+        /* A peer says hello on its own connection and on ours, and one of the two may lack the
+         * cluster id. Keep the one that has it, as node_hello() does. */
+        bool same = item->hello->process == hello->process &&
+                    item->hello->incarnation == hello->incarnation;
+        if (!same || uuid_is_set(&hello->cluster) || !uuid_is_set(&item->hello->cluster)) {
+            *item->hello = *hello;
+        }
+        return;
+    }
+    item = inbox_push(arg, INBOX_HELLO);
+    item->from = hello->id;
+    item->hello = mem_dup(hello, sizeof *hello);
+}
+
+static void peer_message_cb(void *arg, raft_id from, struct peer_msg *msg)
+{
+    struct server *s = arg;
+
+    if (s->inbox_count >= INBOX_MAX) {
+        s->inbox_dropped++;
+        peer_msg_done(msg);
+        return;
+    }
+    struct inbox_item *item = inbox_push(s, INBOX_MESSAGE);
+    item->from = from;
+    item->message = *msg;
+}
+
+static void peer_down_cb(void *arg, raft_id peer)
+{
+    if (!inbox_find(arg, INBOX_LINK_DOWN, peer)) {
+        inbox_push(arg, INBOX_LINK_DOWN)->from = peer;
+    }
+}
+
+struct net_ops raftd_inbox_ops(struct server *s)
+{
+    return (struct net_ops){.arg = s,
+                            .greeting = peer_greeting_cb,
+                            .check = peer_check_cb,
+                            .standing = peer_standing_cb,
+                            .hello = peer_hello_cb,
+                            .message = peer_message_cb,
+                            .link_down = peer_down_cb,
+                            .refused = peer_refused_cb,
+                            .failed = peer_failed_cb};
+}
+
+/* ---- The turn ---- */
+
 /* Frees the space of a burst when the turns need much less. */
 static void inbox_trim(struct server *s, uint32_t used)
 {
-    if (s->inbox_capacity > SERVER_INBOX_KEEP && used < s->inbox_capacity / 4) {
+    if (s->inbox_capacity > INBOX_KEEP && used < s->inbox_capacity / 4) {
         mem_free(s->inbox);
         s->inbox = NULL;
         s->inbox_capacity = 0;
     }
 }
-
-enum { UNBELIEVED_MS = 60000 }; /* at most one log line in this time */
 
 static void inbox_message(struct server *s, struct inbox_item *item)
 {
@@ -81,13 +229,10 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         node_unreachable(n, item->from, item->refusal->code, item->refusal->why);
         mem_free(item->refusal);
         break;
-    case INBOX_WEB:
-        node_ask_progress(n, item->token, s->now + SERVER_PROGRESS_MS);
-        break;
     }
 }
 
-void server_inbox_feed(struct server *s)
+void raftd_inbox_feed(struct server *s)
 {
     for (uint32_t i = 0; i < s->inbox_count; i++) {
         inbox_give(s, &s->inbox[i]);
@@ -101,7 +246,7 @@ void server_inbox_feed(struct server *s)
     }
 }
 
-void server_inbox_free(struct server *s)
+void raftd_inbox_free(struct server *s)
 {
     for (uint32_t i = 0; i < s->inbox_count; i++) {
         struct inbox_item *item = &s->inbox[i];

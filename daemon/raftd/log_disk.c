@@ -42,7 +42,7 @@ static void note_space(const struct store_space *space)
     }
 }
 
-void server_space_turn(struct server *s)
+void raftd_space_turn(struct server *s)
 {
     struct store_space space;
 
@@ -59,7 +59,7 @@ void server_space_turn(struct server *s)
     }
 }
 
-int server_commit_take(struct server *s)
+int raftd_commit_take(struct server *s)
 {
     uint64_t seq = 0;
 
@@ -89,16 +89,16 @@ int server_commit_take(struct server *s)
     return 0;
 }
 
-mono_ms server_stall_due(const struct server *s)
+mono_ms raftd_stall_due(const struct server *s)
 {
     return s->batch_in_flight && !s->stalled
                ? s->batch_since + stall_after(&s->stall, s->config->stall_timeout_ms)
                : UINT64_MAX;
 }
 
-void server_stall_turn(struct server *s)
+void raftd_stall_turn(struct server *s)
 {
-    mono_ms at = server_stall_due(s);
+    mono_ms at = raftd_stall_due(s);
 
     if (s->now < at) {
         return;
@@ -117,7 +117,7 @@ void server_stall_turn(struct server *s)
     node_disk(s->node, true);
 }
 
-void server_batch_submit(struct server *s, const struct node_batch *batch)
+void raftd_batch_submit(struct server *s, const struct node_batch *batch)
 {
     if (!batch || batch->seq == s->batch_seq) {
         return;

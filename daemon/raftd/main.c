@@ -15,7 +15,6 @@
 #include "raftd/evlog.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
-#include "raftd/systemd.h"
 
 static const char help[] =
     "Examples:\n"
@@ -142,11 +141,11 @@ static int check_files(const struct options *o, const struct config *config)
 {
     struct tls_context *certs = NULL;
     struct buf errors = BUF_INIT;
-    struct server_access access = {0};
-    int code = server_certs_load(config, config, NULL, o->source.path, &errors, &certs);
+    struct raftd_access access = {0};
+    int code = raftd_certs_load(config, config, NULL, o->source.path, &errors, &certs);
 
-    code = code ? code : server_access_load(config, config, o->source.path, &errors, &access);
-    server_access_done(&access);
+    code = code ? code : raftd_access_load(config, config, o->source.path, &errors, &access);
+    raftd_access_done(&access);
     print_errors(&errors);
     tls_context_unref(certs);
     return code;
@@ -182,15 +181,15 @@ static int serve(struct config *config, const struct server_source *source, stru
 
     log_init(config->log_level, config->log_format);
     evlog_init();
-    server_config_warn(warnings);
+    raftd_config_warn(warnings);
     raise_descriptor_limit();
     systemd_init(&systemd);
-    int code = server_open(config, source, &systemd, &server);
+    int code = raftd_open(config, source, &systemd, &server);
     if (code == 0) {
-        code = server_run(server);
+        code = raftd_run(server);
     }
     code = code == -ECANCELED ? 0 : code;
-    server_close(server);
+    raftd_close(server);
     systemd_done(&systemd);
     log_notice("raftd", "stopped", LOG_I64("exit", err_exit_daemon(code)));
     return err_exit_daemon(code);
@@ -219,7 +218,7 @@ static int run(const struct options *o)
     }
     if (o->check) {
         struct buf advice = BUF_INIT;
-        server_certs_advise(&config, o->source.path, &advice);
+        raftd_certs_advise(&config, o->source.path, &advice);
         server_address_advise(&config, o->source.path, &advice);
         print_errors(&advice);
         (void)printf("%s: valid\n", o->source.path);

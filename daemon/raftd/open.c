@@ -11,6 +11,22 @@
 #include "raftd/internal.h"
 #include "raftd/stop.h"
 
+enum {
+    APPEND_BYTES = 1 << 20,   /* payload of one AppendEntries */
+    APPEND_ENTRIES = 1024,    /* entries of one AppendEntries */
+    INFLIGHT_BYTES = 8 << 20, /* unacknowledged per follower */
+    INFLIGHT_MSGS = 64,
+    CACHE_BYTES = 16 << 20, /* recent entries in memory: twice the unacknowledged ones */
+    BATCH_BYTES = 4 << 20,  /* payload of one batch */
+    HOLD_BYTES = 64 << 20,  /* log entries kept for members that lag: this size, */
+    HOLD_TIMES = 8,         /* or this multiple of log_keep_bytes if that is more */
+    APPLY_MAX = 4096,       /* entries applied per turn */
+    PEER_QUEUE_BYTES = 32 << 20,
+    USER_TIMEOUT_MIN_MS = 2000,
+    /* systemd waits this much longer than shutdown_transfer_timeout */
+    STOP_MARGIN_MS = 20000,
+};
+
 /* ---- Event callbacks: they queue ---- */
 
 static void store_cb(evutil_socket_t fd, short what, void *arg)
@@ -50,113 +66,9 @@ static void signal_cb(evutil_socket_t number, short what, void *arg)
     if (!s->stop_wanted) {
         note_stopping(s, (int)number);
         systemd_extend(s->systemd,
-                       (uint32_t)s->config->shutdown_transfer_timeout_ms + SERVER_STOP_MARGIN_MS);
+                       (uint32_t)s->config->shutdown_transfer_timeout_ms + STOP_MARGIN_MS);
     }
     s->stop_wanted = true;
-}
-
-static void peer_refused_cb(void *arg, raft_id peer, const struct peer_refusal *refusal)
-{
-    struct server *s = arg;
-    struct inbox_item *item = server_inbox_find(s, INBOX_REFUSED, peer);
-
-    if (item) {
-        *item->refusal = *refusal;
-        return;
-    }
-    if (s->inbox_count >= SERVER_INBOX_MAX) {
-        s->inbox_dropped++;
-        return;
-    }
-    item = server_inbox_push(s, INBOX_REFUSED);
-    item->from = peer;
-    item->refusal = mem_dup(refusal, sizeof *refusal);
-}
-
-static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
-{
-    struct server *s = arg;
-    int code = node_hello_check(s->node, hello, refusal);
-
-    if (code) {
-        /* A peer that does not fit us refuses us, too, but its refusal may not reach us. So ours
-         * is shown to the operator of this node. If the peer was removed, that does not concern
-         * this node. */
-        struct peer_refusal ours = *refusal;
-        ours.cluster = (struct uuid){{0}};
-        ours.index = 0;
-        peer_refused_cb(s, hello->id, &ours);
-    }
-    return code;
-}
-
-/* Only the last failure of each peer in a turn counts. */
-static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why)
-{
-    struct inbox_item *item = server_inbox_find(arg, INBOX_UNREACHABLE, peer);
-
-    if (!item) {
-        item = server_inbox_push(arg, INBOX_UNREACHABLE);
-        item->from = peer;
-        item->refusal = mem_zalloc(sizeof *item->refusal);
-    }
-    item->refusal->code = code;
-    (void)snprintf(item->refusal->why, sizeof item->refusal->why, "%s", why);
-}
-
-static void peer_greeting_cb(void *arg, struct peer_hello *out)
-{
-    const struct server *s = arg;
-
-    node_hello_get(s->node, out);
-}
-
-static enum node_standing peer_standing_cb(void *arg, const struct peer_hello *hello)
-{
-    const struct server *s = arg;
-
-    return node_hello_standing(s->node, hello);
-}
-
-/* Only the last hello and the last refusal of each peer in a turn count. */
-static void peer_hello_cb(void *arg, const struct peer_hello *hello)
-{
-    struct inbox_item *item = server_inbox_find(arg, INBOX_HELLO, hello->id);
-
-    if (item) {
-        /* A peer says hello on its own connection and on ours, and one of the two may lack the
-         * cluster id. Keep the one that has it, as node_hello() does. */
-        bool same = item->hello->process == hello->process &&
-                    item->hello->incarnation == hello->incarnation;
-        if (!same || uuid_is_set(&hello->cluster) || !uuid_is_set(&item->hello->cluster)) {
-            *item->hello = *hello;
-        }
-        return;
-    }
-    item = server_inbox_push(arg, INBOX_HELLO);
-    item->from = hello->id;
-    item->hello = mem_dup(hello, sizeof *hello);
-}
-
-static void peer_message_cb(void *arg, raft_id from, struct peer_msg *msg)
-{
-    struct server *s = arg;
-
-    if (s->inbox_count >= SERVER_INBOX_MAX) {
-        s->inbox_dropped++;
-        peer_msg_done(msg);
-        return;
-    }
-    struct inbox_item *item = server_inbox_push(s, INBOX_MESSAGE);
-    item->from = from;
-    item->message = *msg;
-}
-
-static void peer_down_cb(void *arg, raft_id peer)
-{
-    if (!server_inbox_find(arg, INBOX_LINK_DOWN, peer)) {
-        server_inbox_push(arg, INBOX_LINK_DOWN)->from = peer;
-    }
 }
 
 /* ---- Start ---- */
@@ -195,22 +107,22 @@ static void node_config_from(const struct server *s, struct node_config *out)
                  .store = s->info.store,
                  .heartbeat_ms = (uint32_t)c->heartbeat_ms,
                  .election_timeout_ms = (uint32_t)c->election_timeout_ms,
-                 .append_bytes_max = SERVER_APPEND_BYTES,
-                 .append_entries_max = SERVER_APPEND_ENTRIES,
-                 .inflight_bytes_max = SERVER_INFLIGHT_BYTES,
-                 .inflight_msgs_max = SERVER_INFLIGHT_MSGS,
-                 .cache_bytes_max = SERVER_CACHE_BYTES},
+                 .append_bytes_max = APPEND_BYTES,
+                 .append_entries_max = APPEND_ENTRIES,
+                 .inflight_bytes_max = INFLIGHT_BYTES,
+                 .inflight_msgs_max = INFLIGHT_MSGS,
+                 .cache_bytes_max = CACHE_BYTES},
         .incarnation = s->info.incarnation,
         .state_bytes_max = c->state_max_bytes,
         .history_bytes = c->history_bytes,
-        .apply_max = SERVER_APPLY_MAX,
-        .batch_bytes_max = SERVER_BATCH_BYTES,
+        .apply_max = APPLY_MAX,
+        .batch_bytes_max = BATCH_BYTES,
         .keeps_rows = true,
         .log_keep_entries = c->log_keep_entries,
         .log_keep_bytes = c->log_keep_bytes,
-        .log_hold_bytes = c->log_keep_bytes * SERVER_HOLD_TIMES > SERVER_HOLD_BYTES
-                              ? c->log_keep_bytes * SERVER_HOLD_TIMES
-                              : SERVER_HOLD_BYTES,
+        .log_hold_bytes = c->log_keep_bytes * HOLD_TIMES > HOLD_BYTES
+                              ? c->log_keep_bytes * HOLD_TIMES
+                              : HOLD_BYTES,
         .piece_bytes_max = SERVER_PIECE_BYTES,
     };
     random_bytes(&out->raft.seed, sizeof out->raft.seed);
@@ -252,14 +164,14 @@ static int restore(struct server *s)
     node_set_stall_timeout(s->node, (uint32_t)s->config->stall_timeout_ms);
     server_set_source(s);
     node_restore_hard(s->node, &s->info.cluster, s->info.term, s->info.vote, s->info.loyal_ms);
-    int code = server_state_load(s);
+    int code = raftd_state_load(s);
     if (code == 0 && s->info.base.index > 0) {
         code = node_restore_base(s->node, &s->info.base);
     }
     if (code == 0) {
         code = store_verify(s->store, made_good_by(s), entry_cb, s, &s->info);
     }
-    return code ? code : server_state_restore(s);
+    return code ? code : raftd_state_restore(s);
 }
 
 static int restore_all(struct server *s)
@@ -297,7 +209,7 @@ static int open_data(struct server *s)
                                         .version = RAFTD_VERSION};
     struct uuid fresh;
 
-    store_set_progress(server_progress, s);
+    store_set_progress(raftd_progress, s);
     int code = store_open(&config, &s->store, &s->info);
     if (code == 0) {
         code = restore_all(s);
@@ -347,34 +259,53 @@ static int open_net(struct server *s)
     const struct net_config config = {
         .listen = c->listen,
         .backoff_max_ms = timeout_ms,
-        .user_timeout_ms = timeout_ms * 4 > SERVER_USER_TIMEOUT_MIN_MS ? timeout_ms * 4
-                                                                       : SERVER_USER_TIMEOUT_MIN_MS,
-        .queue_bytes_max = SERVER_PEER_QUEUE_BYTES,
+        .user_timeout_ms =
+            timeout_ms * 4 > USER_TIMEOUT_MIN_MS ? timeout_ms * 4 : USER_TIMEOUT_MIN_MS,
+        .queue_bytes_max = PEER_QUEUE_BYTES,
         .tls = s->certs,
         .plain_too = c->tls_optional,
     };
-    const struct net_ops ops = {.arg = s,
-                                .greeting = peer_greeting_cb,
-                                .check = peer_check_cb,
-                                .standing = peer_standing_cb,
-                                .hello = peer_hello_cb,
-                                .message = peer_message_cb,
-                                .link_down = peer_down_cb,
-                                .refused = peer_refused_cb,
-                                .failed = peer_failed_cb};
+    const struct net_ops ops = raftd_inbox_ops(s);
 
     return net_open(s->base, &config, &ops, &s->net);
 }
 
 static int open_admin(struct server *s)
 {
+    static const struct admin_command *const tables[] = {
+        commands_status_table,     commands_claim_table,
+        commands_membership_table, admin_native_commands,
+        commands_backup_table,     raftd_reload_commands,
+        commands_overview_table,   NULL,
+    };
     const struct admin_config config = {.socket_path = s->config->admin_socket,
                                         .mode = s->config->admin_mode,
                                         .group = s->config->admin_group};
-    struct admin_ops ops;
+    const struct admin_ops ops = {.server = s,
+                                  .entrance = s->socket,
+                                  .tables = tables,
+                                  .holds = commands_holds,
+                                  .cancel = commands_cancel};
 
-    server_commands_get(s, &ops);
     return admin_open(s->base, &config, &ops, &s->admin);
+}
+
+static int open_monitor(struct server *s)
+{
+    const struct config *c = s->config;
+    struct monitor_ops ops = show_web_ops(s);
+    struct monitor_config config = {.listen_count = c->http_listen.count,
+                                    .watchers_max = (uint32_t)c->http_max_watchers,
+                                    .tls = c->http_https ? s->certs : NULL,
+                                    /* a third of a lease */
+                                    .beat_ms = (uint32_t)(c->election_timeout_ms * 8 / 10 / 3)};
+
+    for (uint32_t i = 0; i < c->http_listen.count; i++) {
+        config.listen[i] = c->http_listen.items[i];
+    }
+    ops.status = commands_web_status;
+    ops.members = commands_web_members;
+    return monitor_open(s->base, &config, &ops, &s->monitor);
 }
 
 static void open_loop(struct server *s)
@@ -429,9 +360,9 @@ static void log_started(const struct server *s)
 
 static int open_parts(struct server *s)
 {
-    static int (*const parts[])(struct server *) = {server_certs_open, open_data,  open_calls,
-                                                    open_net,          open_admin, server_web_open,
-                                                    server_api_open};
+    static int (*const parts[])(struct server *) = {raftd_certs_open, open_data,  open_calls,
+                                                    open_net,         open_admin, open_monitor,
+                                                    raftd_api_open};
     int code = 0;
 
     for (size_t i = 0; code == 0 && i < sizeof parts / sizeof *parts; i++) {
@@ -440,8 +371,8 @@ static int open_parts(struct server *s)
     return code;
 }
 
-int server_open(struct config *config, const struct server_source *source, struct systemd *systemd,
-                struct server **out)
+int raftd_open(struct config *config, const struct server_source *source, struct systemd *systemd,
+               struct server **out)
 {
     struct server *s = mem_zalloc(sizeof *s);
 
@@ -464,13 +395,13 @@ int server_open(struct config *config, const struct server_source *source, struc
         note_stopping(s, stop_signal());
     }
     if (code) {
-        server_close(s);
+        raftd_close(s);
         return code;
     }
     s->ran = true;
-    server_history_open(s);
+    raftd_history_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
-    server_introduce(s);
+    raftd_introduce(s);
     server_address_review(s);
     log_started(s);
     systemd_ready(s->systemd);
@@ -503,7 +434,7 @@ static void close_events(struct server *s)
     }
 }
 
-void server_close(struct server *s)
+void raftd_close(struct server *s)
 {
     if (!s) {
         return;
@@ -512,7 +443,7 @@ void server_close(struct server *s)
     calls_checkpoint(&s->calls);
     calls_done(&s->calls);
     if (s->admin) {
-        server_answers_stop(s);
+        commands_stop(s);
         admin_flush(s->admin);
         admin_close(s->admin);
     }
@@ -527,14 +458,15 @@ void server_close(struct server *s)
         if (s->ran) {
             /* the store, which snapshots are read from, is about to be closed */
             node_close_source(s->node);
-            server_checkpoint_last(s);
-            server_history_close(s);
+            raftd_checkpoint_last(s);
+            raftd_history_close(s);
         }
         store_close(s->store); /* before the node, because it may be reading the node's batch */
     }
-    server_inbox_free(s);
-    server_answers_free(s);
-    server_overview_free(s);
+    raftd_inbox_free(s);
+    commands_free(s);
+    buf_done(&s->lock_lists[0].json);
+    buf_done(&s->lock_lists[1].json);
     if (s->node) {
         node_free(s->node);
     }

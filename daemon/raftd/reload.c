@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "base/jw.h"
 #include "base/log.h"
+#include "raftd/commands/requests.h"
 #include "raftd/internal.h"
-#include "raftd/requests.h"
 
 struct reload {
     const struct config *old, *fresh;
@@ -99,19 +99,19 @@ static void take(struct server *s, struct config *fresh, bool tls_switched)
 }
 
 static void reload(struct server *s, struct config *fresh, struct tls_context *certs,
-                   struct server_access *access, struct buf *said)
+                   struct raftd_access *access, struct buf *said)
 {
     struct reload r = {.old = s->config,
                        .fresh = fresh,
                        .tls_switched = (s->certs != NULL) != (fresh->tls_cert[0] != 0)};
 
-    r.certs_changed = server_certs_take(s, certs);
-    r.users_changed = server_access_take(s, access);
+    r.certs_changed = raftd_certs_take(s, certs);
+    r.users_changed = raftd_access_take(s, access);
     tell_changes(&r, said);
     take(s, fresh, r.tls_switched);
 }
 
-void server_config_warn(struct buf *warnings)
+void raftd_config_warn(struct buf *warnings)
 {
     char *rest = NULL;
 
@@ -123,23 +123,23 @@ void server_config_warn(struct buf *warnings)
     buf_done(warnings);
 }
 
-int server_reload(struct server *s, struct buf *said)
+int raftd_reload(struct server *s, struct buf *said)
 {
     struct config *fresh = mem_zalloc(sizeof *fresh);
     struct tls_context *certs = NULL;
-    struct server_access access;
+    struct raftd_access access;
     struct buf warnings = BUF_INIT;
     int code = config_load(s->source->path, s->source->overrides, s->source->overrides_count, fresh,
                            said, &warnings);
 
-    server_config_warn(&warnings);
+    raftd_config_warn(&warnings);
 
     bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
     if (code == 0 && is_outside && config_member_differs(fresh, said)) {
         code = -RD_ECONFIG;
     }
-    code = code ? code : server_certs_reload(s, fresh, said, &certs);
-    code = code ? code : server_access_load(fresh, s->config, s->source->path, said, &access);
+    code = code ? code : raftd_certs_reload(s, fresh, said, &certs);
+    code = code ? code : raftd_access_load(fresh, s->config, s->source->path, said, &access);
     if (code) {
         tls_context_unref(certs);
         said->size -= said->size > 0 && said->data[said->size - 1] == '\n';
@@ -167,7 +167,7 @@ static void run_log_level(void *server, struct admin_call *call, struct admin_re
 static void run_reload(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct buf said = BUF_INIT;
-    int code = server_reload(server, &said);
+    int code = raftd_reload(server, &said);
 
     (void)r;
     if (code) {
@@ -178,7 +178,7 @@ static void run_reload(void *server, struct admin_call *call, struct admin_reque
     buf_done(&said);
 }
 
-const struct admin_command server_config_commands[] = {
+const struct admin_command raftd_reload_commands[] = {
     {"log-level", ADMIN_CHANGE, ADMIN_ONCE, request_check_level, run_log_level, NULL},
     {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload, NULL},
     {0},

@@ -11,6 +11,7 @@ enum {
     TELL_EVERY_MS = 1000, /* to systemd */
     SAY_AFTER_MS = 2000,  /* to the log */
     SAY_EVERY_MS = 10000,
+    EXTEND_MS = 30000, /* systemd waits this much longer for a start that makes progress */
 };
 
 /* No WATCHDOG=1: before READY=1 it would start the watchdog. */
@@ -20,7 +21,7 @@ static void tell_systemd(const struct server *s, const struct store_step *step)
 
     (void)snprintf(text, sizeof text, "%s: %" PRIu64 " of %" PRIu64 " %s", step->what, step->done,
                    step->total, step->unit);
-    systemd_extend(s->systemd, SERVER_EXTEND_MS);
+    systemd_extend(s->systemd, EXTEND_MS);
     systemd_status(s->systemd, text);
 }
 
@@ -31,7 +32,7 @@ static void say(const struct server *s, const struct store_step *step, mono_ms n
                LOG_U64("since_ms", now - s->started));
 }
 
-int server_progress(void *server, const struct store_step *step)
+int raftd_progress(void *server, const struct store_step *step)
 {
     struct server *s = server;
     mono_ms now = mono_now_ms();

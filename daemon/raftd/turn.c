@@ -31,11 +31,11 @@ static void update_hello(struct server *s)
     net_set_hello(s->net, &hello);
 }
 
-void server_introduce(struct server *s)
+void raftd_introduce(struct server *s)
 {
     update_hello(s);
     update_targets(s);
-    server_notes_begin(s);
+    show_notes_begin(s);
 }
 
 /* ---- The engine ---- */
@@ -93,7 +93,7 @@ static void reload_if_wanted(struct server *s)
 
     if (s->reload_wanted) {
         s->reload_wanted = false;
-        (void)server_reload(s, &said); /* the result is also logged */
+        (void)raftd_reload(s, &said); /* the result is also logged */
         buf_done(&said);
     }
 }
@@ -107,7 +107,7 @@ static int take_output(struct server *s, const struct node_out *out)
         return out->fatal;
     }
     /* first, so our disk and the other members work at the same time */
-    server_batch_submit(s, out->batch);
+    raftd_batch_submit(s, out->batch);
     if (out->hello_first) {
         update_hello(s); /* before the messages to a restarted member */
     }
@@ -116,18 +116,18 @@ static int take_output(struct server *s, const struct node_out *out)
     }
     /* before answers to clients, because other members wait for these messages */
     net_flush(s->net);
-    server_answer(s, out->answers, out->answers_count);
-    server_status_forget(s); /* it is rendered once for all of these answers */
-    server_notes_turn(s, out);
-    server_history_turn(s);
+    commands_answer(s, out->answers, out->answers_count);
+    commands_status_forget(s); /* it is rendered once for all of these answers */
+    show_notes_turn(s, out);
+    raftd_history_turn(s);
     if (out->hello_changed) {
         update_hello(s);
     }
     if (out->targets_changed) {
         update_targets(s);
     }
-    server_watchers_run(s); /* before queries, which send new watchers their first line */
-    server_queries_run(s);
+    commands_watchers_run(s); /* before queries, which send new watchers their first line */
+    commands_queries_run(s);
     monitor_turn(s->monitor, s->now);
     return 0;
 }
@@ -143,19 +143,20 @@ static int turn(struct server *s)
     reload_if_wanted(s);
     drain_if_wanted(s);
     /* before new messages: it releases those that waited for the disk */
-    int code = server_commit_take(s);
+    int code = raftd_commit_take(s);
     if (code) {
         return code;
     }
-    server_checkpoint_take(s);
-    server_space_turn(s);
-    server_inbox_feed(s);
+    raftd_checkpoint_take(s);
+    raftd_space_turn(s);
+    commands_web_ask(s);
+    raftd_inbox_feed(s);
     calls_begin(&s->calls, s->now);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
     api_take(s->api);
     calls_ask(&s->calls);
-    /* after server_commit_take(), because the commit may have ended just now */
-    server_stall_turn(s);
+    /* after raftd_commit_take(), because the commit may have ended just now */
+    raftd_stall_turn(s);
     code = take_output(s, node_end(s->node)); /* 4 */
     node_out_clear(s->node);
     if (code) {
@@ -163,11 +164,11 @@ static int turn(struct server *s)
     }
     run_calls(s); /* 5 */
     api_turn(s->api);
-    if (server_checkpoint_turn(s)) {
+    if (raftd_checkpoint_turn(s)) {
         calls_checkpoint(&s->calls);
     }
-    server_backups_turn(s);
-    server_certs_turn(s);
+    commands_backups_turn(s);
+    raftd_certs_turn(s);
     server_health_turn(s);
     admin_flush(s->admin); /* 6 */
     admin_reap(s->admin);
@@ -194,22 +195,22 @@ static mono_ms next_turn(struct server *s)
 {
     mono_ms at = node_deadline(s->node);
 
-    at = mono_earlier(at, server_stall_due(s));
+    at = mono_earlier(at, raftd_stall_due(s));
     at = mono_earlier(at, systemd_watchdog(s->systemd, s->now));
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, monitor_due(s->monitor));
     at = mono_earlier(at, api_due(s->api));
     at = mono_earlier(at, calls_due(&s->calls));
-    at = mono_earlier(at, server_checkpoint_due(s));
-    at = mono_earlier(at, server_certs_due(s));
-    at = mono_earlier(at, server_backups_due(s));
+    at = mono_earlier(at, raftd_checkpoint_due(s));
+    at = mono_earlier(at, raftd_certs_due(s));
+    at = mono_earlier(at, commands_backups_due(s));
     if (s->draining) {
         at = mono_earlier(at, holders_due(&s->holders, s->now));
         at = mono_earlier(at, s->drain_until);
         at = mono_earlier(at, slow_watches_end(s) > s->now ? slow_watches_end(s) : UINT64_MAX);
     }
     bool has_work = net_has_work(s->net) || admin_has_work(s->admin) || calls_have_work(s);
-    return s->inbox_count || s->queries_count || has_work ? s->now : at;
+    return s->inbox_count || s->queries.count || s->from_web.count || has_work ? s->now : at;
 }
 
 static void arm_timer(struct server *s, mono_ms at)
@@ -228,7 +229,7 @@ static void arm_timer(struct server *s, mono_ms at)
     s->timer_at = at;
 }
 
-int server_run(struct server *s)
+int raftd_run(struct server *s)
 {
     int code = turn(s);
 

@@ -3,7 +3,7 @@ sim_sources = files(
   'check.c', 'claims.c', 'client.c', 'contestants.c', 'disks.c', 'execs.c', 'expiry.c', 'gate.c', 'grants.c', 'heap.c',
   'host.c', 'invariants.c', 'main.c', 'members.c', 'model.c', 'nemesis.c', 'network.c', 'operator.c',
   'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sim.c', 'states.c', 'watchers.c',
-  '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/holders.c', '../../daemon/raftd/stall.c')
+  '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c', '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
 sim = executable('sim', sim_sources,
   dependencies: [base, raft, state, node, wire], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])

@@ -13,8 +13,8 @@
 #include "base/prng.h"
 #include "msgs.h"
 #include "node/node.h"
-#include "raftd/holders.h"
-#include "raftd/stall.h"
+#include "raftd/server/holders.h"
+#include "raftd/server/stall.h"
 #include "state/watch.h"
 #include "vdisk.h"
 

@@ -6,7 +6,7 @@ foreach file : ['lock_list', 'evlog', 'holders', 'metrics', 'report', 'requests'
 endforeach
 # The test has fakes of the functions that backup.c calls.
 test('raftd/backup',
-  executable('test_raftd_backup', 'test_backup.c', '../../../daemon/raftd/backup.c',
+  executable('test_raftd_backup', 'test_backup.c', '../../../daemon/raftd/commands/backup.c',
     dependencies: [base, libevent, cmocka], include_directories: inc, c_args: warnings),
   timeout: 60)
 # The other files: the binary itself, over its socket and signals.

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "raftd/internal.h"
+#include "raftd/commands/commands.h"
 
 static struct {
     struct slot slot;
@@ -46,21 +46,21 @@ size_t admin_call_unsent(const struct admin_call *call)
     return 0;
 }
 
-uint64_t server_slot_open(struct server *s, server_answer_fn *answer, struct admin_call *call)
+uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
     (void)s;
     fake.slot = (struct slot){.answer = answer, .call = call};
     return 1;
 }
 
-struct slot *server_slot_find(const struct server *s, uint64_t token)
+struct slot *commands_slot_find(const struct server *s, uint64_t token)
 {
     (void)s;
     (void)token;
     return &fake.slot;
 }
 
-void server_slot_close(struct server *s, struct slot *slot)
+void commands_slot_close(struct server *s, struct slot *slot)
 {
     mem_free(slot->backup);
     *slot = (struct slot){0};
@@ -107,12 +107,6 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
 }
 
 /* ---- The rows on disk, and the stream ---- */
-
-void server_checkpoint_want(struct server *s, raft_index index)
-{
-    (void)s;
-    assert_int_equal(index, fake.applied);
-}
 
 void *server_snapshot_open(struct server *s, struct node_mark *mark)
 {
@@ -173,7 +167,7 @@ static void ask(struct server *s)
 
     memset(&fake, 0, sizeof fake);
     *s = (struct server){.config = &config, .slots = &fake.slot, .slots_count = 1};
-    server_backup_commands[0].run(s, NULL, &request);
+    commands_backup_table[0].run(s, NULL, &request);
 }
 
 /* The leader has answered, and this node has applied the entries up to `index`. */
@@ -181,12 +175,13 @@ static void read_ends(struct server *s, raft_index index)
 {
     fake.applied = index;
     fake.slot.answer(s, &fake.slot, NULL);
+    assert_int_equal(s->checkpoint_wanted, index);
 }
 
 static void done(struct server *s)
 {
     if (fake.slot.backup) {
-        server_slot_close(s, &fake.slot);
+        commands_slot_close(s, &fake.slot);
     }
     buf_done(&s->json);
 }
@@ -197,13 +192,13 @@ static void it_begins_when_the_state_is_checkpointed(void **state)
 
     (void)state;
     ask(&s);
-    server_backups_turn(&s);
+    commands_backups_turn(&s);
     read_ends(&s, 10);
     fake.checkpointed = 9;
-    server_backups_turn(&s);
+    commands_backups_turn(&s);
     assert_false(fake.is_read);
     fake.checkpointed = 10;
-    server_backups_turn(&s);
+    commands_backups_turn(&s);
     assert_true(fake.is_read);
     assert_false(fake.is_answered);
     done(&s);
@@ -217,7 +212,7 @@ static void it_fails_with_the_checkpoint_that_it_waits_for(void **state)
     ask(&s);
     read_ends(&s, 10);
     s.checkpoint_failures++;
-    server_backups_turn(&s);
+    commands_backups_turn(&s);
     assert_true(fake.is_answered);
     assert_int_equal(fake.code, -RD_ENO_SPACE);
     assert_int_equal(s.backups, 0);
@@ -233,10 +228,10 @@ static void it_does_not_fail_with_an_earlier_checkpoint(void **state)
     ask(&s);
     s.checkpoint_failures++;
     read_ends(&s, 10);
-    server_backups_turn(&s);
+    commands_backups_turn(&s);
     assert_false(fake.is_answered);
     fake.checkpointed = 10;
-    server_backups_turn(&s);
+    commands_backups_turn(&s);
     assert_true(fake.is_read);
     done(&s);
 }

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raftd/holders.h"
+#include "raftd/server/holders.h"
 
 static void test_the_last_one_releases_all(void **state)
 {

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "raftd/lock_list.h"
+#include "raftd/show/lock_list.h"
 #include "state/txn.h"
 
 static struct state *s;

@@ -8,10 +8,10 @@
 
 #include <string.h>
 
-#include "raftd/metrics.h"
+#include "raftd/show/metrics.h"
 
 static void fill(struct report_status *status, struct metrics_view *view,
-                 const struct metrics_counts *counts)
+                 const struct server_counts *counts)
 {
     *status = (struct report_status){.id = 1,
                                      .public = {.state = NODE_LEADER,
@@ -45,7 +45,7 @@ static void assert_line(struct buf *out, const char *line)
 
 static void test_base_units_and_labels(void **state)
 {
-    const struct metrics_counts counts = {.leaderships = 0};
+    const struct server_counts counts = {.leaderships = 0};
     struct report_status status;
     struct metrics_view view;
     struct buf out = BUF_INIT;
@@ -81,7 +81,7 @@ static void test_base_units_and_labels(void **state)
 /* Not 0, and not 18446744073709551615. */
 static void test_what_is_not_known_has_no_sample(void **state)
 {
-    const struct metrics_counts counts = {.leaderships = 0};
+    const struct server_counts counts = {.leaderships = 0};
     struct report_status status;
     struct metrics_view view;
     struct buf out = BUF_INIT;

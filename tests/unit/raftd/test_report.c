@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "raftd/report.h"
+#include "raftd/show/report.h"
 
 static struct uuid uuid_of(uint8_t byte)
 {

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "raftd/requests.h"
+#include "raftd/commands/requests.h"
 
 /* ---- Checks ---- */
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raftd/stall.h"
+#include "raftd/server/stall.h"
 
 static void a_fast_disk_hangs_after_the_timeout(void **state)
 {

@@ -3,8 +3,8 @@
  * Without NOTIFY_SOCKET in the environment each call does nothing. A message that cannot be sent
  * is dropped, because the daemon must not wait for systemd. Only READY=1 waits. Threads: loop
  * thread only. */
-#ifndef RAFTD_RAFTD_SYSTEMD_H
-#define RAFTD_RAFTD_SYSTEMD_H
+#ifndef RAFTD_RAFTD_SERVER_SYSTEMD_H
+#define RAFTD_RAFTD_SERVER_SYSTEMD_H
 
 #include <stdint.h>
 

@@ -6,8 +6,8 @@
  * application may still run.
  *
  * Threads: loop thread only. Ownership: plain data; holders_done() frees it. */
-#ifndef RAFTD_RAFTD_HOLDERS_H
-#define RAFTD_RAFTD_HOLDERS_H
+#ifndef RAFTD_RAFTD_SERVER_HOLDERS_H
+#define RAFTD_RAFTD_SERVER_HOLDERS_H
 
 #include <stdbool.h>
 

@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "raftd/internal.h"
+#include "raftd/show/show.h"
 
 /* If an assertion fails in a later turn, its message uses this copy, because reading the node
  * could fail again. */
@@ -23,7 +23,7 @@ static void update_status(struct server *s, const struct node_public *p)
     systemd_status(s->systemd, text);
 }
 
-void server_notes_begin(struct server *s)
+void show_notes_begin(struct server *s)
 {
     remember(s);
     node_public_get(s->node, s->now, &s->seen);
@@ -134,7 +134,7 @@ static void note_membership(struct server *s)
     server_address_review(s);
 }
 
-void server_notes_turn(struct server *s, const struct node_out *out)
+void show_notes_turn(struct server *s, const struct node_out *out)
 {
     remember(s);
     note_membership(s);

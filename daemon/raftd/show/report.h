@@ -3,8 +3,8 @@
  * raftctl(1) and raftd-http(7) describe it. Field names and meanings never change; objects may
  * get new fields. A value that this node does not know is null. Threads: any. Ownership: every
  * pointer is borrowed for the call. The JSON is appended to `out`. */
-#ifndef RAFTD_RAFTD_REPORT_H
-#define RAFTD_RAFTD_REPORT_H
+#ifndef RAFTD_RAFTD_SHOW_REPORT_H
+#define RAFTD_RAFTD_SHOW_REPORT_H
 
 #include "base/jw.h"
 #include "health/health.h"

@@ -1,5 +1,5 @@
 /* Open requests about the node and the cluster. A token finds its request until the request ends. */
-#include "raftd/internal.h"
+#include "raftd/commands/commands.h"
 
 static void backup_free(struct server *s, struct backup *b)
 {
@@ -18,7 +18,7 @@ static uint64_t token_of(const struct server *s, const struct slot *slot)
     return (uint64_t)slot->generation << 32 | (uint64_t)(slot - s->slots + 1);
 }
 
-struct slot *server_slot_find(const struct server *s, uint64_t token)
+struct slot *commands_slot_find(const struct server *s, uint64_t token)
 {
     uint32_t position = (uint32_t)token;
 
@@ -29,7 +29,7 @@ struct slot *server_slot_find(const struct server *s, uint64_t token)
     return slot->answer && slot->generation == (uint32_t)(token >> 32) ? slot : NULL;
 }
 
-uint64_t server_slot_open(struct server *s, server_answer_fn *answer, struct admin_call *call)
+uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
     if (s->slots_free == 0) {
         if (s->slots_count == s->slots_capacity) {
@@ -49,11 +49,28 @@ uint64_t server_slot_open(struct server *s, server_answer_fn *answer, struct adm
     return token_of(s, slot);
 }
 
-void server_slot_close(struct server *s, struct slot *slot)
+void commands_slot_close(struct server *s, struct slot *slot)
 {
     s->watches -= slot->is_watching;
     s->backups -= slot->backup != NULL;
     backup_free(s, slot->backup);
     *slot = (struct slot){.generation = slot->generation, .next_free = s->slots_free};
     s->slots_free = (uint32_t)(slot - s->slots + 1);
+}
+
+void commands_cancel(void *server, struct admin_call *call)
+{
+    struct server *s = server;
+    struct slot *slot = commands_slot_find(s, admin_call_get(call));
+
+    if (slot) {
+        node_cancel(s->node, admin_call_get(call));
+        commands_slot_close(s, slot);
+    }
+}
+
+void commands_queue(struct server_tokens *queue, uint64_t token)
+{
+    queue->items = mem_grow(queue->items, queue->count, &queue->capacity, sizeof *queue->items);
+    queue->items[queue->count++] = token;
 }

@@ -3,7 +3,7 @@
 
 #include "base/human.h"
 #include "base/log.h"
-#include "raftd/internal.h"
+#include "raftd/server/server.h"
 
 enum {
     /* A problem is logged when several checks in a row have found it. Checks are counted instead

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/err.h"
-#include "raftd/internal.h"
+#include "raftd/commands/commands.h"
 
 enum {
     BACKUPS_MAX = 4,
@@ -15,13 +15,13 @@ enum {
 };
 
 /* The node has applied all writes that were acknowledged before the backup was asked for. From
- * here on server_backups_turn() does the rest. */
+ * here on commands_backups_turn() does the rest. */
 static void begin(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     (void)answer;
     slot->backup->wanted = state_index(node_state(s->node));
     slot->backup->checkpoint_failures = s->checkpoint_failures;
-    server_checkpoint_want(s, slot->backup->wanted);
+    s->checkpoint_wanted = slot->backup->wanted; /* no earlier backup wants a later entry */
 }
 
 static void run_backup(void *server, struct admin_call *call, struct admin_request *r)
@@ -36,15 +36,15 @@ static void run_backup(void *server, struct admin_call *call, struct admin_reque
             NULL, 0);
         return;
     }
-    uint64_t token = server_slot_open(s, begin, call);
+    uint64_t token = commands_slot_open(s, begin, call);
     struct backup *b = mem_zalloc(sizeof *b);
     b->until = s->now + r->timeout_ms;
-    server_slot_find(s, token)->backup = b;
+    commands_slot_find(s, token)->backup = b;
     s->backups++;
     node_read(s->node, token, b->until);
 }
 
-const struct admin_command server_backup_commands[] = {
+const struct admin_command commands_backup_table[] = {
     {"backup", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_backup, NULL},
     {0},
 };
@@ -77,7 +77,7 @@ static mono_ms overdue_at(const struct backup *b)
     return b->moved + STALLED_MS < b->began + READ_MS ? b->moved + STALLED_MS : b->began + READ_MS;
 }
 
-mono_ms server_backups_due(const struct server *s)
+mono_ms commands_backups_due(const struct server *s)
 {
     mono_ms due = UINT64_MAX;
     uint32_t at = 0;
@@ -94,7 +94,7 @@ mono_ms server_backups_due(const struct server *s)
 static void fail(struct server *s, struct slot *slot, int code, const char *why)
 {
     admin_answer(slot->call, code, 0, why, NULL, 0);
-    server_slot_close(s, slot);
+    commands_slot_close(s, slot);
 }
 
 static void fail_overdue(struct server *s, struct slot *slot)
@@ -186,7 +186,7 @@ static void finish(struct server *s, struct slot *slot)
     s->json.size = 0;
     report_backup(&s->json, b->mark.at.index, b->mark.revision, b->sent);
     admin_answer(slot->call, 0, 0, NULL, s->json.data, s->json.size);
-    server_slot_close(s, slot);
+    commands_slot_close(s, slot);
 }
 
 static void send_rows(struct server *s, struct slot *slot)
@@ -228,7 +228,7 @@ static void go_on(struct server *s, struct slot *slot)
     }
 }
 
-void server_backups_turn(struct server *s)
+void commands_backups_turn(struct server *s)
 {
     uint32_t at = 0;
 

@@ -3,16 +3,16 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "raftd/internal.h"
-#include "raftd/requests.h"
+#include "raftd/commands/commands.h"
+#include "raftd/commands/requests.h"
 
 /* ---- Bootstrap ---- */
 
-static uint64_t open_change(struct server *s, server_answer_fn *answer, struct admin_call *call)
+static uint64_t open_change(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
-    uint64_t token = server_slot_open(s, answer, call);
+    uint64_t token = commands_slot_open(s, answer, call);
 
-    server_slot_find(s, token)->is_change = true;
+    commands_slot_find(s, token)->is_change = true;
     return token;
 }
 
@@ -23,7 +23,7 @@ static void answer_bootstrap(struct server *s, struct slot *slot, const struct n
     (void)answer;
     raft_view_get(node_raft(s->node), &view);
     report_bootstrap(&s->json, &view.cluster);
-    server_reply(s, slot, &s->json);
+    commands_reply(s, slot, &s->json);
 }
 
 static void run_bootstrap(void *server, struct admin_call *call, struct admin_request *r)
@@ -43,14 +43,14 @@ static void answer_change(struct server *s, struct slot *slot, const struct node
         return;
     }
     report_change(&s->json, &slot->change, answer->change);
-    server_reply(s, slot, &s->json);
+    commands_reply(s, slot, &s->json);
 }
 
 static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
                 const struct peer_change *change)
 {
     uint64_t token = open_change(s, answer_change, call);
-    struct report_asked *asked = &server_slot_find(s, token)->change;
+    struct report_asked *asked = &commands_slot_find(s, token)->change;
 
     *asked =
         (struct report_asked){.kind = change->kind, .id = change->id, .replaces = change->replaces};
@@ -159,7 +159,7 @@ static void run_transfer(void *server, struct admin_call *call, struct admin_req
     change_member(server, call, r, PEER_CHANGE_TRANSFER, REQUEST_NO_WAIT);
 }
 
-const struct admin_command server_membership_commands[] = {
+const struct admin_command commands_membership_table[] = {
     {"bootstrap", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_bootstrap, NULL},
     {"add-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_add, run_add, NULL},
     {"promote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_promote, NULL},

@@ -2,19 +2,21 @@
  * answers it. */
 #include "base/err.h"
 #include "call/refusal.h"
-#include "raftd/internal.h"
+#include "raftd/commands/commands.h"
+
+enum { TEXT_KEEP = 256 << 10 }; /* a larger reply buffer is freed */
 
 /* ---- One answer ---- */
 
-void server_text_reset(struct buf *text)
+void commands_text_reset(struct buf *text)
 {
-    if (text->capacity > SERVER_JSON_KEEP) {
+    if (text->capacity > TEXT_KEEP) {
         buf_done(text);
     }
     text->size = 0;
 }
 
-void server_reply(struct server *s, struct slot *slot, const struct buf *json)
+void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
 {
     s->counts.changes.answered += slot->is_change;
     if (slot->web) {
@@ -22,20 +24,20 @@ void server_reply(struct server *s, struct slot *slot, const struct buf *json)
     } else {
         admin_answer(slot->call, 0, 0, NULL, json->data, json->size);
     }
-    server_slot_close(s, slot);
+    commands_slot_close(s, slot);
 }
 
-void server_reply_error(struct server *s, struct slot *slot, int code, raft_id leader,
-                        const char *why)
+void commands_reply_error(struct server *s, struct slot *slot, int code, raft_id leader,
+                          const char *why)
 {
     s->counts.changes.failed += slot->is_change;
     admin_answer(slot->call, code, leader, why, NULL, 0);
-    server_slot_close(s, slot);
+    commands_slot_close(s, slot);
 }
 
-static void answer(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void run_answer(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
-    server_text_reset(&s->json);
+    commands_text_reset(&s->json);
     slot->answer(s, slot, answer);
 }
 
@@ -43,7 +45,7 @@ static void answer(struct server *s, struct slot *slot, const struct node_answer
 
 static void answer_one(struct server *s, const struct node_answer *a)
 {
-    struct slot *slot = server_slot_find(s, a->token);
+    struct slot *slot = commands_slot_find(s, a->token);
 
     if (!slot) {
         return; /* cancelled while the answer was on its way */
@@ -51,13 +53,13 @@ static void answer_one(struct server *s, const struct node_answer *a)
     if (a->code && !slot->is_view) {
         char why[sizeof a->message];
         refusal_explain(a, why, sizeof why);
-        server_reply_error(s, slot, a->code, a->leader, why);
+        commands_reply_error(s, slot, a->code, a->leader, why);
         return;
     }
-    answer(s, slot, a);
+    run_answer(s, slot, a);
 }
 
-void server_answer(struct server *s, struct node_answer *answers, uint32_t answers_count)
+void commands_answer(struct server *s, struct node_answer *answers, uint32_t answers_count)
 {
     for (uint32_t i = 0; i < answers_count; i++) {
         if (calls_own(answers[i].token)) {
@@ -70,54 +72,53 @@ void server_answer(struct server *s, struct node_answer *answers, uint32_t answe
 
 /* ---- Queries ---- */
 
-void server_query(struct server *s, uint64_t token)
+void commands_query(struct server *s, struct admin_call *call, commands_answer_fn *answer)
 {
-    if (s->queries_count == s->queries_capacity) {
-        s->queries_capacity = s->queries_capacity ? s->queries_capacity * 2 : 64;
-        s->queries = mem_realloc(s->queries, s->queries_capacity * sizeof *s->queries);
-    }
-    s->queries[s->queries_count++] = token;
+    commands_queue(&s->queries, commands_slot_open(s, answer, call));
 }
 
-void server_queries_run(struct server *s)
+void commands_queries_run(struct server *s)
 {
-    if (s->queries_count == 0) {
+    if (s->queries.count == 0) {
         return;
     }
-    server_view_now(s);
-    for (uint32_t i = 0; i < s->queries_count; i++) {
-        struct slot *slot = server_slot_find(s, s->queries[i]);
+    node_public_get(s->node, s->now, &s->view);
+    for (uint32_t i = 0; i < s->queries.count; i++) {
+        struct slot *slot = commands_slot_find(s, s->queries.items[i]);
 
         if (slot) {
-            answer(s, slot, NULL);
+            run_answer(s, slot, NULL);
         }
     }
-    s->queries_count = 0;
+    s->queries.count = 0;
 }
 
 /* ---- The end ---- */
 
-void server_answers_stop(struct server *s)
+void commands_stop(struct server *s)
 {
     for (uint32_t i = 0; i < s->slots_count; i++) {
         struct slot *slot = &s->slots[i];
         if (slot->web) { /* its connection is about to be closed */
-            server_slot_close(s, slot);
+            commands_slot_close(s, slot);
         } else if (slot->answer) {
             const struct call_error *why = calls_stop_error(slot->is_change);
 
-            server_reply_error(s, slot, why->code, 0, why->why);
+            commands_reply_error(s, slot, why->code, 0, why->why);
         }
     }
 }
 
-void server_answers_free(struct server *s)
+void commands_free(struct server *s)
 {
     mem_free(s->slots);
-    mem_free(s->queries);
+    mem_free(s->queries.items);
+    mem_free(s->from_web.items);
     holders_done(&s->holders);
     buf_done(&s->watch_seen);
     buf_done(&s->json);
     buf_done(&s->shown.status);
     buf_done(&s->shown.members);
+    buf_done(&s->shown.overview);
+    buf_done(&s->shown.history);
 }

@@ -1,4 +1,4 @@
-#include "raftd/holders.h"
+#include "raftd/server/holders.h"
 
 #include "base/mem.h"
 

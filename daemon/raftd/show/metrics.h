@@ -2,25 +2,15 @@
  *
  * Units are seconds and bytes. A value that this node does not know has no sample. Threads: any.
  * Ownership: everything is borrowed for the call; output is appended. */
-#ifndef RAFTD_RAFTD_METRICS_H
-#define RAFTD_RAFTD_METRICS_H
+#ifndef RAFTD_RAFTD_SHOW_METRICS_H
+#define RAFTD_RAFTD_SHOW_METRICS_H
 
-#include "api/api.h"
-#include "monitor/monitor.h"
-#include "raftd/report.h"
-
-struct metrics_counts {        /* since the process started */
-    struct call_count changes; /* of the membership or the leader */
-    uint64_t leader_changes;   /* how often the known leader or its term changed */
-    uint64_t leaderships;      /* how often this node became leader */
-    uint64_t handovers, handovers_failed;
-    uint64_t snapshots_sent, snapshots_received;
-    uint64_t disk_stalls;
-};
+#include "raftd/server/server.h"
+#include "raftd/show/report.h"
 
 struct metrics_view {
     const struct report_status *status;
-    const struct metrics_counts *counts;
+    const struct server_counts *counts;
     struct http_stats http;
     struct api_stats api;
     struct call_count writes, reads;

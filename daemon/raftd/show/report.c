@@ -1,4 +1,4 @@
-#include "raftd/report.h"
+#include "raftd/show/report.h"
 
 #include <inttypes.h>
 #include <stdio.h>

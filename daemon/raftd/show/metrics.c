@@ -1,4 +1,4 @@
-#include "raftd/metrics.h"
+#include "raftd/show/metrics.h"
 
 #include <inttypes.h>
 #include <string.h>

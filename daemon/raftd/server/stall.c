@@ -1,4 +1,4 @@
-#include "raftd/stall.h"
+#include "raftd/server/stall.h"
 
 enum { TIMES_USUAL = 3 };
 

@@ -2,8 +2,8 @@
  *
  * The state has no index of locks, so they are found through their leases. The work is limited,
  * and the result says what it has left out. Threads: that of the state. */
-#ifndef RAFTD_RAFTD_LOCK_LIST_H
-#define RAFTD_RAFTD_LOCK_LIST_H
+#ifndef RAFTD_RAFTD_SHOW_LOCK_LIST_H
+#define RAFTD_RAFTD_SHOW_LOCK_LIST_H
 
 #include "state/state.h"
 
@@ -20,7 +20,6 @@ enum lock_list_access {
     LOCK_LIST_NOTHING,
     LOCK_LIST_LOCKS, /* without the ids of their leases, with which a client could revoke them */
     LOCK_LIST_ALL,
-    LOCK_LIST_ACCESSES,
 };
 
 /* Appends fields of an object, without braces. Returns the number of steps that it took. */

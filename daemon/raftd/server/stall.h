@@ -2,8 +2,8 @@
  *
  * The limit is storage.stall_timeout, or more on a disk that is always slow. Otherwise a cluster
  * on slow disks would replace its leader at each commit. Threads: plain data. */
-#ifndef RAFTD_RAFTD_STALL_H
-#define RAFTD_RAFTD_STALL_H
+#ifndef RAFTD_RAFTD_SERVER_STALL_H
+#define RAFTD_RAFTD_SERVER_STALL_H
 
 #include <stdint.h>
 

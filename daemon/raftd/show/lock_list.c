@@ -1,4 +1,4 @@
-#include "raftd/lock_list.h"
+#include "raftd/show/lock_list.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
  * is an address that only this host reaches. */
 #include "base/log.h"
 #include "net/listener.h"
-#include "raftd/internal.h"
+#include "raftd/server/server.h"
 
 static const char only_local[] =
     "no other host reaches this node: it listens on a loopback address";

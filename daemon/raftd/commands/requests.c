@@ -1,4 +1,4 @@
-#include "raftd/requests.h"
+#include "raftd/commands/requests.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "raftd/systemd.h"
+#include "raftd/server/systemd.h"
 
 #include <errno.h>
 #include <poll.h>

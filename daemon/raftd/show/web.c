@@ -5,8 +5,8 @@
 
 #include "base/crc.h"
 #include "raft/membership.h"
-#include "raftd/internal.h"
-#include "raftd/metrics.h"
+#include "raftd/show/metrics.h"
+#include "raftd/show/show.h"
 
 /* ---- Readiness ---- */
 
@@ -141,7 +141,7 @@ static uint64_t etag_of(const struct server *s, const struct node_public *p,
     struct report_web same = *web;
     struct buf text = BUF_INIT;
 
-    server_view_steady(&steady);
+    show_steady(&steady);
     steady.reason[0] = 0;
     same.etag = 0;
     report_web(&text, &steady, &same);
@@ -158,7 +158,7 @@ static void look(const struct server *s, struct node_public *p, struct report_we
     raft_view_get(node_raft(s->node), &view);
     *web = (struct report_web){
         .cluster = view.cluster, .self = s->config->node_id, .word = no_leader_word(s, p)};
-    server_view_leader(s, p, &web->leader);
+    web->leader = show_leader(s, p);
     web->etag = etag_of(s, p, web);
 }
 
@@ -183,7 +183,7 @@ static void put_leader(void *server, struct buf *out)
     struct report_web web;
 
     look(server, &p, &web);
-    server_view_told(server, &p);
+    show_told(server, &p);
     report_web(out, &p, &web);
 }
 
@@ -194,7 +194,7 @@ static void put_health(void *server, bool claim, struct buf *out)
 
     node_public_get(s->node, s->now, &p);
     p.is_leader = p.is_leader && claim;
-    server_view_told(server, &p);
+    show_told(server, &p);
     buf_put_str(out, node_state_text(p.state));
     if (p.is_leader) {
         buf_printf(out, ", fence %" PRIu64 ", may act for %" PRIu32 " ms", p.fence,
@@ -232,8 +232,8 @@ static void put_metrics(void *server, struct buf *out)
     struct report_status status;
     struct rusage used;
 
-    server_view_status(s, &status);
-    server_view_told(s, &status.public);
+    show_status(s, &status);
+    show_told(s, &status.public);
     (void)getrusage(RUSAGE_SELF, &used);
     struct metrics_view view = {
         .status = &status,
@@ -251,30 +251,15 @@ static void put_metrics(void *server, struct buf *out)
     metrics_put(out, &view);
 }
 
-/* ---- Opening ---- */
-
-int server_web_open(struct server *s)
+struct monitor_ops show_web_ops(struct server *s)
 {
-    const struct config *c = s->config;
-    const struct monitor_ops ops = {.server = s,
-                                    .state = state,
-                                    .put_leader = put_leader,
-                                    .put_ready = put_ready,
-                                    .put_health = put_health,
-                                    .put_metrics = put_metrics,
-                                    .put_overview = server_overview_put,
-                                    .put_history = server_overview_put_history,
-                                    .overview_mark = server_overview_mark,
-                                    .status = server_web_status,
-                                    .members = server_web_members};
-    struct monitor_config config = {.listen_count = c->http_listen.count,
-                                    .watchers_max = (uint32_t)c->http_max_watchers,
-                                    .tls = c->http_https ? s->certs : NULL,
-                                    /* a third of a lease */
-                                    .beat_ms = (uint32_t)(c->election_timeout_ms * 8 / 10 / 3)};
-
-    for (uint32_t i = 0; i < c->http_listen.count; i++) {
-        config.listen[i] = c->http_listen.items[i];
-    }
-    return monitor_open(s->base, &config, &ops, &s->monitor);
+    return (struct monitor_ops){.server = s,
+                                .state = state,
+                                .put_leader = put_leader,
+                                .put_ready = put_ready,
+                                .put_health = put_health,
+                                .put_metrics = put_metrics,
+                                .put_overview = show_overview,
+                                .put_history = show_history,
+                                .overview_mark = show_overview_mark};
 }

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "raftd/internal.h"
+#include "raftd/commands/commands.h"
 
 /* This client gets the claim. */
 static void tell_claim(struct server *s, const struct admin_call *call, const struct node_public *p)
@@ -17,56 +17,52 @@ static void tell_claim(struct server *s, const struct admin_call *call, const st
         holders_hold(&s->holders, admin_call_client(call), s->now, until)) {
         node_claim_held(s->node);
     } else {
-        server_view_told(s, p);
+        show_told(s, p);
     }
-}
-
-static void ask(struct server *s, struct admin_call *call, server_answer_fn *answer)
-{
-    server_query(s, server_slot_open(s, answer, call));
 }
 
 /* ---- Which node leads ---- */
 
 static void answer_leader(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
-    const struct node_public *p = &s->view.public;
+    const struct node_public *p = &s->view;
+    const struct report_leader leader = show_leader(s, p);
 
     (void)answer;
     if (p->leader == 0) {
-        server_reply_error(s, slot, -RD_ENO_LEADER, 0,
-                           p->reason[0] ? p->reason : "no leader is known");
+        commands_reply_error(s, slot, -RD_ENO_LEADER, 0,
+                             p->reason[0] ? p->reason : "no leader is known");
         return;
     }
-    report_leader(&s->json, p, &s->view.leader);
-    server_reply(s, slot, &s->json);
+    report_leader(&s->json, p, &leader);
+    commands_reply(s, slot, &s->json);
 }
 
 static void run_leader(void *server, struct admin_call *call, struct admin_request *r)
 {
     (void)r;
-    ask(server, call, answer_leader);
+    commands_query(server, call, answer_leader);
 }
 
 static void answer_is_leader(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     (void)answer;
-    tell_claim(s, slot->call, &s->view.public);
-    report_is_leader(&s->json, &s->view.public);
-    server_reply(s, slot, &s->json);
+    tell_claim(s, slot->call, &s->view);
+    report_is_leader(&s->json, &s->view);
+    commands_reply(s, slot, &s->json);
 }
 
 static void run_is_leader(void *server, struct admin_call *call, struct admin_request *r)
 {
     (void)r;
-    ask(server, call, answer_is_leader);
+    commands_query(server, call, answer_is_leader);
 }
 
 /* ---- Holders ---- */
 
 static void answer_hold(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
-    struct node_public now = s->view.public;
+    struct node_public now = s->view;
     struct raft_view view;
 
     (void)answer;
@@ -78,14 +74,14 @@ static void answer_hold(struct server *s, struct slot *slot, const struct node_a
     raft_view_get(node_raft(s->node), &view);
     tell_claim(s, slot->call, &now);
     report_hold(&s->json, &now, s->config->node_id, &view.cluster);
-    server_reply(s, slot, &s->json);
+    commands_reply(s, slot, &s->json);
 }
 
 static void run_hold(void *server, struct admin_call *call, struct admin_request *r)
 {
     (void)r;
     admin_call_hold(call);
-    ask(server, call, answer_hold);
+    commands_query(server, call, answer_hold);
 }
 
 static void run_release(void *server, struct admin_call *call, struct admin_request *r)
@@ -99,19 +95,33 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
+bool commands_holds(void *server, uint64_t client)
+{
+    const struct server *s = server;
+
+    return holders_is_holding(&s->holders, client, s->now);
+}
+
 /* ---- Watches ---- */
+
+static void put_watch(struct server *s, const struct node_public *p)
+{
+    const struct report_leader leader = show_leader(s, p);
+
+    commands_text_reset(&s->json);
+    report_watch(&s->json, p, &leader);
+}
 
 /* Has anything changed for watchers, apart from values that always change? */
 static bool watch_differs(struct server *s)
 {
-    struct node_public steady = s->view.public;
+    struct node_public steady = s->view;
 
-    server_view_steady(&steady);
+    show_steady(&steady);
     if (steady.state != NODE_FORMING && steady.state != NODE_JOINING) {
         steady.reason[0] = 0; /* it has a growing number of milliseconds */
     }
-    server_text_reset(&s->json);
-    report_watch(&s->json, &steady, &s->view.leader);
+    put_watch(s, &steady);
     if (s->json.size == s->watch_seen.size &&
         memcmp(s->json.data, s->watch_seen.data, s->json.size) == 0) {
         return false;
@@ -123,17 +133,16 @@ static bool watch_differs(struct server *s)
 
 static void send_view(struct server *s, const struct slot *slot)
 {
-    tell_claim(s, slot->call, &s->view.public);
+    tell_claim(s, slot->call, &s->view);
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
-/* The first line; server_watchers_run() sends the next ones. */
+/* The first line; commands_watchers_run() sends the next ones. */
 static void answer_watch(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     (void)answer;
     (void)watch_differs(s);
-    server_text_reset(&s->json);
-    report_watch(&s->json, &s->view.public, &s->view.leader);
+    put_watch(s, &s->view);
     send_view(s, slot);
     slot->is_watching = true;
     s->watches++;
@@ -142,20 +151,19 @@ static void answer_watch(struct server *s, struct slot *slot, const struct node_
 static void run_watch(void *server, struct admin_call *call, struct admin_request *r)
 {
     (void)r;
-    ask(server, call, answer_watch);
+    commands_query(server, call, answer_watch);
 }
 
-void server_watchers_run(struct server *s)
+void commands_watchers_run(struct server *s)
 {
     if (s->watches == 0) {
         return;
     }
-    server_view_now(s);
+    node_public_get(s->node, s->now, &s->view);
     if (!watch_differs(s)) {
         return;
     }
-    server_text_reset(&s->json);
-    report_watch(&s->json, &s->view.public, &s->view.leader);
+    put_watch(s, &s->view);
     for (uint32_t i = 0; i < s->slots_count; i++) {
         if (s->slots[i].is_watching) {
             send_view(s, &s->slots[i]);
@@ -163,7 +171,7 @@ void server_watchers_run(struct server *s)
     }
 }
 
-const struct admin_command server_claim_commands[] = {
+const struct admin_command commands_claim_table[] = {
     {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_leader, NULL},
     {"is-leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_is_leader, NULL},
     {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, NULL},

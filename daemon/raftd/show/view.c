@@ -3,10 +3,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "raft/membership.h"
-#include "raftd/internal.h"
+#include "raftd/show/show.h"
 
 /* What a member says of itself in its hello, or what this node knows of itself. */
 struct words {
@@ -25,20 +26,13 @@ static struct words words_of(const struct server *s, raft_id id)
                  : (struct words){"", "", "", 0};
 }
 
-void server_view_leader(const struct server *s, const struct node_public *p,
-                        struct report_leader *out)
+struct report_leader show_leader(const struct server *s, const struct node_public *p)
 {
     const struct raft_member *member =
         membership_find(raft_membership(node_raft(s->node)), p->leader);
 
-    out->address = member ? member->address : "";
-    out->uri = p->leader ? words_of(s, p->leader).uri : "";
-}
-
-void server_view_now(struct server *s)
-{
-    node_public_get(s->node, s->now, &s->view.public);
-    server_view_leader(s, &s->view.public, &s->view.leader);
+    return (struct report_leader){.address = member ? member->address : "",
+                                  .uri = p->leader ? words_of(s, p->leader).uri : ""};
 }
 
 /* ---- Members ---- */
@@ -95,7 +89,7 @@ static void view_member(const struct server *s, const struct raft_member *member
     }
 }
 
-const struct raft_membership *server_view_membership(const struct server *s)
+const struct raft_membership *show_membership(const struct server *s)
 {
     const struct raft *r = node_raft(s->node);
     const struct raft_membership *committed = raft_membership_committed(r);
@@ -104,8 +98,8 @@ const struct raft_membership *server_view_membership(const struct server *s)
     return committed->members_count ? committed : raft_membership(r);
 }
 
-void server_view_members(const struct server *s, const struct raft_membership *m,
-                         struct report_members *out)
+void show_members(const struct server *s, const struct raft_membership *m,
+                  struct report_members *out)
 {
     struct node_health health;
 
@@ -118,7 +112,7 @@ void server_view_members(const struct server *s, const struct raft_membership *m
     }
 }
 
-void server_view_steady(struct node_public *p)
+void show_steady(struct node_public *p)
 {
     p->lease_remaining_ms = 0;
     p->contact_ms = 0;
@@ -184,6 +178,36 @@ static const struct process_view *view_process(mono_ms now)
     return &seen;
 }
 
+/* ---- Certificates ---- */
+
+static void date_text(int64_t seconds, char text[REPORT_DATE_SIZE])
+{
+    time_t t = (time_t)seconds;
+    struct tm tm;
+
+    (void)gmtime_r(&t, &tm);
+    if (strftime(text, REPORT_DATE_SIZE, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0) {
+        text[0] = 0;
+    }
+}
+
+void show_certs(const struct server *s, struct report_tls *out)
+{
+    *out = (struct report_tls){.is_on = s->certs != NULL,
+                               .is_optional = s->config->tls_optional,
+                               .https = s->config->http_https};
+    if (s->certs) {
+        struct tls_times times = tls_context_times(s->certs);
+        int64_t now = (int64_t)(mono_wall_ms() / 1000);
+        out->cert_until_s = times.cert_until;
+        out->cert_left_s = times.cert_until - now;
+        out->ca_until_s = times.ca_until;
+        out->ca_left_s = times.ca_until - now;
+        date_text(times.cert_until, out->cert_until);
+        date_text(times.ca_until, out->ca_until);
+    }
+}
+
 /* ---- status ---- */
 
 static void view_disk(const struct server *s, struct report_status *out)
@@ -230,7 +254,7 @@ static void view_raft(const struct server *s, struct report_status *out)
     out->revision = state_revision(state);
     out->digest_index = state_index(state);
     out->digest = state_digest(state);
-    server_view_members(s, server_view_membership(s), &out->members);
+    show_members(s, show_membership(s), &out->members);
 }
 
 /* ---- The verdict ---- */
@@ -289,14 +313,14 @@ static void view_verdict(const struct server *s, struct report_status *out)
     judge(s, &now, out);
 }
 
-void server_view_told(struct server *s, const struct node_public *p)
+void show_told(struct server *s, const struct node_public *p)
 {
     if (p->is_leader) {
         node_claim_told(s->node);
     }
 }
 
-void server_view_status(struct server *s, struct report_status *out)
+void show_status(struct server *s, struct report_status *out)
 {
     const struct process_view *process = view_process(s->now);
 
@@ -316,10 +340,10 @@ void server_view_status(struct server *s, struct report_status *out)
         out->http[i] = s->config->http_listen.items[i];
     }
     node_public_get(s->node, s->now, &out->public);
-    server_view_leader(s, &out->public, &out->leader);
+    out->leader = show_leader(s, &out->public);
     view_raft(s, out);
     view_disk(s, out);
     view_data(s, out);
-    server_certs_view(s, &out->tls);
+    show_certs(s, &out->tls);
     view_verdict(s, out);
 }

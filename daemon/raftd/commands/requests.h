@@ -1,8 +1,8 @@
 /* requests.h - requests on the admin socket: their checks, and what they ask of the node.
  *
  * A check returns NULL if the request is correct, else what is wrong. Threads: any. */
-#ifndef RAFTD_RAFTD_REQUESTS_H
-#define RAFTD_RAFTD_REQUESTS_H
+#ifndef RAFTD_RAFTD_COMMANDS_REQUESTS_H
+#define RAFTD_RAFTD_COMMANDS_REQUESTS_H
 
 #include "native/request.h"
 #include "node/types.h"

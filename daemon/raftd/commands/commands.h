@@ -1,0 +1,83 @@
+/* commands.h - the commands about this node and the cluster. Keys, leases and locks are calls of
+ * the engine (call/) instead. Threads: loop thread only. */
+#ifndef RAFTD_RAFTD_COMMANDS_COMMANDS_H
+#define RAFTD_RAFTD_COMMANDS_COMMANDS_H
+
+#include "raftd/show/show.h"
+
+struct slot;
+
+struct backup {        /* a backup that a client receives */
+    mono_ms until;     /* deadline for the first piece */
+    raft_index wanted; /* the rows on disk have to be as of this entry; 0: not known yet */
+    void *snapshot;    /* its rows are being read; NULL: not yet */
+    struct node_mark mark;
+    mono_ms began, moved;
+    uint32_t checkpoint_failures; /* of the server, when `wanted` was set */
+    uint64_t sent;                /* of the stream */
+    bool all_read;
+};
+
+/* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
+ * replies. `answer` is the node's; NULL if the node was not asked. `s->json` is empty. */
+typedef void commands_answer_fn(struct server *s, struct slot *slot,
+                                const struct node_answer *answer);
+
+struct slot {                   /* an open request that is not a call of the engine */
+    commands_answer_fn *answer; /* NULL: the slot is free */
+    uint32_t generation;        /* a token of an earlier request does not find the slot */
+    uint32_t next_free;
+    bool is_change;             /* of the membership or the leader */
+    bool is_view;               /* is answered even if the node reports an error */
+    bool is_watching;           /* watch: the first line was sent */
+    struct admin_call *call;    /* the client's request on the admin socket, */
+    struct monitor_call *web;   /* or over HTTP */
+    struct report_asked change; /* changes of the membership or the leader */
+    struct backup *backup;      /* backup; owned */
+};
+
+/* The commands of the admin socket; each table is in the file that runs it. */
+extern const struct admin_command commands_status_table[];     /* status.c */
+extern const struct admin_command commands_overview_table[];   /* status.c */
+extern const struct admin_command commands_claim_table[];      /* claims.c */
+extern const struct admin_command commands_membership_table[]; /* membership.c */
+extern const struct admin_command commands_backup_table[];     /* backup.c */
+
+/* slots.c. Returns the token of the new slot. `call` is NULL for a request over HTTP. */
+uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call);
+/* NULL: the request has ended. Borrowed until the next commands_slot_open(). */
+struct slot *commands_slot_find(const struct server *s, uint64_t token);
+void commands_slot_close(struct server *s, struct slot *slot); /* and free what it owns */
+void commands_cancel(void *server, struct admin_call *call);   /* as in struct admin_ops */
+void commands_queue(struct server_tokens *queue, uint64_t token);
+
+/* answers.c: the last reply to a request, which closes the slot. */
+void commands_reply(struct server *s, struct slot *slot, const struct buf *json);
+/* Not for views. `leader`: 0, or the node to ask instead. */
+void commands_reply_error(struct server *s, struct slot *slot, int code, raft_id leader,
+                          const char *why);
+void commands_text_reset(struct buf *text); /* empties it */
+/* Answers the requests that the node has finished. */
+void commands_answer(struct server *s, struct node_answer *answers, uint32_t answers_count);
+/* The request needs only the state of this node: it is answered at the end of the turn, */
+void commands_query(struct server *s, struct admin_call *call, commands_answer_fn *answer);
+void commands_queries_run(struct server *s); /* here */
+void commands_stop(struct server *s);        /* the process stops: refuses all open requests */
+void commands_free(struct server *s);
+
+/* claims.c: tells watchers what has changed for them. Call it before commands_queries_run(), which
+ * answers new watchers. */
+void commands_watchers_run(struct server *s);
+bool commands_holds(void *server, uint64_t client); /* as in struct admin_ops */
+
+/* status.c: the node has changed, so all of `shown` is rendered again. */
+void commands_status_forget(struct server *s);
+void commands_web_status(void *server, struct monitor_call *call);
+void commands_web_members(void *server, struct monitor_call *call);
+void commands_web_ask(struct server *s); /* within a turn: passes those two on to the node */
+
+/* backup.c: sends the rows on disk to a client, as fast as the client reads. */
+void commands_backups_turn(struct server *s);
+mono_ms commands_backups_due(const struct server *s); /* UINT64_MAX: there are none */
+
+#endif

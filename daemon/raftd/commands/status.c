@@ -1,0 +1,151 @@
+/* The commands that show the cluster. `status` and `members` also come over HTTP, and ask for the
+ * leader's report first. Without it only its numbers are missing. */
+#include "raftd/commands/commands.h"
+
+enum { PROGRESS_MS = 500 }; /* how long they wait for the leader's report */
+
+static void answer_status(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    struct server_shown *shown = &s->shown;
+
+    (void)answer;
+    if (shown->status.size == 0) {
+        struct report_status status;
+        show_status(s, &status);
+        report_status(&shown->status, &status);
+        shown->public = status.public;
+    }
+    show_told(s, &shown->public); /* each client that gets the status gets its claim */
+    commands_reply(s, slot, &shown->status);
+}
+
+static void answer_members(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    struct server_shown *shown = &s->shown;
+
+    (void)answer;
+    if (shown->members.size == 0) {
+        struct report_members members;
+        show_members(s, show_membership(s), &members);
+        report_members(&shown->members, &members);
+    }
+    commands_reply(s, slot, &shown->members);
+}
+
+void commands_status_forget(struct server *s)
+{
+    commands_text_reset(&s->shown.status);
+    commands_text_reset(&s->shown.members);
+    commands_text_reset(&s->shown.overview);
+    commands_text_reset(&s->shown.history);
+}
+
+/* ---- Admin socket ---- */
+
+static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
+                commands_answer_fn *answer)
+{
+    uint64_t token = commands_slot_open(s, answer, call);
+    uint32_t wait = r->timeout_ms < PROGRESS_MS ? r->timeout_ms : PROGRESS_MS;
+
+    commands_slot_find(s, token)->is_view = true;
+    node_ask_progress(s->node, token, s->now + wait);
+}
+
+static void run_status(void *server, struct admin_call *call, struct admin_request *r)
+{
+    ask(server, call, r, answer_status);
+}
+
+static void run_members(void *server, struct admin_call *call, struct admin_request *r)
+{
+    ask(server, call, r, answer_members);
+}
+
+const struct admin_command commands_status_table[] = {
+    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, run_status, NULL},
+    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, run_members, NULL},
+    {0},
+};
+
+/* ---- HTTP ---- */
+
+/* The node's turn is over, so it is asked in the next one. */
+static void ask_from_web(struct server *s, struct monitor_call *call, commands_answer_fn *answer)
+{
+    uint64_t token = commands_slot_open(s, answer, NULL);
+    struct slot *slot = commands_slot_find(s, token);
+
+    slot->web = call;
+    slot->is_view = true;
+    if (s->draining) { /* do not wait for the leader while stopping */
+        answer(s, slot, NULL);
+        commands_status_forget(s);
+        return;
+    }
+    commands_queue(&s->from_web, token);
+}
+
+void commands_web_ask(struct server *s)
+{
+    for (uint32_t i = 0; i < s->from_web.count; i++) {
+        node_ask_progress(s->node, s->from_web.items[i], s->now + PROGRESS_MS);
+    }
+    s->from_web.count = 0;
+}
+
+void commands_web_status(void *server, struct monitor_call *call)
+{
+    ask_from_web(server, call, answer_status);
+}
+
+void commands_web_members(void *server, struct monitor_call *call)
+{
+    ask_from_web(server, call, answer_members);
+}
+
+/* ---- `overview` and `history` ---- */
+
+static void answer_shared(struct server *s, struct slot *slot, struct buf *shown,
+                          void (*put)(void *server, struct buf *out))
+{
+    if (shown->size == 0) {
+        put(s, shown);
+    }
+    commands_reply(s, slot, shown);
+}
+
+static void answer_overview(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    (void)answer;
+    if (admin_call_may(slot->call, ADMIN_CHANGE)) {
+        show_overview_all(s, &s->json);
+        commands_reply(s, slot, &s->json);
+    } else {
+        answer_shared(s, slot, &s->shown.overview, show_overview);
+    }
+}
+
+static void answer_history(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    (void)answer;
+    answer_shared(s, slot, &s->shown.history, show_history);
+}
+
+static void run_overview(void *server, struct admin_call *call, struct admin_request *r)
+{
+    (void)r;
+    commands_query(server, call, answer_overview);
+}
+
+static void run_history(void *server, struct admin_call *call, struct admin_request *r)
+{
+    (void)r;
+    commands_query(server, call, answer_history);
+}
+
+const struct admin_command commands_overview_table[] = {
+    {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, run_overview, NULL},
+    {"history", ADMIN_ASK, ADMIN_ONCE, NULL, run_history, NULL},
+    {0},
+};

@@ -1,0 +1,186 @@
+/* server.h - struct server: all parts of the running daemon, and what it knows of its own disk
+ * and address. The other directories of raftd/ work on it. Threads: loop thread only. */
+#ifndef RAFTD_RAFTD_SERVER_SERVER_H
+#define RAFTD_RAFTD_SERVER_SERVER_H
+
+#include <event2/event.h>
+
+#include "admin/admin.h"
+#include "api/api.h"
+#include "base/prng.h"
+#include "call/calls.h"
+#include "config/config.h"
+#include "monitor/monitor.h"
+#include "net/net.h"
+#include "node/node.h"
+#include "raftd/server/holders.h"
+#include "raftd/server/stall.h"
+#include "raftd/server/systemd.h"
+#include "store/memo.h"
+#include "store/store.h"
+
+enum { SERVER_PIECE_BYTES = 256 << 10 }; /* of a snapshot or a backup, in one message */
+
+struct server_source { /* where the configuration came from, for a reload */
+    const char *path;
+    const char *const *overrides;
+    uint32_t overrides_count;
+};
+
+struct server_counts {         /* since the process started */
+    struct call_count changes; /* of the membership or the leader */
+    uint64_t leader_changes;   /* how often the known leader or its term changed */
+    uint64_t leaderships;      /* how often this node became leader */
+    uint64_t handovers, handovers_failed;
+    uint64_t snapshots_sent, snapshots_received;
+    uint64_t disk_stalls;
+};
+
+struct server_tokens { /* of slots, in the order of their requests */
+    uint64_t *items;
+    uint32_t count, capacity;
+};
+
+/* Rendered once for all clients that are answered at the same time. Empty in between. */
+struct server_shown {
+    struct buf status, members;
+    struct buf overview, history; /* the overview of clients without rights */
+    struct node_public public;    /* as `status` has it */
+};
+
+struct server_history {
+    struct leader_history leaders;
+    struct store_memo *file; /* may be NULL */
+    uint64_t saved;          /* leaders.edits as of the last write */
+};
+
+struct server_lock_list {
+    struct buf json;
+    raft_index index; /* of the state that it shows */
+    mono_ms until;    /* it is reused until then, even if the state changes */
+};
+
+struct server_silence { /* a member does not answer */
+    raft_id id;
+    mono_ms since;
+    uint32_t looks; /* checks in a row that found it silent */
+    bool is_logged;
+};
+
+struct server_health {
+    mono_ms look_at;    /* no check before this time */
+    uint64_t commit_ms; /* time of a log commit, averaged over the last few */
+    mono_ms slow_until; /* the disk counts as slow until then */
+    bool has_only_reserve;
+    struct server_silence silences[RAFT_MEMBERS_MAX];
+    uint32_t silences_count;
+    mono_ms quorum_missing; /* no quorum since then; 0: there is one */
+    uint32_t quorum_looks;  /* checks in a row without a quorum */
+    bool quorum_is_logged;  /* the loss was logged */
+};
+
+struct server {
+    struct config *config; /* in force; a reload changes it */
+    const struct server_source *source;
+    struct systemd *systemd;
+    struct event_base *base;
+    struct store *store;
+    struct store_info info;
+    struct node *node;
+    struct net *net;
+    struct calls calls;
+    struct entrance *socket; /* of the admin socket */
+    struct admin *admin;
+    struct monitor *monitor;
+    struct api *api;
+    struct server_counts counts;
+    struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
+    mono_ms certs_warn_at;     /* when to check next whether they expire */
+    mono_ms started;
+    uint64_t started_wall_ms; /* the same on the wall clock */
+    mono_ms now;              /* the time of this turn */
+    mono_ms progress_at;      /* during a long start: when systemd gets the next message */
+    mono_ms progress_said_at; /* and when the log gets one */
+
+    struct event *store_event;
+    struct event *state_event;
+    struct event *timer;
+    struct event *signals[3];
+    bool store_ready; /* the store's eventfd was readable */
+    mono_ms timer_at; /* when it fires; UINT64_MAX: not set */
+    bool stop_wanted;
+    bool reload_wanted;
+
+    struct inbox_item *inbox;
+    uint32_t inbox_count, inbox_capacity;
+    uint64_t inbox_dropped;
+
+    struct slot *slots; /* commands/ */
+    uint32_t slots_count, slots_capacity;
+    uint32_t slots_free;           /* index + 1 of the first free slot; 0: none */
+    struct server_tokens queries;  /* they only read the node: answered at the end of the turn */
+    struct server_tokens from_web; /* `status` and `members` over HTTP: for the next turn */
+    uint32_t watches;
+    struct prng lease_ids;
+    uint32_t backups;
+    struct holders holders;
+
+    bool batch_in_flight;
+    uint64_t batch_seq; /* of the last batch */
+    mono_ms batch_since;
+    bool stalled;
+    struct stall stall;
+    char bound[256];       /* the address on which it listens, in numbers */
+    bool only_local;       /* this is a loopback address, and other hosts have to reach it */
+    bool log_full;         /* the warning was logged */
+    bool disk_low;         /* the warning was logged */
+    mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
+
+    struct store_mark mark; /* what the rows on disk were as of, at the start */
+    struct store_row *checkpoint_rows;
+    uint32_t checkpoint_capacity;
+    mono_ms checkpoint_at;  /* no checkpoint before this time */
+    bool checkpoint_failed; /* the last checkpoint did not fit */
+    uint32_t checkpoint_failures;
+    raft_index checkpoint_wanted; /* a client waits until the rows on disk are as of this entry */
+    uint32_t rows_readers;        /* open snapshots and backups */
+    /* the checkpoint under way installs a snapshot as of this entry; 0: it does not */
+    raft_index checkpoint_snapshot;
+    uint32_t checkpoint_format; /* of the checkpoint under way */
+
+    bool ran;      /* raftd_open() succeeded */
+    bool draining; /* stopping: no new requests are accepted, open ones are finished */
+    mono_ms drain_until;
+
+    struct server_health health;
+    struct node_public seen; /* as logged last */
+    raft_id known_leader;    /* the last known leader, and its term */
+    raft_term known_term;
+    struct raft_view seen_view; /* for the message of a failed assertion */
+    raft_index seen_membership; /* the last one that was logged */
+    struct buf watch_seen;      /* last sent to watchers, without values that always change */
+    struct node_public view;    /* this node, as queries and watchers see it in this turn */
+    struct buf json;            /* the reply being written */
+    struct server_shown shown;
+    struct server_history history;
+    struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
+};
+
+/* addresses.c: appends a warning if `listen` is a loopback address that other hosts have to reach. */
+void server_address_advise(const struct config *config, const char *path, struct buf *out);
+/* Sets `only_local`, and logs that warning. At the start and when the membership changes. */
+void server_address_review(struct server *s);
+
+/* health.c: logs once when a member stops answering or the quorum is lost, and once when that is
+ * over. After each turn. */
+void server_health_turn(struct server *s);
+void server_health_commit(struct server *s, uint64_t took_ms); /* a log commit is durable */
+enum peer_disk server_disk(const struct server *s);            /* as all members show it */
+
+/* snapshots.c: reads the rows on disk, for members and for backups; see struct node_source. */
+void server_set_source(struct server *s); /* the node gets its snapshots from here */
+void *server_snapshot_open(struct server *s, struct node_mark *mark);
+int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);
+void server_snapshot_close(void *server, void *snapshot);
+
+#endif

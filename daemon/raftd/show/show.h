@@ -1,0 +1,39 @@
+/* show.h - what users see of this node: status, the overview, the [http] port, and lines in the
+ * log. Threads: loop thread only. */
+#ifndef RAFTD_RAFTD_SHOW_SHOW_H
+#define RAFTD_RAFTD_SHOW_SHOW_H
+
+#include "raftd/server/server.h"
+#include "raftd/show/report.h"
+
+/* view.c: plain data for report.h. Strings are borrowed until the node's next turn. */
+struct report_leader show_leader(const struct server *s, const struct node_public *p);
+/* The members that `members` shows: the committed membership. After a restart, until there is a
+ * leader, it is not known what is committed. Then it is the one in force, because operators need
+ * it most in an outage. */
+const struct raft_membership *show_membership(const struct server *s);
+void show_members(const struct server *s, const struct raft_membership *m,
+                  struct report_members *out);
+/* Removes what always changes, so watchers only get real changes. The start of a hand-over while
+ * the leader still has its claim is no change either: reporting it would hand out one more
+ * claim, for which the successor would have to wait. */
+void show_steady(struct node_public *p);
+/* Call this with every state that leaves the process: a claim in it counts as told. */
+void show_told(struct server *s, const struct node_public *p);
+void show_status(struct server *s, struct report_status *out);
+void show_certs(const struct server *s, struct report_tls *out);
+
+/* overview.c: as struct monitor_ops describes them */
+void show_overview(void *server, struct buf *out);
+void show_history(void *server, struct buf *out);
+uint64_t show_overview_mark(void *server);
+void show_overview_all(struct server *s, struct buf *out); /* for a client with rights */
+
+/* notes.c: once at the start, and after each turn. */
+void show_notes_begin(struct server *s);
+void show_notes_turn(struct server *s, const struct node_out *out);
+
+/* web.c: all but `status` and `members`, which are commands. */
+struct monitor_ops show_web_ops(struct server *s);
+
+#endif
