@@ -58,8 +58,8 @@ int raftd_access_load(const struct config *files, const struct config *config, c
 /* Puts it in force, and empties it. True: the users have changed. */
 bool raftd_access_take(struct server *s, struct raftd_access *access);
 void raftd_access_done(struct raftd_access *access);
-int raftd_api_open(
-    struct server *s); /* after the admin socket. 0, -RD_ENO_ADDRESS or -RD_ECONFIG */
+/* After the admin socket. 0, -RD_ENO_ADDRESS or -RD_ECONFIG. */
+int raftd_api_open(struct server *s);
 
 /* reload.c: reads the configuration again and applies what can change at run time. 0, with
  * {"changed":["node.uri"],"needs_restart":[]} appended to `said`. Or -RD_ECONFIG, with one line
@@ -91,8 +91,7 @@ int raftd_state_load(struct server *s);       /* before the entries are restored
 int raftd_state_restore(struct server *s);    /* after the entries */
 void raftd_checkpoint_take(struct server *s); /* within a turn: ends a checkpoint that is done */
 bool raftd_checkpoint_turn(struct server *s); /* after the turn. True: the next one has started */
-mono_ms
-raftd_checkpoint_due(const struct server *s); /* UINT64_MAX: there is nothing to checkpoint */
+mono_ms raftd_checkpoint_due(const struct server *s); /* UINT64_MAX: there is nothing to write */
 void raftd_checkpoint_last(struct server *s);
 
 #endif
