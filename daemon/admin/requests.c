@@ -54,8 +54,7 @@ static void conn_request(struct admin_conn *c, const struct frame *frame)
     request.id = 0;
     int code = admin_request_decode(frame, &request);
     if (code == -RD_ETOO_LARGE) {
-        admin_conn_reply(c, request.id, code,
-                         "above a limit: key <= 480 bytes, value <= 1 MiB, request <= 1.5 MiB");
+        admin_conn_reply(c, request.id, code, request.text);
         return;
     }
     if (code) {

@@ -84,8 +84,8 @@ int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query
     void *field = (char *)out + p->field;
 
     if (text->size > STATE_KEY_MAX) {
-        return v1_query_refuse(out, -RD_ETOO_LARGE, "%s has %zu bytes, the limit is %d", p->name,
-                               text->size, STATE_KEY_MAX);
+        return v1_query_refuse(out, -RD_ETOO_LARGE, ADMIN_TOO_LARGE, p->name, (unsigned)text->size,
+                               STATE_KEY_MAX);
     }
     if (!p->read) {
         *(struct blob **)field = blob_copy(text->data, text->size);

@@ -183,7 +183,7 @@ static int read_value(struct http_request *r, struct v1_query *out)
     out->request.value = blob_copy(body.data, body.size);
     buf_done(&body);
     if (out->request.value->size > STATE_VALUE_MAX) {
-        return v1_query_refuse(out, -RD_ETOO_LARGE, "the value has %u bytes, the limit is %d",
+        return v1_query_refuse(out, -RD_ETOO_LARGE, ADMIN_TOO_LARGE, "the value",
                                out->request.value->size, STATE_VALUE_MAX);
     }
     return 0;

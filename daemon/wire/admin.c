@@ -1,5 +1,6 @@
 #include "wire/admin.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "admin.pb-c.h"
@@ -30,20 +31,34 @@ void admin_reply_done(struct admin_reply *r)
 
 /* ---- Requests ---- */
 
-/* 0; -RD_EPROTOCOL: text that is not UTF-8, or a payload without has_value; -RD_ETOO_LARGE. */
-static int request_check(const Raftd__Admin__Request *m, size_t value_size)
+/* 0; -RD_EPROTOCOL: text that is not UTF-8, or a payload without has_value; -RD_ETOO_LARGE: the
+ * `text` of the refused request says which field. */
+static int request_check(const Raftd__Admin__Request *m, size_t value_size,
+                         struct admin_request *refused)
 {
+    bool has_key = m->key_presence_case == RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY;
+    const struct {
+        const char *name;
+        size_t size, limit;
+    } fields[] = {{"command", m->command.len, sizeof refused->command - 1},
+                  {"address", m->address.len, sizeof refused->address - 1},
+                  {"text", m->text.len, sizeof refused->text - 1},
+                  {"key", has_key ? m->key.len : 0, STATE_KEY_MAX},
+                  {"from", m->from.len, STATE_KEY_MAX},
+                  {"lock", m->lock.len, STATE_KEY_MAX},
+                  {"the value", value_size, STATE_VALUE_MAX}};
+
     if (!field_is_text(&m->command) || !field_is_text(&m->address) || !field_is_text(&m->text) ||
         (!m->has_value && value_size > 0)) {
         return -RD_EPROTOCOL;
     }
-    bool has_key = m->key_presence_case == RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY;
-    if (m->command.len >= sizeof((struct admin_request *)0)->command ||
-        m->address.len >= sizeof((struct admin_request *)0)->address ||
-        m->text.len >= sizeof((struct admin_request *)0)->text ||
-        (has_key && m->key.len > STATE_KEY_MAX) || m->from.len > STATE_KEY_MAX ||
-        m->lock.len > STATE_KEY_MAX || value_size > STATE_VALUE_MAX) {
-        return -RD_ETOO_LARGE;
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        if (fields[i].size > fields[i].limit) {
+            *refused = (struct admin_request){.id = m->id};
+            (void)snprintf(refused->text, sizeof refused->text, ADMIN_TOO_LARGE, fields[i].name,
+                           (unsigned)fields[i].size, (unsigned)fields[i].limit);
+            return -RD_ETOO_LARGE;
+        }
     }
     return 0;
 }
@@ -94,7 +109,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     if (r->lock) {
         m.lock = field_view(r->lock->data, r->lock->size);
     }
-    int err = request_check(&m, value_size);
+    int err = request_check(&m, value_size, &(struct admin_request){0});
     if (err < 0) {
         return err == -RD_EPROTOCOL ? -RD_EINVALID : err;
     }
@@ -156,11 +171,9 @@ int admin_request_decode(const struct frame *f, struct admin_request *out)
     arena_init(&arena, arena_cap(f->header_size));
     const Raftd__Admin__Request *m = arena_unpack(&arena, &raftd__admin__request__descriptor, f);
     if (m) {
-        err = request_check(m, f->payload_size);
+        err = request_check(m, f->payload_size, out);
         if (err == 0) {
             request_build(m, f, out);
-        } else if (err == -RD_ETOO_LARGE) {
-            *out = (struct admin_request){.id = m->id};
         }
     }
     arena_done(&arena);

@@ -21,6 +21,8 @@ enum {
     ADMIN_JSON_MAX = FRAME_ADMIN_REPLY_MAX - FRAME_HEAD - FRAME_HEADER_MAX, /* bytes of a result */
 };
 
+#define ADMIN_TOO_LARGE "%s has %u bytes, the limit is %u" /* a field of a request */
+
 struct admin_request {
     /* Chosen by the client and returned in the reply; requests may be pipelined. */
     uint64_t id;
@@ -72,8 +74,8 @@ int admin_reply_put(struct buf *out, uint64_t id, int code, bool more, uint32_t 
                     const char *message, const void *json, size_t json_size);
 
 /* 0, -RD_EPROTOCOL or -RD_ETOO_LARGE. With -RD_ETOO_LARGE a field is above its limit: `out->id`
- * is set for the refusal, everything else is zero, there is nothing to free, and the next frame
- * can be read. Frames of replies were parsed with FRAME_ADMIN_REPLY_MAX, frames of requests with
+ * is set for the refusal, the `text` of a request has the reason, there is nothing to free, and the
+ * next frame can be read. Frames of replies were parsed with FRAME_ADMIN_REPLY_MAX, frames of requests with
  * FRAME_ADMIN_MAX. */
 int admin_request_decode(const struct frame *f, struct admin_request *out);
 int admin_reply_decode(const struct frame *f, struct admin_reply *out);

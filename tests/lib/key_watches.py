@@ -1,14 +1,6 @@
 """Clients that watch keys: `raftctl watch-key`, and many watches over one connection."""
-import json
-import pathlib
-import socket
-import struct
-import typing
-
-from harness import SLOWDOWN, Conversation
-from peer import message, parse, raw_frame
-
-Reply = tuple[int, str, typing.Any]
+from admin_socket import AdminSocket, Reply
+from harness import Conversation
 
 
 class KeyWatch(Conversation):
@@ -28,36 +20,11 @@ class KeyWatch(Conversation):
             yield event
 
 
-class ManyWatches:
-    """Speaks the admin protocol itself (proto/admin.proto)."""
-
-    def __init__(self, path: pathlib.Path) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(30 * SLOWDOWN)
-        self.socket.connect(str(path))
-        self.input = self.socket.makefile("rb")
-        self.count = 0
-
+class ManyWatches(AdminSocket):
     def open(self, keys: list[str]) -> list[Reply]:
         """Watch each key. Returns the first reply of each."""
         replies = []
         for at in range(0, len(keys), 200):
-            for key in keys[at:at + 200]:
-                self.count += 1
-                self.socket.sendall(raw_frame(message([(1, self.count), (2, b"watch-key"), (4, key.encode())])))
+            self.send(*(("watch-key", {"key": key}) for key in keys[at:at + 200]))
             replies += [self.reply() for _ in keys[at:at + 200]]
         return replies
-
-    def reply(self) -> Reply:
-        """The error number, the message and the JSON of the next reply."""
-        length, _, _, header = struct.unpack("<IBBH", self.input.read(8))
-        data = self.input.read(length - 4)
-        fields = parse(data[:header])
-        return fields.get(2, [0])[0], fields.get(5, [b""])[0].decode(), json.loads(data[header:] or "null")
-
-    def __enter__(self) -> "ManyWatches":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.input.close()
-        self.socket.close()

@@ -166,7 +166,7 @@ static void test_too_large_keeps_the_connection(void **state)
     f->answer_at_once = true;
     client_send_bytes(f, &c, bytes.data, bytes.size);
     client_expect(f, &c, 21, -RD_ETOO_LARGE, why, sizeof why);
-    assert_non_null(strstr(why, "1 MiB"));
+    assert_non_null(strstr(why, "bytes, the limit is "));
     assert_int_equal(f->asked_count, 0);
     client_ask(f, &c, 22, "status");
     client_expect(f, &c, 22, 0, NULL, 0);

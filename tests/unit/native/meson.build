@@ -1,6 +1,6 @@
-foreach file : ['lock', 'report', 'request']
+foreach file : ['handlers', 'lock', 'report', 'request']
   test('native/' + file,
     executable('test_native_' + file, 'test_' + file + '.c',
-      dependencies: [native, cmocka], include_directories: inc, c_args: warnings),
+      dependencies: desk, include_directories: inc, c_args: warnings),
     timeout: 60)
 endforeach

@@ -184,8 +184,10 @@ static int decode(void)
     if (code == 0) {
         assert_int_equal(out.value != NULL, request.has_value);
         admin_request_done(&out);
-    } else if (code == -RD_ETOO_LARGE) { /* only the id, for the refusal; nothing to free */
+    } else if (code == -RD_ETOO_LARGE) { /* only the id and the reason; nothing to free */
         const struct admin_request id_only = {.id = 77};
+        assert_non_null(strstr(out.text, " bytes, the limit is "));
+        memset(out.text, 0, sizeof out.text);
         assert_request_equal(&out, &id_only);
     } else {
         assert_int_equal(out.id, 0x7777777777777777); /* unchanged */

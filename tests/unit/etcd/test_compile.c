@@ -1,5 +1,5 @@
+#include "../api/fixture.h"
 #include "etcd/compile.h"
-#include "fixture.h"
 #include "state/walk.h"
 
 #define A "'key':'YQ=='"

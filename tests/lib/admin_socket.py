@@ -1,0 +1,54 @@
+"""A client that speaks the admin protocol itself (proto/admin.proto), and can send requests without waiting."""
+import json
+import pathlib
+import re
+import socket
+import struct
+from typing import Any, Self
+
+from harness import ROOT, SLOWDOWN
+from peer import message, parse, raw_frame
+
+Reply = tuple[int, str, Any]  # the error number, the message and the JSON
+Request = tuple[str, dict[str, Any]]  # a command, and its fields by name. "value" is the payload
+
+REQUEST = (ROOT / "proto/admin.proto").read_text().partition("message Reply")[0]
+FIELDS = {name: int(number) for name, number in re.findall(r"(\w+) = (\d+);", REQUEST)}
+ERRORS = {int(number): name
+          for number, name in re.findall(r"(\d{4}) \| (\w+)", (ROOT / "proto/PROTOCOL.md").read_text())}
+
+
+def frame(number: int, command: str, fields: dict[str, Any]) -> bytes:
+    named = {"id": number, "command": command, "has_value": "value" in fields, **fields}
+    data = {name: each.encode() if isinstance(each, str) else each for name, each in named.items()}
+    payload = data.pop("value", b"")
+    return raw_frame(message([(FIELDS[name], each) for name, each in data.items()]), payload)
+
+
+class AdminSocket:
+    def __init__(self, path: pathlib.Path) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(30 * SLOWDOWN)
+        self.socket.connect(str(path))
+        self.input = self.socket.makefile("rb")
+        self.count = 0
+        self.answered = 0  # the id in the last reply
+
+    def send(self, *requests: Request) -> None:
+        """With one write. Their ids count from 1."""
+        self.socket.sendall(b"".join(frame(number, *each) for number, each in enumerate(requests, self.count + 1)))
+        self.count += len(requests)
+
+    def reply(self) -> Reply:
+        length, _, _, header = struct.unpack("<IBBH", self.input.read(8))
+        data = self.input.read(length - 4)
+        fields = parse(data[:header])
+        self.answered = fields.get(1, [0])[0]
+        return fields.get(2, [0])[0], fields.get(5, [b""])[0].decode(), json.loads(data[header:] or "null")
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.input.close()
+        self.socket.close()
