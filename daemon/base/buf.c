@@ -148,42 +148,33 @@ const uint8_t *cursor_bytes(struct cursor *c, size_t size)
     return at;
 }
 
+static uint64_t cursor_number(struct cursor *c, size_t size)
+{
+    uint64_t v = 0;
+    const uint8_t *p = cursor_bytes(c, size);
+
+    if (p) {
+        memcpy(&v, p, size);
+    }
+    return le64toh(v);
+}
+
 uint8_t cursor_u8(struct cursor *c)
 {
-    const uint8_t *p = cursor_bytes(c, 1);
-
-    return p ? *p : 0;
+    return (uint8_t)cursor_number(c, 1);
 }
 
 uint16_t cursor_u16(struct cursor *c)
 {
-    uint16_t v = 0;
-    const uint8_t *p = cursor_bytes(c, sizeof v);
-
-    if (p) {
-        memcpy(&v, p, sizeof v);
-    }
-    return le16toh(v);
+    return (uint16_t)cursor_number(c, 2);
 }
 
 uint32_t cursor_u32(struct cursor *c)
 {
-    uint32_t v = 0;
-    const uint8_t *p = cursor_bytes(c, sizeof v);
-
-    if (p) {
-        memcpy(&v, p, sizeof v);
-    }
-    return le32toh(v);
+    return (uint32_t)cursor_number(c, 4);
 }
 
 uint64_t cursor_u64(struct cursor *c)
 {
-    uint64_t v = 0;
-    const uint8_t *p = cursor_bytes(c, sizeof v);
-
-    if (p) {
-        memcpy(&v, p, sizeof v);
-    }
-    return le64toh(v);
+    return cursor_number(c, 8);
 }

@@ -1,7 +1,6 @@
 #include "base/jw.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <string.h>
 
 #include "base/base64.h"
@@ -96,16 +95,6 @@ void jw_i64(struct jw *j, const char *key, int64_t v)
 {
     put_key(j, key, "");
     buf_printf(j->out, "%" PRId64, v);
-}
-
-void jw_double(struct jw *j, const char *key, double v)
-{
-    if (!isfinite(v)) {
-        jw_null(j, key);
-        return;
-    }
-    put_key(j, key, "");
-    buf_printf(j->out, "%.1f", v);
 }
 
 void jw_bool(struct jw *j, const char *key, bool v)

@@ -24,7 +24,6 @@ void jw_array(struct jw *j, const char *key);
 void jw_array_end(struct jw *j);
 void jw_u64(struct jw *j, const char *key, uint64_t v);
 void jw_i64(struct jw *j, const char *key, int64_t v);
-void jw_double(struct jw *j, const char *key, double v); /* one decimal; null if not finite */
 void jw_bool(struct jw *j, const char *key, bool v);
 void jw_null(struct jw *j, const char *key);
 void jw_str(struct jw *j, const char *key, const char *v);         /* NULL writes null */

@@ -52,14 +52,10 @@ void native_get(struct call *call)
 
 static void reply_list(struct call *call)
 {
-    const struct admin_request *r = native_request(call);
-    const struct native_report_listed listed =
-        native_report_listed_of(r->key, r->from, r->limit, r->keys_only);
-
     if (call_failed(call)) {
         return;
     }
-    if (native_report_list(call_text(call), call_state(call), &listed)) {
+    if (native_report_list(call_text(call), call_state(call), native_request(call))) {
         call_fail(call, -RD_ETOO_LARGE,
                   "the list does not fit into one reply (7 MiB): give a prefix or a limit, or ask "
                   "for the keys only");

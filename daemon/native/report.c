@@ -231,31 +231,18 @@ static bool list_kv(void *arg, const struct state_kv *kv)
     return !run->too_large;
 }
 
-struct native_report_listed native_report_listed_of(const struct blob *prefix,
-                                                    const struct blob *from, uint64_t limit,
-                                                    bool keys_only)
-{
-    return (struct native_report_listed){.prefix = prefix ? prefix->data : NULL,
-                                         .prefix_size = prefix ? prefix->size : 0,
-                                         .from = from ? from->data : NULL,
-                                         .from_size = from ? from->size : 0,
-                                         .limit = limit,
-                                         .keys_only = keys_only};
-}
-
-int native_report_list(struct buf *out, const struct state *state,
-                       const struct native_report_listed *listed)
+int native_report_list(struct buf *out, const struct state *state, const struct admin_request *r)
 {
     struct list_run run = {.j = jw_begin(out),
                            .begin = out->size,
-                           .left = listed->limit ? listed->limit : UINT64_MAX,
-                           .keys_only = listed->keys_only};
+                           .left = r->limit ? r->limit : UINT64_MAX,
+                           .keys_only = r->keys_only};
 
     jw_object(&run.j, NULL);
     jw_u64(&run.j, "revision", state_revision(state));
     jw_array(&run.j, "kvs");
-    state_each(state, listed->prefix, listed->prefix_size, listed->from, listed->from_size, list_kv,
-               &run);
+    state_each(state, r->key ? r->key->data : NULL, r->key ? r->key->size : 0,
+               r->from ? r->from->data : NULL, r->from ? r->from->size : 0, list_kv, &run);
     jw_array_end(&run.j);
     jw_bool(&run.j, "more", run.more);
     if (run.more) {

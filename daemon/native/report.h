@@ -18,20 +18,8 @@ void native_report_put(struct buf *out, const struct state_result *r);
 void native_report_del(struct buf *out, const struct state_result *r);
 void native_report_get(struct buf *out, const struct state_kv *kv);
 
-struct native_report_listed { /* the keys to list */
-    const void *prefix;       /* their prefix; NULL: any */
-    size_t prefix_size;
-    const void *from; /* the first key; NULL: no limit */
-    size_t from_size;
-    uint64_t limit; /* 0: no limit */
-    bool keys_only; /* sizes instead of values */
-};
-struct native_report_listed native_report_listed_of(const struct blob *prefix,
-                                                    const struct blob *from, uint64_t limit,
-                                                    bool keys_only);
 /* 0, or -RD_ETOO_LARGE if the result is longer than NATIVE_JSON_MAX; then nothing is appended. */
-int native_report_list(struct buf *out, const struct state *state,
-                       const struct native_report_listed *listed);
+int native_report_list(struct buf *out, const struct state *state, const struct admin_request *r);
 
 void native_report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
                               const struct state_result *r);

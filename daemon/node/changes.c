@@ -20,11 +20,8 @@ static uint64_t asker(const struct node *n)
 
 static struct node_change_slot *slot_add(struct node *n)
 {
-    if (n->changes.count == n->changes.capacity) {
-        n->changes.capacity = n->changes.capacity ? n->changes.capacity * 2 : 4;
-        n->changes.slots =
-            mem_realloc(n->changes.slots, n->changes.capacity * sizeof *n->changes.slots);
-    }
+    n->changes.slots = mem_grow(n->changes.slots, n->changes.count, &n->changes.capacity,
+                                sizeof *n->changes.slots);
     return &n->changes.slots[n->changes.count++];
 }
 

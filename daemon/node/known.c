@@ -38,10 +38,7 @@ static struct node_peer *find_unwanted(struct node *n)
 
 static struct node_peer *append(struct known *p)
 {
-    if (p->count == p->capacity) {
-        p->capacity = p->capacity ? p->capacity * 2 : 4;
-        p->items = mem_realloc(p->items, p->capacity * sizeof *p->items);
-    }
+    p->items = mem_grow(p->items, p->count, &p->capacity, sizeof *p->items);
     return &p->items[p->count++];
 }
 

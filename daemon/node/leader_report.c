@@ -15,10 +15,8 @@ enum { TOLD_TIMEOUTS = 3 };
 
 void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline)
 {
-    if (n->report.count == n->report.capacity) {
-        n->report.capacity = n->report.capacity ? n->report.capacity * 2 : 16;
-        n->report.asks = mem_realloc(n->report.asks, n->report.capacity * sizeof *n->report.asks);
-    }
+    n->report.asks =
+        mem_grow(n->report.asks, n->report.count, &n->report.capacity, sizeof *n->report.asks);
     n->report.asks[n->report.count++] =
         (struct node_ask_slot){.token = token, .deadline = deadline};
 }

@@ -275,11 +275,8 @@ static bool is_wanted(const struct node *n, raft_id to)
 
 static struct node_outgoing *outgoing_add(struct node *n, raft_id to)
 {
-    if (n->outgoing.count == n->outgoing.capacity) {
-        n->outgoing.capacity = n->outgoing.capacity ? n->outgoing.capacity * 2 : 2;
-        n->outgoing.items =
-            mem_realloc(n->outgoing.items, n->outgoing.capacity * sizeof *n->outgoing.items);
-    }
+    n->outgoing.items = mem_grow(n->outgoing.items, n->outgoing.count, &n->outgoing.capacity,
+                                 sizeof *n->outgoing.items);
     struct node_outgoing *o = &n->outgoing.items[n->outgoing.count++];
     *o = (struct node_outgoing){.to = to};
     return o;

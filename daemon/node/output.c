@@ -7,10 +7,7 @@ enum { PARKED_MAX = 4096 }; /* messages that wait for one batch */
 
 static struct node_send *sends_add(struct node_sends *s)
 {
-    if (s->count == s->capacity) {
-        s->capacity = s->capacity ? s->capacity * 2 : 16;
-        s->items = mem_realloc(s->items, s->capacity * sizeof *s->items);
-    }
+    s->items = mem_grow(s->items, s->count, &s->capacity, sizeof *s->items);
     return &s->items[s->count++];
 }
 
@@ -49,10 +46,7 @@ struct peer_msg *output_send(struct node *n, raft_id to)
         *own = (struct node_send){.to = to};
         return &own->msg;
     }
-    if (out->sends_count == out->sends_capacity) {
-        out->sends_capacity = out->sends_capacity ? out->sends_capacity * 2 : 16;
-        out->sends = mem_realloc(out->sends, out->sends_capacity * sizeof *out->sends);
-    }
+    out->sends = mem_grow(out->sends, out->sends_count, &out->sends_capacity, sizeof *out->sends);
     struct node_send *send = &out->sends[out->sends_count++];
     *send = (struct node_send){.to = to};
     return &send->msg;
@@ -140,10 +134,8 @@ struct node_answer *output_answer(struct node *n, uint64_t token, int code)
 {
     struct node_out *out = &n->out;
 
-    if (out->answers_count == out->answers_capacity) {
-        out->answers_capacity = out->answers_capacity ? out->answers_capacity * 2 : 16;
-        out->answers = mem_realloc(out->answers, out->answers_capacity * sizeof *out->answers);
-    }
+    out->answers =
+        mem_grow(out->answers, out->answers_count, &out->answers_capacity, sizeof *out->answers);
     struct node_answer *answer = &out->answers[out->answers_count++];
     *answer =
         (struct node_answer){.token = token, .code = code, .leader = self_known_leader(n, n->now)};

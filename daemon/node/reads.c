@@ -17,10 +17,8 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
         output_refuse(n, token, -RD_ENOT_READY, "4096 reads are open on this node: try again");
         return;
     }
-    if (n->reads.count == n->reads.capacity) {
-        n->reads.capacity = n->reads.capacity ? n->reads.capacity * 2 : 16;
-        n->reads.slots = mem_realloc(n->reads.slots, n->reads.capacity * sizeof *n->reads.slots);
-    }
+    n->reads.slots =
+        mem_grow(n->reads.slots, n->reads.count, &n->reads.capacity, sizeof *n->reads.slots);
     n->reads.slots[n->reads.count++] =
         (struct node_read_slot){.token = token, .deadline = deadline, .state = NODE_READ_NEW};
 }

@@ -606,10 +606,8 @@ static struct node_task *task_find(const struct node *n, raft_id origin,
 
 static struct node_task *task_add(struct node *n)
 {
-    if (n->tasks.count == n->tasks.capacity) {
-        n->tasks.capacity = n->tasks.capacity ? n->tasks.capacity * 2 : 4;
-        n->tasks.items = mem_realloc(n->tasks.items, n->tasks.capacity * sizeof *n->tasks.items);
-    }
+    n->tasks.items =
+        mem_grow(n->tasks.items, n->tasks.count, &n->tasks.capacity, sizeof *n->tasks.items);
     return &n->tasks.items[n->tasks.count++];
 }
 

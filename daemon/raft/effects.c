@@ -48,10 +48,7 @@ struct raft_msg *effects_message(struct raft *r, enum raft_msg_type type, raft_i
 {
     struct raft_effects *fx = r->fx;
 
-    if (fx->msgs_count == fx->msgs_capacity) {
-        fx->msgs_capacity = fx->msgs_capacity ? fx->msgs_capacity * 2 : 16;
-        fx->msgs = mem_realloc(fx->msgs, fx->msgs_capacity * sizeof *fx->msgs);
-    }
+    fx->msgs = mem_grow(fx->msgs, fx->msgs_count, &fx->msgs_capacity, sizeof *fx->msgs);
     struct raft_out *out = &fx->msgs[fx->msgs_count];
     *out = (struct raft_out){
         .msg = {
@@ -69,10 +66,7 @@ void effects_read(struct raft *r, uint64_t token, int code, raft_index index)
 {
     struct raft_effects *fx = r->fx;
 
-    if (fx->reads_count == fx->reads_capacity) {
-        fx->reads_capacity = fx->reads_capacity ? fx->reads_capacity * 2 : 16;
-        fx->reads = mem_realloc(fx->reads, fx->reads_capacity * sizeof *fx->reads);
-    }
+    fx->reads = mem_grow(fx->reads, fx->reads_count, &fx->reads_capacity, sizeof *fx->reads);
     fx->reads[fx->reads_count++] = (struct raft_read){.token = token, .code = code, .index = index};
 }
 

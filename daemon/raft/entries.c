@@ -38,20 +38,14 @@ bool raft_is_voter(const struct raft *r)
 
 void raft_membership_push(struct raft *r, const struct raft_membership *m)
 {
-    if (r->memberships_count == r->memberships_capacity) {
-        r->memberships_capacity = r->memberships_capacity ? r->memberships_capacity * 2 : 2;
-        r->memberships =
-            mem_realloc(r->memberships, r->memberships_capacity * sizeof *r->memberships);
-    }
+    r->memberships = mem_grow(r->memberships, r->memberships_count, &r->memberships_capacity,
+                              sizeof *r->memberships);
     r->memberships[r->memberships_count++] = *m;
 }
 
 static void change_push(struct raft *r, raft_index index)
 {
-    if (r->changes_count == r->changes_capacity) {
-        r->changes_capacity = r->changes_capacity ? r->changes_capacity * 2 : 4;
-        r->changes = mem_realloc(r->changes, r->changes_capacity * sizeof *r->changes);
-    }
+    r->changes = mem_grow(r->changes, r->changes_count, &r->changes_capacity, sizeof *r->changes);
     r->changes[r->changes_count++] = index;
 }
 

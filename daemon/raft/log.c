@@ -119,10 +119,7 @@ static void ring_grow(struct rlog *l)
 
 static void runs_append(struct rlog *l, raft_term term, raft_index first)
 {
-    if (l->runs_count == l->runs_capacity) {
-        l->runs_capacity = l->runs_capacity ? l->runs_capacity * 2 : 16;
-        l->runs = mem_realloc(l->runs, l->runs_capacity * sizeof *l->runs);
-    }
+    l->runs = mem_grow(l->runs, l->runs_count, &l->runs_capacity, sizeof *l->runs);
     l->runs[l->runs_count++] = (struct term_run){.term = term, .first = first};
 }
 

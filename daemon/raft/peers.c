@@ -21,10 +21,7 @@ struct progress *peers_find(const struct raft *r, raft_id id)
 /* The newest entry is sent first. If it is refused, the answer shows how much is missing. */
 static void peer_add(struct raft *r, const struct raft_member *m)
 {
-    if (r->peers_count == r->peers_capacity) {
-        r->peers_capacity = r->peers_capacity ? r->peers_capacity * 2 : 4;
-        r->peers = mem_realloc(r->peers, r->peers_capacity * sizeof *r->peers);
-    }
+    r->peers = mem_grow(r->peers, r->peers_count, &r->peers_capacity, sizeof *r->peers);
     progress_init(&r->peers[r->peers_count++], m, r->log.last, r->config.inflight_msgs_max, r->now);
 }
 

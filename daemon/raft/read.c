@@ -39,10 +39,7 @@ static void reads_add(struct raft *r, const struct pending_read *read)
         answer(r, &r->reads[0], -RD_ENOT_READY);
         reads_drop_first(r, 1);
     }
-    if (r->reads_count == r->reads_capacity) {
-        r->reads_capacity = r->reads_capacity ? r->reads_capacity * 2 : 16;
-        r->reads = mem_realloc(r->reads, r->reads_capacity * sizeof *r->reads);
-    }
+    r->reads = mem_grow(r->reads, r->reads_count, &r->reads_capacity, sizeof *r->reads);
     r->reads[r->reads_count++] = *read;
 }
 

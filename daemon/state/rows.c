@@ -18,10 +18,7 @@ void state_rows_clear(struct state_rows *rows)
 
 static struct state_row *row_add(struct state_rows *rows)
 {
-    if (rows->count == rows->capacity) {
-        rows->capacity = rows->capacity ? rows->capacity * 2 : 64;
-        rows->rows = mem_realloc(rows->rows, rows->capacity * sizeof *rows->rows);
-    }
+    rows->rows = mem_grow(rows->rows, rows->count, &rows->capacity, sizeof *rows->rows);
     struct state_row *row = &rows->rows[rows->count++];
     *row = (struct state_row){.key_at = rows->bytes.size};
     return row;

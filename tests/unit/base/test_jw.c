@@ -1,7 +1,5 @@
 #include "fixture.h"
 
-#include <math.h>
-
 #include "base/jw.h"
 #include "base/mem.h"
 
@@ -42,21 +40,6 @@ static void values_and_commas(void **state)
                         "{\"u\":18446744073709551615,\"i\":-9223372036854775808,\"t\":true,"
                         "\"f\":false,\"n\":null,\"s\":\"x\",\"e\":\"\",\"z\":null,\"o\":null,"
                         "\"p\":null,\"q\":\"y\"}");
-}
-
-static void doubles_have_one_decimal(void **state)
-{
-    struct jw j = fresh();
-
-    (void)state;
-    jw_array(&j, NULL);
-    jw_double(&j, NULL, 1.25);
-    jw_double(&j, NULL, -0.06);
-    jw_double(&j, NULL, 1e15);
-    jw_double(&j, NULL, (double)NAN);
-    jw_double(&j, NULL, (double)INFINITY);
-    jw_array_end(&j);
-    assert_string_equal(buf_str(&out), "[1.2,-0.1,1000000000000000.0,null,null]");
 }
 
 static void nesting(void **state)
@@ -134,7 +117,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(values_and_commas, begin),
-        cmocka_unit_test_setup(doubles_have_one_decimal, begin),
         cmocka_unit_test_setup(nesting, begin),
         cmocka_unit_test_setup(escapes, begin),
         cmocka_unit_test_setup_teardown(bytes_are_text_or_base64, begin, begin),

@@ -69,31 +69,32 @@ static void test_list(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 0}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 0}), 0);
     expect(&out, "{\"revision\":0,\"kvs\":[],\"more\":false}");
     put(s, 1, "a", "1", 1);
     put(s, 2, "ab", "2", 1);
     put(s, 3, "b", "3", 1);
-    assert_int_equal(native_report_list(
-                         &out, s, &(struct native_report_listed){.prefix = "a", .prefix_size = 1}),
-                     0);
+    struct admin_request r = {.key = blob_copy("a", 1)};
+    assert_int_equal(native_report_list(&out, s, &r), 0);
+    admin_request_done(&r);
     expect(&out, "{\"revision\":3,\"kvs\":["
                  "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
                  "\"version\":1},"
                  "{\"key\":\"ab\",\"value\":\"2\",\"create_revision\":2,\"mod_revision\":2,"
                  "\"version\":1}],\"more\":false}");
-    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 1}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 1}), 0);
     expect(&out, "{\"revision\":3,\"kvs\":["
                  "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
                  "\"version\":1}],\"more\":true,\"next\":\"ab\"}");
-    const struct native_report_listed rest = {.from = "aa", .from_size = 2, .keys_only = true};
-    assert_int_equal(native_report_list(&out, s, &rest), 0);
+    r = (struct admin_request){.from = blob_copy("aa", 2), .keys_only = true};
+    assert_int_equal(native_report_list(&out, s, &r), 0);
+    admin_request_done(&r);
     expect(&out, "{\"revision\":3,\"kvs\":["
                  "{\"key\":\"ab\",\"size\":1,\"create_revision\":2,\"mod_revision\":2,"
                  "\"version\":1},"
                  "{\"key\":\"b\",\"size\":1,\"create_revision\":3,\"mod_revision\":3,"
                  "\"version\":1}],\"more\":false}");
-    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 3}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 3}), 0);
     assert_non_null(strstr(buf_str(&out), "\"more\":false"));
     buf_done(&out);
     state_free(s);
@@ -113,10 +114,10 @@ static void test_a_list_above_the_limit_is_refused(void **state)
         (void)snprintf(key, sizeof key, "k%u", i);
         put(s, i + 1, key, value, sizeof value);
     }
-    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 0}),
+    assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 0}),
                      -RD_ETOO_LARGE);
     expect(&out, "before");
-    assert_int_equal(native_report_list(&out, s, &(struct native_report_listed){.limit = 6}), 0);
+    assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 6}), 0);
     buf_done(&out);
     state_free(s);
 }
