@@ -128,6 +128,7 @@ struct call {
     call_step *stop;       /* runs instead if the entrance drains; NULL: a held call is cut */
     call_step *undo;       /* runs without the client after any end, unless the entrance drains */
     call_step *checkpoint; /* calls_checkpoint(). It may send, and nothing else */
+    bool needs_answer;     /* calls_abandon() takes effect only after the next step */
 
     void *own; /* call_own() */
     call_step *own_done;

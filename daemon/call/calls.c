@@ -122,6 +122,8 @@ static void take_step(struct call *call, call_step *step)
     struct calls *calls = call->calls;
 
     call->next = NULL;
+    call->needs_answer = false;
+    calls->review_at = call->is_abandoned && call->client ? 0 : calls->review_at;
     calls->running = call;
     step(call);
     pool_done(&calls->scratch);
@@ -340,7 +342,7 @@ static void review(struct call *call)
     } else if (why) {
         withdraw(call);
         call_cut(call, call->is_abandoned ? NULL : why);
-    } else if (call->is_abandoned && call->client) {
+    } else if (call->is_abandoned && call->client && !call->needs_answer) {
         call->sink->cut(call->client, NULL);
         calls_drop(call);
     } else if (drains && call->ask && calls_lack_leader(call->calls, CALL_LEADERLESS_T)) {

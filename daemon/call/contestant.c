@@ -158,7 +158,8 @@ static void entered(struct call *call)
     }
 }
 
-/* The watch comes first, so that a refusal leaves no key behind. */
+/* The watch comes first, so that a refusal leaves no key behind. The call leaves only after the
+ * answer, because a deletion needs the fence, and a revocation may overtake the grant. */
 void contestant_enter(struct call *call, const void *value, size_t value_size)
 {
     struct contestant *c = call->contestant;
@@ -166,6 +167,7 @@ void contestant_enter(struct call *call, const void *value, size_t value_size)
     plan_renewal(c, next_renewal(call));
     if (contestant_watch(call)) {
         call->undo = c->owns_lease ? leave : NULL;
+        call->needs_answer = true;
         call_write(call, contest_enter(&c->contest, value, value_size, c->ttl_s), entered);
     }
 }
