@@ -1,7 +1,8 @@
 # The simulator, the golden program and some unit tests with all mutants. Only run.py needs them.
 weave = find_program('weave.py')
 woven = {}
-foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources}
+foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
+    'call': call_sources}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
@@ -12,8 +13,9 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
 endforeach
 mutated = static_library('mutated', woven['raft'], woven['node'], woven['state'], 'switch.c',
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
-executable('sim-mutants', sim_sources, link_whole: mutated,
-  dependencies: [base, libbsd_headers, wire], include_directories: sim_inc, c_args: ['-DSIM_WIRE'],
+executable('sim-mutants', sim_sources, woven['call'], link_whole: mutated,
+  objects: [native_lib.extract_all_objects(recursive: false), etcd_lib.extract_all_objects(recursive: false)],
+  dependencies: [base, libbsd_headers, proto, wire], include_directories: sim_inc, c_args: ['-DSIM_WIRE'],
   build_by_default: false)
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)

@@ -3,7 +3,6 @@
  * Every write has its number in its value, so each committed entry belongs to a known operation,
  * and each value that is read to a known write. `floor` is the highest index that any client has
  * seen complete. An operation that begins later must not be answered from a lower index. */
-#include "contestants.h"
 #include "sim.h"
 
 #include <stdio.h>
@@ -214,6 +213,13 @@ static void finish(struct sim *s, struct sim_op *op, enum sim_op_state state)
     think(s, op->client);
 }
 
+void client_give_up(struct sim *s, struct sim_op *op)
+{
+    finish(s, op, SIM_OP_UNKNOWN);
+    sim_trace(s, &s->hosts[op->host], "operation %llu is cancelled",
+              (unsigned long long)op_number(s, op));
+}
+
 void client_cancel(struct sim *s, uint64_t number)
 {
     struct sim_op *op = &s->ops[number];
@@ -222,8 +228,7 @@ void client_cancel(struct sim *s, uint64_t number)
     if (op->answered || !host_is_up(h) || h->life != op->life) {
         return;
     }
-    finish(s, op, SIM_OP_UNKNOWN);
-    sim_trace(s, h, "operation %llu is cancelled", (unsigned long long)number);
+    client_give_up(s, op);
     host_begin(s, h);
     node_cancel(h->node, number + 1);
     host_end(s, h);
@@ -341,9 +346,6 @@ static void answer_result(struct sim *s, struct sim_host *h, struct sim_op *op,
     }
     raise_floor(s, a->result.index, a->result.revision);
     s->stats.ops_done++;
-    if (op->kind == SIM_OP_CAMPAIGN && a->code == 0) {
-        contestants_entered(s, a);
-    }
     if (op->client == SIM_BY_PROBE && a->code == 0) {
         h->recovered = true;
     }

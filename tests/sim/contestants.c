@@ -1,33 +1,16 @@
 /* Clients that contest the name "m", one for each lease id: invariants 25 and 26. The owners renew
- * and revoke these leases, or let them expire. An attempt is one request on one host. */
+ * and revoke these leases, or let them expire. The calls are those of daemon/native and daemon/etcd. */
 #include "contestants.h"
 
-#include "base/check.h"
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/err.h"
-#include "node/contest.h"
+#include "call/contestant.h"
+#include "etcd/etcd.h"
+#include "native/native.h"
 
 typedef unsigned long long ull;
-
-enum { ATTEMPTS = 8 };
-
-struct attempt {
-    struct sim_host *host; /* NULL: the slot is free */
-    uint64_t op;
-    struct contest contest;
-    struct watch *watch; /* NULL: it has not entered yet */
-    bool is_ready;
-    bool is_abandoned; /* its client has disconnected. The host notices that later */
-};
-
-struct win {
-    raft_index index; /* that the host had applied */
-    uint64_t fence;   /* 0: none */
-};
-
-struct sim_contest {
-    struct attempt attempts[ATTEMPTS];
-    struct win wins[SIM_LEASE_IDS + 1]; /* the last one of each client */
-};
 
 /* ---- What the model expects ---- */
 
@@ -56,21 +39,132 @@ static const struct sim_version *first_at(const struct sim *s, raft_index index)
     return first;
 }
 
+static bool has_entered(const struct sim *s, const struct attempt *a)
+{
+    return a->entry != SIM_NEVER && s->ops[a->entry].state == SIM_OP_DONE && !s->ops[a->entry].code;
+}
+
+/* As contest_look(). */
 static int expected(const struct sim *s, const struct attempt *a)
 {
-    const struct sim_op *op = &s->ops[a->op];
-    const struct sim_version *own = key_at(s, op->lease, a->host->applied);
+    const struct sim_version *own = key_at(s, a->lease, a->host->applied);
 
-    if (!own || own->create != fence_at(s, op->lease, op->applied_at)) {
+    if (!own || !has_entered(s, a) ||
+        own->create != fence_at(s, a->lease, s->ops[a->entry].applied_at)) {
         return -RD_ENO_LEASE;
     }
     return own == first_at(s, a->host->applied) ? CONTEST_HOLDS : CONTEST_WAITS;
 }
 
-/* Wins are ordered by their index, because a host that lags reports its win late. */
-static void check_win(struct sim *s, const struct attempt *a)
+/* ---- Deletions in the log ---- */
+
+static bool is_only_put_by(const struct sim_version *v, uint64_t op)
 {
-    const struct win win = {a->host->applied, a->contest.own.fence};
+    return v && v->op == op && v->version == 1;
+}
+
+void contestants_committed(struct sim *s, const struct sim_op *op)
+{
+    const struct sim_version *v = key_at(s, op->lease, op->applied_at - 1);
+    bool goes = v && !key_at(s, op->lease, op->applied_at);
+    ull number = (ull)(op - s->ops);
+
+    if (op->kind == SIM_OP_RESIGN && goes != (v && (!op->expect || op->expect == v->create))) {
+        sim_breaks(s, NULL, 26, "resignation %llu %s the key", number, goes ? "deletes" : "keeps");
+    }
+    if (op->kind == SIM_OP_GIVE_UP && goes && v == first_at(s, op->applied_at - 1)) {
+        sim_breaks(s, NULL, 26, "attempt %llu gives up, and deletes the holder", (ull)op->expect);
+    }
+    if (op->kind == SIM_OP_LEAVE && !goes && is_only_put_by(v, op->expect)) {
+        sim_breaks(s, NULL, 26, "attempt %llu has left, and its key stays", (ull)op->expect);
+    }
+    for (; op->kind == SIM_OP_LEAVE && goes && v; v = key_at(s, op->lease, v->index - 1)) {
+        if (v->op > op->expect) {
+            sim_breaks(s, NULL, 26, "attempt %llu deletes the key of attempt %llu", (ull)op->expect,
+                       (ull)v->op);
+        }
+    }
+}
+
+/* ---- Calls after each turn ---- */
+
+static void check_holder(struct sim *s, const struct attempt *a)
+{
+    struct state_kv kv;
+    int code = contest_holder(&a->call->contestant->contest, node_state(a->host->node), 0, &kv);
+
+    if (!model_matches(first_at(s, a->host->applied), code ? NULL : &kv)) {
+        sim_breaks(s, a->host, 25, "the holder differs from the model");
+    }
+}
+
+/* Until when the call may sleep, on the clock of its host. */
+static mono_ms sleep_limit(const struct sim *s, const struct attempt *a)
+{
+    if (s->ops[a->op].kind >= SIM_OP_RENEW && !a->is_confirmed) {
+        return host_clock(s, a->host) + CONTESTANT_AGAIN_MS;
+    }
+    if (expected(s, a) != CONTEST_WAITS) {
+        return 0;
+    }
+    return mono_earlier(a->wait_ends, a->ttl_ms ? a->renewed_at + a->ttl_ms / 2 : UINT64_MAX);
+}
+
+void contestant_check_call(struct sim *s, struct attempt *a)
+{
+    const struct call *call = a->call;
+
+    if (a->is_over || !has_entered(s, a)) {
+        return;
+    }
+    if (a->looked_at != a->host->applied) {
+        a->looked_at = a->host->applied;
+        check_holder(s, a);
+    }
+    if (!call->ask && !call->queue &&
+        (call->sleeps_until > sleep_limit(s, a) || engine_due(a->host) > call->sleeps_until)) {
+        sim_breaks(s, a->host, 26, "attempt %llu sleeps until %lld instead of %lld at index %llu",
+                   (ull)a->entry, (long long)call->sleeps_until, (long long)sleep_limit(s, a),
+                   (ull)a->host->applied);
+    }
+}
+
+/* A node that stops or was removed cannot clean up. A grant that got no answer may be committed after
+ * its revocation. */
+void contestant_check_end(struct sim *s, const struct attempt *a)
+{
+    if (a->entry == SIM_NEVER || a->may_stay || a->host->retiring || a->code == -RD_EREMOVED) {
+        return;
+    }
+    const struct sim_lease *lease = grants_at(s, a->lease, s->commits_count);
+    const struct sim_op *entry = &s->ops[a->entry], *last = &s->ops[a->op];
+    bool is_late = entry->state == SIM_OP_UNKNOWN && last->code == -RD_ENO_LEASE;
+
+    if (a->ttl_ms ? lease && lease->granted == entry->applied_at && !is_late
+                  : is_only_put_by(key_at(s, a->lease, s->commits_count), a->entry)) {
+        sim_breaks(s, a->host, 26, "attempt %llu has ended without a win, and its %s stays",
+                   (ull)a->entry, a->ttl_ms ? "lease" : "key");
+    }
+}
+
+bool contestants_wait(const struct sim *s)
+{
+    for (uint32_t i = 0; s->contest && i < SIM_ATTEMPTS; i++) {
+        const struct attempt *a = &s->contest->attempts[i];
+
+        if (a->host && members_has(members_now(s), a->host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- What clients are told ---- */
+
+/* Wins are ordered by their index, because a host that lags reports its win late. */
+static void note_win(struct sim *s, const struct attempt *a, uint64_t fence)
+{
+    const struct win win = {a->host->applied, fence};
 
     for (uint64_t lease = 1; lease <= SIM_LEASE_IDS; lease++) {
         const struct win *other = &s->contest->wins[lease];
@@ -83,210 +177,229 @@ static void check_win(struct sim *s, const struct attempt *a)
                        (ull)win.fence, (ull)win.index, (ull)other->fence, (ull)other->index);
         }
     }
-    s->contest->wins[a->contest.lease] = win;
+    s->contest->wins[a->lease] = win;
     s->stats.wins++;
 }
 
-static void check_holder(struct sim *s, const struct attempt *a)
+static void check_win(struct sim *s, const struct attempt *a, const void *answer)
 {
-    struct state_kv kv;
-    int code = contest_holder(&a->contest, node_state(a->host->node), 0, &kv);
+    uint64_t fence = fence_at(s, a->lease, a->host->applied);
 
-    if (!model_matches(first_at(s, a->host->applied), code ? NULL : &kv)) {
-        sim_breaks(s, a->host, 25, "the holder differs from the model");
+    if (expected(s, a) != CONTEST_HOLDS || (a->fence_of && a->fence_of(answer) != fence)) {
+        sim_breaks(s, a->host, 25, "attempt %llu wins at index %llu, and the model differs",
+                   (ull)a->entry, (ull)a->host->applied);
     }
-}
-
-void contestants_check_leave(struct sim *s, const struct sim_op *op)
-{
-    const struct sim_version *v = key_at(s, op->lease, op->applied_at - 1);
-    bool stays = key_at(s, op->lease, op->applied_at);
-
-    if (stays && v && v->op == op->expect && v->version == 1) {
-        sim_breaks(s, NULL, 26, "attempt %llu has left, and its key stays", (ull)op->expect);
+    if (!a->is_confirmed) {
+        sim_breaks(s, a->host, 25, "attempt %llu wins with a lease that no leader has confirmed",
+                   (ull)a->entry);
     }
-    for (; v && !stays; v = key_at(s, op->lease, v->index - 1)) {
-        if (v->op > op->expect) {
-            sim_breaks(s, NULL, 26, "attempt %llu deletes the key of attempt %llu", (ull)op->expect,
-                       (ull)v->op);
-        }
-    }
-}
-
-/* ---- What a host does for an attempt ---- */
-
-static void end(struct attempt *a)
-{
-    watch_close(a->watch);
-    *a = (struct attempt){0};
-}
-
-static void open_watch(struct sim *s, struct attempt *a)
-{
-    watch_close(a->watch);
-    a->watch = contest_watch(&a->contest, node_state(a->host->node),
-                             SIM_WATCHERS + (uint64_t)(a - s->contest->attempts));
-}
-
-static int look(struct sim *s, struct attempt *a)
-{
     check_holder(s, a);
-    return contest_look(&a->contest, node_state(a->host->node));
+    note_win(s, a, fence);
 }
 
-static int look_if_changed(struct sim *s, struct attempt *a)
+static void check_loss(struct sim *s, const struct attempt *a, int code)
 {
-    uint64_t budget = UINT64_MAX;
-    struct watch_event event;
-    bool changed = false;
+    bool has_key = expected(s, a) >= 0;
+    bool is_early = host_clock(s, a->host) < a->wait_ends;
 
-    while (a->is_ready) {
-        enum watch_found found = watch_read(a->watch, &budget, &event);
-
-        if (found == WATCH_CANCELLED) {
-            open_watch(s, a);
-        }
-        changed = changed || found != WATCH_IDLE;
-        a->is_ready = found == WATCH_EVENT;
-    }
-    return changed ? look(s, a) : CONTEST_WAITS;
-}
-
-static const char *verdict_text(int verdict)
-{
-    return verdict == CONTEST_HOLDS ? "holds" : verdict ? err_name(verdict) : "waits";
-}
-
-static void judge(struct sim *s, struct attempt *a, int verdict)
-{
-    if (verdict == CONTEST_HOLDS) {
-        check_win(s, a);
-    }
-    if (verdict != expected(s, a)) {
-        sim_breaks(s, a->host, verdict == CONTEST_HOLDS ? 25 : 26,
-                   "attempt %llu at index %llu: \"%s\" instead of \"%s\"", (ull)a->op,
-                   (ull)a->host->applied, verdict_text(verdict), verdict_text(expected(s, a)));
-    }
-    if (verdict != CONTEST_WAITS) {
-        sim_trace(s, a->host, "ends attempt %llu: %s", (ull)a->op, verdict_text(verdict));
-        end(a);
+    if (code == -RD_ENO_LEASE ? has_key : code == -RD_ECONFLICT && (has_key || is_early)) {
+        sim_breaks(s, a->host, 26, "attempt %llu fails with \"%s\" at index %llu", (ull)a->entry,
+                   err_name(code), (ull)a->host->applied);
     }
 }
 
-void contestants_entered(struct sim *s, const struct node_answer *answer)
+/* A client that knows its lease keeps its place after a failure, and may ask again. */
+static void on_end(void *attempt, const void *answer, const struct call_error *error)
 {
-    for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + ATTEMPTS; a++) {
-        if (a->host && a->op == answer->token - 1) {
-            contest_entered(&a->contest, answer->found);
-            open_watch(s, a);
-            judge(s, a, look(s, a));
-        }
+    struct attempt *a = attempt;
+    struct sim *s = a->host->sim;
+
+    sim_trace(s, a->host, "ends attempt %lld: %s", (long long)a->entry,
+              error ? err_name(error->code) : "done");
+    if (error) {
+        check_loss(s, a, error->code);
+    } else if (!a->resigns) {
+        check_win(s, a, answer);
     }
+    a->is_over = true;
+    a->may_stay = !error || !a->ttl_ms;
 }
 
-void contestants_ready(struct sim *s, uint64_t token)
+/* It also keeps its place if it leaves an isolated node. */
+static void on_cut(void *attempt, const struct call_error *why)
 {
-    s->contest->attempts[token - SIM_WATCHERS].is_ready = true;
+    struct attempt *a = attempt;
+
+    sim_trace(a->host->sim, a->host, "cuts attempt %lld: %s", (long long)a->entry,
+              why ? err_name(why->code) : "its client has left");
+    a->is_over = true;
+    a->may_stay = !a->ttl_ms && (why || calls_lack_leader(a->host->calls, CALL_ISOLATED_T));
 }
 
-void contestants_turn(struct sim *s, const struct sim_host *h)
+static void on_hold(void *attempt)
 {
-    for (uint32_t i = 0; s->contest && i < ATTEMPTS; i++) {
-        struct attempt *a = &s->contest->attempts[i];
-
-        if (a->host == h && a->watch) {
-            judge(s, a, look_if_changed(s, a));
-        } else if (a->host == h && s->ops[a->op].answered) { /* it failed to enter */
-            end(a);
-        }
-    }
+    (void)attempt;
 }
 
-void contestants_host_down(struct sim *s, const struct sim_host *h)
+static bool fits(void *attempt, size_t answer_size)
 {
-    for (uint32_t i = 0; s->contest && i < ATTEMPTS; i++) {
-        if (s->contest->attempts[i].host == h) { /* the node has freed the watch */
-            s->contest->attempts[i] = (struct attempt){0};
-        }
-    }
+    (void)attempt;
+    (void)answer_size;
+    return true;
 }
 
-bool contestants_wait(const struct sim *s)
-{
-    for (uint32_t i = 0; s->contest && i < ATTEMPTS; i++) {
-        const struct attempt *a = &s->contest->attempts[i];
-
-        if (a->watch && members_has(members_now(s), a->host)) {
-            return true;
-        }
-    }
-    return false;
-}
+static const struct sink sink = {.end = on_end, .cut = on_cut, .hold = on_hold, .fits = fits};
 
 /* ---- Requests ---- */
 
-/* In a turn of its own, with the mark of the operation. Takes `bytes`. */
-static void transact(struct sim *s, const struct sim_op *op, struct blob *bytes)
-{
-    static struct state_txn txn;
-    struct sim_host *h = &s->hosts[op->host];
+typedef struct call *request_maker(struct sim *s, struct attempt *a);
 
-    rd_assert(state_txn_decode(bytes->data, bytes->size, &txn) == 0);
-    txn.compares[txn.compares_count++] = txn.compares[0];
-    txn.compares[0] = owners_mark(s, op);
-    host_begin(s, h);
-    node_transact(h->node, (uint64_t)(op - s->ops) + 1, state_txn_blob(&txn), op->deadline);
-    blob_unref(bytes);
-    host_end(s, h);
+static uint64_t fence_of_json(const void *answer)
+{
+    struct buf text = BUF_INIT;
+
+    buf_put(&text, ((const struct buf *)answer)->data, ((const struct buf *)answer)->size);
+    uint64_t fence =
+        strtoull(strstr(buf_str(&text), "\"fence\":") + strlen("\"fence\":"), NULL, 10);
+    buf_done(&text);
+    return fence;
 }
 
-static void campaign(struct sim *s, struct sim_host *h, uint64_t lease)
+static struct call *native(struct attempt *a, enum native_op op, uint64_t wait_ms)
 {
-    uint64_t ttl_s =
-        grants_at(s, lease, s->commits_count) ? 0 : 1 + sim_dice(s, owners_ttl_max_s(s));
+    struct admin_request r = {.key = blob_copy("m", 1),
+                              .value = blob_copy("v", 1),
+                              .lease = a->ttl_ms ? 0 : a->lease,
+                              .ttl_ms = a->ttl_ms};
 
-    for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + ATTEMPTS; a++) {
+    return native_call(a->host->calls->entrances, &native_methods[op], &r,
+                       &(struct native_options){.wait_ms = wait_ms}, &sink, a);
+}
+
+static struct call *lock(struct sim *s, struct attempt *a)
+{
+    uint64_t wait_ms = sim_dice(s, 2) ? UINT32_MAX : sim_dice(s, sim_timeouts(s, 4)) / 1000;
+    struct call *call = native(a, NATIVE_LOCK, wait_ms);
+
+    a->wait_ends = call->began + wait_ms;
+    a->fence_of = fence_of_json;
+    call->outlasts_leader = sim_dice(s, 2);
+    return call;
+}
+
+static struct call *lock_with_new_lease(struct sim *s, struct attempt *a)
+{
+    a->ttl_ms = 1000 * node_lease_ttl_s(a->host->node, 1000 * sim_dice(s, owners_ttl_max_s(s)));
+    return lock(s, a);
+}
+
+static struct call *unlock(struct sim *s, struct attempt *a)
+{
+    (void)s;
+    a->resigns = true;
+    return native(a, NATIVE_UNLOCK, 0);
+}
+
+static ProtobufCBinaryData bytes_of(const char *text)
+{
+    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
+}
+
+/* Its request is empty. */
+static struct call *etcd(struct attempt *a, const char *path)
+{
+    const struct etcd_method *m = etcd_find(path);
+    struct call *call = call_new(a->host->calls->entrances, &m->method, &sink, a);
+    struct pool pool = {0};
+    void *request = etcd_new(&pool, m->request);
+
+    call_feed(call, request, pool);
+    return call;
+}
+
+static uint64_t fence_of_campaign(const void *answer)
+{
+    return (uint64_t)((const Etcd__CampaignResponse *)answer)->leader->rev;
+}
+
+static struct call *campaign(struct sim *s, struct attempt *a)
+{
+    struct call *call = etcd(a, "election/campaign");
+    Etcd__CampaignRequest *request = call_request(call);
+
+    (void)s;
+    request->name = bytes_of("m");
+    request->lease = (int64_t)a->lease;
+    a->fence_of = fence_of_campaign;
+    return call;
+}
+
+static struct call *lock_as_in_etcd(struct sim *s, struct attempt *a)
+{
+    struct call *call = etcd(a, "lock/lock");
+    Etcd__LockRequest *request = call_request(call);
+
+    (void)s;
+    request->name = bytes_of("m");
+    request->lease = (int64_t)a->lease;
+    return call;
+}
+
+/* With the fence of the last win, which may have ended. */
+static struct call *resign(struct sim *s, struct attempt *a)
+{
+    struct call *call = etcd(a, "election/resign");
+    Etcd__LeaderKey *key =
+        etcd_new(&STAILQ_FIRST(&call->inputs)->pool, &etcd__leader_key__descriptor);
+
+    a->resigns = true;
+    a->fence = s->contest->wins[a->lease].fence;
+    key->key = bytes_of(model_keys[SIM_PLAIN_KEYS + a->lease - 1]);
+    key->rev = (int64_t)a->fence;
+    ((Etcd__ResignRequest *)call_request(call))->leader = key;
+    return call;
+}
+
+/* In a turn of its own. */
+static void start(struct sim *s, struct sim_host *h, uint64_t lease, request_maker *make)
+{
+    for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + SIM_ATTEMPTS; a++) {
         if (!a->host) {
-            *a = (struct attempt){.host = h, .op = s->ops_count};
-            contest_init(&a->contest, "m", 1, lease);
-            a->contest.only_contestants = a->op % 2; /* all keys of the name are contestants */
-            transact(s, owners_op(s, h, SIM_OP_CAMPAIGN, lease),
-                     contest_enter(&a->contest, &a->op, sizeof a->op, ttl_s));
+            *a = (struct attempt){.host = h,
+                                  .lease = lease,
+                                  .op = SIM_NEVER,
+                                  .entry = SIM_NEVER,
+                                  .wait_ends = UINT64_MAX};
+            host_begin(s, h);
+            calls_begin(h->calls, host_clock(s, h));
+            a->call = make(s, a);
+            a->token = a->call->token;
+            calls_start(a->call);
+            host_end(s, h);
             return;
-        }
-    }
-}
-
-static void resign(struct sim *s, struct sim_host *h, uint64_t lease)
-{
-    const struct state_op delete = {.type = STATE_OP_DELETE,
-                                    .key = (const uint8_t *)model_keys[SIM_PLAIN_KEYS + lease - 1],
-                                    .key_size = 3};
-
-    transact(s, owners_op(s, h, SIM_OP_RESIGN, lease), state_txn_of(NULL, &delete));
-}
-
-static void notice_disconnections(struct sim *s)
-{
-    for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + ATTEMPTS; a++) {
-        if (a->watch && a->is_abandoned && a->host->paused_until <= s->now && !a->host->retiring &&
-            sim_dice(s, 3)) {
-            struct sim_op *op = owners_op(s, a->host, SIM_OP_LEAVE, a->contest.lease);
-            struct blob *txn = contest_leave(&a->contest);
-
-            op->expect = a->op;
-            end(a);
-            transact(s, op, txn);
         }
     }
 }
 
 /* ---- Clients ---- */
 
-static struct attempt *attempt_of(const struct sim *s, uint64_t lease)
+static void notice_disconnections(struct sim *s)
 {
-    for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + ATTEMPTS; a++) {
-        if (a->contest.lease == lease && !a->is_abandoned) {
+    for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + SIM_ATTEMPTS; a++) {
+        struct sim_host *h = a->host;
+
+        if (h && a->is_abandoned && !a->is_over && h->paused_until <= s->now && sim_dice(s, 3)) {
+            host_begin(s, h);
+            calls_abandon(a->call);
+            host_end(s, h);
+        }
+    }
+}
+
+static struct attempt *waiting_with(const struct sim *s, uint64_t lease)
+{
+    for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + SIM_ATTEMPTS; a++) {
+        if (a->host && a->lease == lease && !a->resigns && !a->is_abandoned && !a->is_over) {
             return a;
         }
     }
@@ -295,18 +408,20 @@ static struct attempt *attempt_of(const struct sim *s, uint64_t lease)
 
 static void act(struct sim *s, struct sim_host *h, uint64_t lease)
 {
-    struct attempt *waiting = attempt_of(s, lease);
+    static request_maker *const entries[] = {lock, lock, campaign, lock_as_in_etcd};
+    struct attempt *waiting = waiting_with(s, lease);
     uint64_t fence = s->contest->wins[lease].fence;
     bool holds = fence && fence == fence_at(s, lease, s->commits_count);
+    bool exists = grants_at(s, lease, s->commits_count);
     uint64_t dice = sim_dice(s, 10);
 
     if (waiting && dice < 5) { /* it asks again, or gives up */
         waiting->is_abandoned = true;
     }
     if (dice < 3 || (!waiting && !holds)) {
-        campaign(s, h, lease);
+        start(s, h, lease, exists ? entries[sim_dice(s, 4)] : lock_with_new_lease);
     } else if (dice >= (holds ? 6 : 9)) {
-        resign(s, h, lease);
+        start(s, h, lease, fence && sim_dice(s, 2) ? resign : unlock);
     }
 }
 

@@ -103,14 +103,14 @@ void grants_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
 {
     bool keep = op->kind == SIM_OP_RENEW;
 
-    if (!answer || answer->count != (keep ? 1 : SIM_LEASE_IDS)) {
+    if (!answer || answer->count != (op->lease ? 1 : SIM_LEASE_IDS)) {
         sim_breaks(s, h, 20, "an answer has another number of leases than its request");
     }
     for (uint32_t i = 0; i < answer->count; i++) {
         const struct peer_lease *item = &answer->items[i];
         uint64_t ttl_ms = item->ttl_s * 1000;
 
-        if (item->id != (keep ? op->lease : i + 1) || item->keep != keep) {
+        if (item->id != (op->lease ? op->lease : i + 1) || item->keep != keep) {
             sim_breaks(s, h, 20, "operation %llu gets the answer to another one",
                        (ull)(op - s->ops));
         }

@@ -40,9 +40,14 @@ static sim_us clock_reaches(const struct sim *s, const struct sim_host *h, mono_
     return s->now + (sim_us)((double)(local * 1000 - shown) / h->rate) + 1;
 }
 
+static sim_us next_turn(const struct sim *s, const struct sim_host *h)
+{
+    return clock_reaches(s, h, mono_earlier(node_deadline(h->node), engine_due(h)));
+}
+
 static void arm(struct sim *s, struct sim_host *h)
 {
-    sim_us at = clock_reaches(s, h, node_deadline(h->node));
+    sim_us at = next_turn(s, h);
 
     /* A node may need any number of turns to replay a long log. */
     raft_index applied = state_index(node_state(h->node));
@@ -193,6 +198,7 @@ void host_start(struct sim *s, struct sim_host *h)
     h->knew_removed = false;
     memset(h->told, 0, sizeof h->told);
     node_start(h->node, host_clock(s, h), &fresh);
+    engine_start(s, h);
     host_room(h);
     sim_trace(s, h, "starts: store %u, start %llu of it, term %llu, entries %llu to %llu",
               h->store->id.bytes[1], (unsigned long long)h->store->incarnation,
@@ -216,11 +222,11 @@ void host_crash(struct sim *s, struct sim_host *h, const char *why)
     }
     h->batch = NULL;
     states_crash(s, h);
+    engine_stop(s, h);
     node_free(h->node);
     h->node = NULL;
     execs_host_down(h);
     watchers_host_down(s, h);
-    contestants_host_down(s, h);
     h->crash = SIM_CRASH_NONE;
     network_host_down(s, h);
     client_host_down(s, h);
@@ -320,7 +326,11 @@ static void leave(struct sim *s, struct sim_host *h, const struct node_out *out,
         network_send(s, h, out->sends[i].to, &out->sends[i].msg);
     }
     for (uint32_t i = 0; i < answers; i++) {
-        client_answer(s, h, &out->answers[i]);
+        if (calls_own(out->answers[i].token)) {
+            engine_answer(s, h, &out->answers[i]);
+        } else {
+            client_answer(s, h, &out->answers[i]);
+        }
     }
 }
 
@@ -358,6 +368,7 @@ static void retired(struct sim *s, struct sim_host *h)
 
 static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
 {
+    engine_ask(s, h);
     struct node_out *out = node_end(h->node);
 
     if (out->fatal == -RD_ECORRUPT && promises_are_broken(h)) {
@@ -371,7 +382,6 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     check_turn(s, h);
     expiry_turn(s, h, out);
     watchers_turn(s, h);
-    contestants_turn(s, h);
     if (crash_is_due(h, out, was_persisted)) {
         bool at_output = h->crash == SIM_CRASH_AT_OUTPUT;
         uint32_t sends = at_output ? (uint32_t)sim_range(s, 0, out->sends_count) : 0;
@@ -395,6 +405,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
         sim_trace(s, h, "says: %s", out->reason);
     }
     node_out_clear(h->node);
+    engine_run(s, h);
     client_check_deadlines(s, h);
     arm(s, h);
     if (targets) {
@@ -403,7 +414,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     if (hello) {
         network_hello_changed(s, h);
     }
-    if (h->retiring && node_is_retired(h->node)) {
+    if (h->retiring && node_is_retired(h->node) && engine_is_drained(s, h)) {
         retired(s, h);
     }
 }
@@ -538,7 +549,7 @@ void host_event(struct sim *s, struct sim_event *e)
             return;
         }
         h->wake_at = SIM_NEVER;
-        if (clock_reaches(s, h, node_deadline(h->node)) > s->now) {
+        if (next_turn(s, h) > s->now) {
             arm(s, h);
             return;
         }

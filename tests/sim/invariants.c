@@ -49,8 +49,11 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "it has such an entry. No request of level 2 is sent to an earlier raftd. A founder "
            "writes such an entry exactly if all founders offer protocol 4.",
     [25] = "A name never has two holders. A contestant wins only while its key exists and all "
-           "earlier keys are deleted. Fences grow in the order of the log.",
-    [26] = "A contestant is answered as soon as its node has applied the entry that makes it the "
-           "first in line or deletes its key. An attempt that leaves deletes a key that only it "
-           "has put, and never the key of a later attempt.",
+           "earlier keys are deleted, and after a leader has confirmed its lease. Fences grow in "
+           "the order of the log.",
+    [26] = "A contestant does not sleep after its node has applied the entry that makes it the "
+           "first in line or deletes its key, past the end of its wait, or for half the TTL of a "
+           "lease that it renews. An attempt that leaves deletes a key that only it "
+           "has put, and never the key of a later attempt. An attempt that gives up never deletes "
+           "the holder's key. An attempt that does not win revokes its new lease.",
 };

@@ -1,12 +1,13 @@
 # scripts/test runs more seeds.
 sim_sources = files(
-  'check.c', 'claims.c', 'client.c', 'contestants.c', 'disks.c', 'execs.c', 'expiry.c', 'gate.c', 'grants.c', 'heap.c',
-  'host.c', 'invariants.c', 'main.c', 'members.c', 'model.c', 'nemesis.c', 'network.c', 'operator.c',
-  'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sim.c', 'states.c', 'watchers.c',
-  '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c', '../../daemon/raftd/server/stall.c')
+  'check.c', 'claims.c', 'client.c', 'contestants.c', 'disks.c', 'engines.c', 'execs.c', 'expiry.c', 'gate.c',
+  'grants.c', 'heap.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'model.c', 'nemesis.c',
+  'network.c', 'operator.c', 'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sim.c', 'states.c',
+  'watchers.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c',
+  '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
 sim = executable('sim', sim_sources,
-  dependencies: [base, raft, state, node, wire], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
+  dependencies: [base, raft, state, node, wire, call, native, etcd], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
 test('sim', sim, args: ['--seeds', '1..2000'], timeout: 600)
 
 # Each of these seeds has found a mistake that the regular seeds do not show. With the clients that were

@@ -116,8 +116,11 @@ static int compare(const struct sim *s, const struct state_compare *c, const str
         return (c->number == e->term) == (c->relation == STATE_EQUAL) ? 0 : -RD_ESTALE_FENCE;
     }
     const struct sim_version *v = model_at(s, model_key_number(c->key, c->key_size), e->index);
+    const uint64_t numbers[] = {[STATE_COMPARE_MOD_REVISION] = v ? v->mod : 0,
+                                [STATE_COMPARE_CREATE_REVISION] = v ? v->create : 0,
+                                [STATE_COMPARE_LEASE] = v ? v->lease : 0};
 
-    return c->number == (v ? v->mod : 0) ? 0 : -RD_ECONFLICT;
+    return c->number == numbers[c->type] ? 0 : -RD_ECONFLICT;
 }
 
 /* Its number is in the value, or in a compare that always holds. */
@@ -207,8 +210,8 @@ static void apply(struct sim *s, const struct sim_host *h, const struct raft_ent
     op->applied_at = e->index;
     op->code = run(s, e, txn, op->sent_at);
     op->revision = s->revision;
-    if (op->kind == SIM_OP_LEAVE) {
-        contestants_check_leave(s, op);
+    if (op->kind >= SIM_OP_LEAVE) {
+        contestants_committed(s, op);
     }
 }
 

@@ -1,5 +1,6 @@
 /* Injects faults. Each seed allows a random subset of them, so that rare combinations get enough
  * runs. */
+#include "contestants.h"
 #include "sim.h"
 
 enum fault {
@@ -305,6 +306,7 @@ static void retire(struct sim *s)
     sim_trace(s, h, "is asked to stop");
     host_begin(s, h);
     node_retire(h->node, h->retire_deadline);
+    engine_drain(h);
     host_end(s, h);
 }
 

@@ -86,28 +86,32 @@ static void give_late_reply(struct sim_host *h)
 struct sim_op *owners_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64_t id)
 {
     struct sim_op *op = client_op(s, h, kind, SIM_BY_OWNER);
-    uint64_t token = s->ops_count;
-    uint64_t patience_ms = (sim_timeouts(s, 4) + 8 * sim_slowness(s)) / 1000;
 
     op->lease = id;
     op->sent_at = s->now;
     op->committed = s->commits_count;
-    op->deadline = host_clock(s, h) + 1 + sim_dice(s, patience_ms);
-    sim_trace(s, h, "is asked: operation %llu, kind %d, lease %llu", (unsigned long long)token - 1,
-              (int)kind, (unsigned long long)id);
-    if (sim_dice(s, 20) == 0) {
-        sim_push(s, SIM_EV_CANCEL, s->now + sim_dice(s, sim_timeouts(s, 1)), 0)->number = token - 1;
-    }
     return op;
+}
+
+void owners_trace(struct sim *s, const struct sim_op *op)
+{
+    sim_trace(s, &s->hosts[op->host], "is asked: operation %llu, kind %d, lease %llu",
+              (unsigned long long)(op - s->ops), (int)op->kind, (unsigned long long)op->lease);
 }
 
 /* Within a turn. */
 static void ask(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64_t id)
 {
     static const uint64_t all[SIM_LEASE_IDS] = {1, 2, 3};
-    const struct sim_op *op = owners_op(s, h, kind, id);
+    struct sim_op *op = owners_op(s, h, kind, id);
     uint64_t token = s->ops_count;
+    uint64_t patience_ms = (sim_timeouts(s, 4) + 8 * sim_slowness(s)) / 1000;
 
+    op->deadline = host_clock(s, h) + 1 + sim_dice(s, patience_ms);
+    owners_trace(s, op);
+    if (sim_dice(s, 20) == 0) {
+        sim_push(s, SIM_EV_CANCEL, s->now + sim_dice(s, sim_timeouts(s, 1)), 0)->number = token - 1;
+    }
     if (kind == SIM_OP_RENEW) {
         expiry_keepalive(h, id);
         node_renew_lease(h->node, token, id, op->deadline);

@@ -510,6 +510,7 @@ static void finish(struct sim *s)
 
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         if (s->hosts[i].node) {
+            engine_stop(s, &s->hosts[i]);
             node_free(s->hosts[i].node);
         }
         disks_done(&s->hosts[i]);
@@ -601,20 +602,25 @@ static bool leases_and_contests_have_ended(struct sim *s)
 }
 
 /* expiry.c checks when each revocation is proposed. Here they have to be committed, too. Each new
- * leader counts the TTL again, and SIM_TERMS_MAX limits their number. */
+ * leader counts the TTL again, and SIM_TERMS_MAX limits their number. A waiting call renews its own
+ * lease, so the leases of a line end one after the other. */
 static void outlast_leases(struct sim *s, sim_us grace)
 {
     sim_us ttl = 2 * owners_ttl_max_s(s) * 1000000; /* by the slowest clock */
+    uint64_t wins = s->stats.wins;
     uint64_t elections = s->stats.elections;
 
     while (!run_until(s, s->now + ttl + grace, leases_and_contests_have_ended)) {
-        if (elections == s->stats.elections && grants_have_ended(s)) {
+        bool is_stuck = elections == s->stats.elections && wins == s->stats.wins;
+
+        if (is_stuck && grants_have_ended(s)) {
             sim_breaks(s, NULL, 26, "a contestant gets no answer after the faults");
         }
-        if (elections == s->stats.elections) {
+        if (is_stuck) {
             sim_breaks(s, NULL, 21, "a lease does not end after the faults");
         }
         elections = s->stats.elections;
+        wins = s->stats.wins;
     }
 }
 

@@ -187,11 +187,12 @@ struct sim_offer { /* the last hello that a host got from another one */
 
 struct sim_host {
     struct sim *sim;
-    raft_id id;        /* index + 1 */
-    uint32_t place;    /* its address is 10.0.PLACE.ID: it may be another after a restart */
-    uint64_t life;     /* counts starts, from 1 */
-    uint64_t process;  /* as in its hello */
-    struct node *node; /* NULL: down */
+    raft_id id;          /* index + 1 */
+    uint32_t place;      /* its address is 10.0.PLACE.ID: it may be another after a restart */
+    uint64_t life;       /* counts starts, from 1 */
+    uint64_t process;    /* as in its hello */
+    struct node *node;   /* NULL: down */
+    struct calls *calls; /* NULL: down, or there are no contestants */
     struct sim_store stores[SIM_STORES_MAX];
     uint32_t stores_count;
     struct sim_store *store;                /* the one in use */
@@ -275,8 +276,10 @@ enum sim_op_kind {
     SIM_OP_GRANT, /* this one and those after it need level 2 */
     SIM_OP_ATTACH,
     SIM_OP_REVOKE,
+    SIM_OP_RAISE,
     SIM_OP_CAMPAIGN,
     SIM_OP_LEAVE,
+    SIM_OP_GIVE_UP,
     SIM_OP_RESIGN,
     SIM_OP_RENEW,
     SIM_OP_TIME,
@@ -304,7 +307,7 @@ struct sim_op {
     bool answered; /* or cancelled: no (other) answer may come */
     uint64_t life;
     mono_ms deadline; /* the host's clock */
-    uint64_t expect;  /* CAS: mod revision; FENCED: term; LEAVE: the number of its CAMPAIGN */
+    uint64_t expect;  /* CAS: mod revision; FENCED: term; RESIGN: fence; LEAVE: its CAMPAIGN */
     raft_index floor; /* last index known to be complete when it was invoked */
     uint64_t floor_revision;
     /* What the model says, once committed: */
@@ -313,7 +316,7 @@ struct sim_op {
     uint64_t revision;
     uint32_t change; /* number of it, of SIM_OP_CHANGE */
     /* Requests about leases: */
-    uint64_t lease; /* TIME: 0, because it asks for all */
+    uint64_t lease; /* TIME: 0 asks for all */
     sim_us sent_at;
     raft_index committed; /* at that time */
     raft_term asked_in;   /* RENEW: when its host last asked a leader, on the host's clock */
@@ -704,6 +707,7 @@ uint64_t recovery_left(const struct sim *s);
 struct sim_op *client_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, int client);
 void client_act(struct sim *s, uint64_t client);
 void client_cancel(struct sim *s, uint64_t op);
+void client_give_up(struct sim *s, struct sim_op *op); /* the node must not answer it */
 void client_answer(struct sim *s, struct sim_host *h, const struct node_answer *a);
 void client_host_down(struct sim *s, struct sim_host *h);
 void client_check_deadlines(struct sim *s, struct sim_host *h);
@@ -732,8 +736,8 @@ void owners_setup(struct sim *s);
 void owner_act(struct sim *s, uint64_t expiring);
 void owners_keep_reply(struct sim_host *h, raft_id from, const struct peer_leases *m);
 struct sim_host *owners_pick_host(struct sim *s);
-/* A new operation with a deadline. It may be cancelled. */
 struct sim_op *owners_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64_t id);
+void owners_trace(struct sim *s, const struct sim_op *op);
 struct state_compare owners_mark(const struct sim *s, const struct sim_op *op);
 uint64_t owners_ttl_max_s(const struct sim *s);
 

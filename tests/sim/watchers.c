@@ -1,11 +1,11 @@
 /* Clients that watch keys, and the history that serves them: invariants 22 and 23. Each watcher has
  * a position in the model's list of all changes. */
-#include "contestants.h"
 #include "sim.h"
 
 #include <string.h>
 
 #include "base/err.h"
+#include "call/calls.h"
 
 typedef unsigned long long ull;
 
@@ -106,10 +106,10 @@ static void take_ready(struct sim *s, const struct sim_host *h)
     uint64_t token;
 
     while (watch_take_ready(state_watches(node_state(h->node)), &token)) {
-        if (token < SIM_WATCHERS) {
-            s->watchers[token].is_taken = true;
+        if (calls_own(token)) {
+            calls_wake(h->calls, token);
         } else {
-            contestants_ready(s, token);
+            s->watchers[token].is_taken = true;
         }
     }
     for (struct sim_watcher *w = s->watchers; w < s->watchers + SIM_WATCHERS; w++) {
