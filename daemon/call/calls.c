@@ -230,6 +230,19 @@ bool calls_own(uint64_t token)
     return token & CALL_TOKEN;
 }
 
+/* A client must not trust the silence of a node that may be cut off from the others. */
+static mono_ms isolated_at(const struct call *call)
+{
+    mono_ms since = call->calls->leaderless_since;
+    bool ends_by_its_timeout = call->timeout_ms && (call->ask || call->code);
+
+    if (!since || !call->is_held || !call->client || call->outlasts_leader || ends_by_its_timeout) {
+        return UINT64_MAX;
+    }
+    return (since > call->began ? since : call->began) +
+           (mono_ms)CALL_ISOLATED_T * call->calls->config.election_timeout_ms;
+}
+
 /* The next step may run in a later turn. A read is still linearizable then. */
 void calls_answer(struct calls *calls, struct node_answer *answer)
 {
@@ -250,6 +263,7 @@ void calls_answer(struct calls *calls, struct node_answer *answer)
         refusal_explain(answer, call->why, sizeof call->why);
     }
     call->ask = ASK_NOTHING;
+    calls->review_at = mono_earlier(calls->review_at, isolated_at(call));
     call_resume(call);
 }
 
@@ -262,18 +276,6 @@ void calls_wake(struct calls *calls, uint64_t token)
 }
 
 /* ---- The review: what time, clients and the process do to calls that wait ---- */
-
-/* A client must not trust the silence of a node that may be cut off from the others. */
-static mono_ms isolated_at(const struct call *call)
-{
-    mono_ms since = call->calls->leaderless_since;
-
-    if (!since || !call->is_held || !call->client || call->outlasts_leader) {
-        return UINT64_MAX;
-    }
-    return (since > call->began ? since : call->began) +
-           (mono_ms)CALL_ISOLATED_T * call->calls->config.election_timeout_ms;
-}
 
 static bool has_no_end(const struct call *call)
 {

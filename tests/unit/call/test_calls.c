@@ -123,6 +123,20 @@ static void an_isolated_node_cuts_its_streams(void **state)
     assert_true(stream.is_cut && stays.call);
 }
 
+static void a_stream_with_a_timeout_waits_that_long_for_its_beginning(void **state)
+{
+    struct client stream;
+
+    desk_open(state, 3, 2);
+    rig_cut(desk.rig, 2, true);
+    const struct admin_request patient = {.timeout_ms = (uint32_t)timeouts(4 * CALL_ISOLATED_T)};
+    desk_native(&stream, desk.socket, NATIVE_WATCH_HOLDER, "k", NULL, patient, 0);
+    desk_run(timeouts(2 * CALL_ISOLATED_T));
+    rig_cut(desk.rig, 2, false);
+    desk_until(stream.messages || !stream.call);
+    assert_non_null(stream.call);
+}
+
 static void a_removed_node_ends_a_stream_after_its_last_event(void **state)
 {
     struct client idle, slow;
@@ -207,6 +221,7 @@ int main(void)
         desk_test(calls_are_counted_on_each_entrance),
         desk_test(without_a_quorum_only_a_call_with_a_timeout_waits),
         desk_test(an_isolated_node_cuts_its_streams),
+        desk_test(a_stream_with_a_timeout_waits_that_long_for_its_beginning),
         desk_test(a_removed_node_ends_a_stream_after_its_last_event),
         desk_test(each_entrance_limits_its_held_calls),
         desk_test(a_dropped_call_gets_no_answer),
