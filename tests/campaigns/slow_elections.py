@@ -18,7 +18,7 @@ import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from delay import behind_delays
 from harness import Cluster, wait_until
-from inject import kill_traced, strace_words
+from inject import NO_LEAK_CHECK, kill_traced, strace_words
 from load import percentiles
 
 WAIT_S = 120  # an election that takes longer than this has failed
@@ -26,6 +26,7 @@ WAIT_S = 120  # an election that takes longer than this has failed
 
 def slow_disks(cluster, sync_ms):
     for node in cluster:
+        node.env |= NO_LEAK_CHECK
         node.wrapper = strace_words(f"fdatasync:delay_enter={sync_ms * 1000}", node.dir / "strace.out", "fdatasync")
 
 

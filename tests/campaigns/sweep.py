@@ -24,7 +24,7 @@ from typing import NamedTuple
 
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
-from inject import Attached, Injected, calls_on
+from inject import NO_LEAK_CHECK, Attached, Injected, calls_on
 from journal_file import JOURNAL, NO_SPACE, crash_after, wait_for_lmdb, wait_until_stored
 
 KINDS = ("fdatasync,fsync,sync_file_range,pwrite64,pwritev,pwritev2,write,writev,rename,renameat,"
@@ -53,6 +53,7 @@ class Bench:
     def __init__(self, directory, nodes=3, founding=True):
         self.cluster = Cluster(nodes, founding=founding, options=OPTIONS, name="sweep")
         self.victim = self.cluster[1]
+        self.victim.env |= NO_LEAK_CHECK
         self.partner = self.cluster[2] if nodes > 1 else None
         self.third = self.cluster[3] if nodes > 2 else None
         self.output = directory / "strace.out"

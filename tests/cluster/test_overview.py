@@ -6,7 +6,7 @@ import sys
 
 import pytest
 from harness import CALM, as_nobody, wait_until
-from inject import Attached
+from inject import NO_LEAK_CHECK, Attached
 from test_access import request
 from test_quick_hand_over import leader_of
 from test_recovery import needs_strace
@@ -140,7 +140,7 @@ def test_an_earlier_version_ignores_the_file(make_cluster, old):
 @needs_strace
 @pytest.mark.parametrize("fault", ["error=ENOSPC", "delay_enter=600s"])
 def test_the_file_does_not_hold_up_a_stop(alone, fault):
-    alone.env["ASAN_OPTIONS"] = "detect_leaks=0"  # that check does not work under strace
+    alone.env |= NO_LEAK_CHECK
     alone.restart()
     with Attached(alone, f"fallocate:{fault}", alone.dir / "strace", thread="raftd-memo"):
         alone.process.terminate()

@@ -18,7 +18,7 @@ from inject import start_held, strace_works
 OTHER = {
     "node.id": 7, "node.name": "other", "node.data_dir": "/var/lib/other", "node.listen": "127.0.0.1:17400",
     "node.advertise": "127.0.0.1:17401", "node.uri": "amqp://other", "cluster.name": "other",
-    "cluster.member": "1@{address}", "raft.heartbeat_interval": "90ms", "raft.election_timeout": "600ms",
+    "cluster.member": "1@{address}", "raft.heartbeat_interval": "90ms", "raft.election_timeout": "6s",
     "raft.shutdown_transfer_timeout": "4s", "storage.map_size": "2G", "storage.log_keep_entries": 7,
     "storage.log_keep_bytes": "1M", "storage.stall_timeout": "9s", "storage.state_max_bytes": "1M",
     "storage.history_bytes": "1M",

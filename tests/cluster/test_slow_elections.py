@@ -11,7 +11,9 @@ from slow_elections import run_elections
 needs_strace = pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
 
 
-def lose_leaders(cluster, **slow):
+def lose_leaders(make_cluster, **slow):
+    """The delays are slow for raftd's default timing, so a sanitizer does not lengthen that."""
+    cluster = make_cluster(3, options={"raft.election_timeout": "500ms", "raft.heartbeat_interval": "100ms"})
     done = run_elections(cluster, ["step-down", "kill"], rounds=1, **slow)
     assert set(done.took) == {"step-down", "kill"}
     log = "".join(node.log_text() for node in cluster)
@@ -21,11 +23,11 @@ def lose_leaders(cluster, **slow):
 @needs_strace
 def test_disks_that_are_slow_everywhere(make_cluster):
     """Each sync takes 800 ms, so a vote takes longer than an election timeout."""
-    lose_leaders(make_cluster(3), sync_ms=800)
+    lose_leaders(make_cluster, sync_ms=800)
 
 
 def test_links_that_are_slow_everywhere(make_cluster):
-    lose_leaders(make_cluster(3), delay_ms=250)
+    lose_leaders(make_cluster, delay_ms=250)
 
 
 @needs_strace

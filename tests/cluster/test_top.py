@@ -192,7 +192,8 @@ def test_job_control(node, terminal):
 
 
 def test_it_ends_with_its_terminal_even_without_sighup(node, terminal):
-    terminal.enter(f"env --ignore-signal=HUP {top(node)}")
+    # LeakSanitizer stops the process at its exit, and hangs if the terminal's SIGCONT arrives just then.
+    terminal.enter(f"env --ignore-signal=HUP LSAN_OPTIONS=detect_leaks=0 {top(node)}")
     terminal.shows(*LIVE)
     pid = terminal.job()
     terminal.close()

@@ -13,6 +13,9 @@ import time
 
 from harness import SLOWDOWN, Node, wait_until
 
+# For the environment of a process that may end under strace. LeakSanitizer needs ptrace itself.
+NO_LEAK_CHECK = {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"}
+
 
 def strace_works():
     if not shutil.which("strace"):
@@ -50,13 +53,12 @@ def strace_words(inject, output, kinds=None, paths=(), all_threads=True):
 
 
 class Injected:
-    """Runs raftd under strace from its first call on. strace ends when raftd does. Leaks cannot be
-    detected then, because the sanitizer needs ptrace itself."""
+    """Runs raftd under strace from its first call on. strace ends when raftd does."""
 
     def __init__(self, node, inject, output="/dev/null", kinds=None, paths=(), all_threads=True):
         self.node = node
         self.env = node.env
-        node.env = {**node.env, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"}
+        node.env = node.env | NO_LEAK_CHECK
         self.node.wrapper = strace_words(inject, output, kinds, paths, all_threads)
 
     def __enter__(self):
