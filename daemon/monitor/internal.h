@@ -26,6 +26,7 @@ struct monitor {
     struct monitor_ops ops;
     struct monitor_config config; /* listen[] is not kept */
     mono_ms now;                  /* time of the turn */
+    struct monitor_state state;   /* as of this turn, for the requests that are being answered */
     struct monitor_calls fresh;   /* not handled yet */
     struct monitor_calls asked;   /* monitor_answer() will answer them */
     struct monitor_calls waiting; /* waiting for a change of the state */
@@ -45,30 +46,25 @@ struct monitor {
 };
 
 /* routes.c */
-void monitor_routes_run(struct monitor_call *call, const struct monitor_state *state);
+void monitor_routes_run(struct monitor_call *call);
 
-/* replies.c: sends the answer to a request and frees the call. Bodies are borrowed. */
-struct monitor_reply {
-    int code;
-    const char *type; /* of the content; NULL: no content */
-    uint64_t etag;    /* 0: none */
-    const struct buf *body;
-};
-void monitor_reply_send(struct monitor_call *call, const struct monitor_reply *reply);
+/* replies.c: these answer a request and free the call. Without content, `type` and `body` are
+ * NULL. */
+void monitor_reply(struct monitor_call *call, int status, const char *type, const struct buf *body);
+void monitor_reply_json(struct monitor_call *call, int status); /* `body`, and a line end */
 /* An error as raftd-http(7) describes it, {"error":{"code","message"}}. */
 void monitor_reply_error(struct monitor_call *call, int status, const char *code,
                          const char *message);
-void monitor_reply_leader(struct monitor_call *call,
-                          const struct monitor_state *state); /* of /v1/leader */
-void monitor_reply_cut(struct monitor_call *call); /* closes its connection and frees it */
+void monitor_reply_leader(struct monitor_call *call);    /* of /v1/leader */
+void monitor_reply_unchanged(struct monitor_call *call); /* the client has this state */
+void monitor_reply_cut(struct monitor_call *call);       /* closes its connection and frees it */
 /* The client of a watcher has left. Called from callbacks: the next turn frees the watcher. */
 void monitor_call_gone(struct monitor_call *call);
 
 /* watchers.c: requests that wait for a change, and streams. These functions take over the call. */
-void monitor_watchers_wait(struct monitor_call *call, uint64_t etag, uint64_t wait_ms);
-void monitor_watchers_stream(struct monitor_call *call, bool is_ndjson,
-                             const struct monitor_state *state);
-void monitor_watchers_view(struct monitor_call *call, bool is_ndjson);
+void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_t wait_ms);
+void monitor_watchers_stream(struct monitor *m, struct monitor_call *call);
+void monitor_watchers_view(struct monitor *m, struct monitor_call *call);
 void monitor_watchers_turn(struct monitor *m);
 mono_ms monitor_watchers_due(const struct monitor *m);
 

@@ -90,15 +90,14 @@ void monitor_set_tls(struct monitor *m, struct tls_context *tls)
 static void answer_fresh(struct monitor *m)
 {
     struct monitor_call *call = TAILQ_FIRST(&m->fresh);
-    struct monitor_state state;
 
     if (!call) {
         return;
     }
-    m->ops.state(m->ops.server, &state);
+    m->ops.state(m->ops.server, &m->state);
     for (int i = 0; i < MONITOR_ANSWERS_MAX && (call = TAILQ_FIRST(&m->fresh)) != NULL; i++) {
         TAILQ_REMOVE(&m->fresh, call, link);
-        monitor_routes_run(call, &state);
+        monitor_routes_run(call);
     }
 }
 

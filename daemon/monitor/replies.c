@@ -27,20 +27,21 @@ void monitor_reply_cut(struct monitor_call *call)
     call_free(call);
 }
 
-void monitor_reply_send(struct monitor_call *call, const struct monitor_reply *reply)
+void monitor_reply(struct monitor_call *call, int status, const char *type, const struct buf *body)
 {
     struct http_request *r = call->request;
-    char etag[24];
 
-    if (reply->etag) {
-        (void)snprintf(etag, sizeof etag, "\"%016" PRIx64 "\"", reply->etag);
-        http_put_header(r, "ETag", etag);
-    }
-    if (reply->code == 405 || (!http_is_gone(r) && http_method(r) == HTTP_OPTIONS)) {
+    if (status == 405 || (!http_is_gone(r) && http_method(r) == HTTP_OPTIONS)) {
         http_put_header(r, "Allow", "GET, HEAD, OPTIONS");
     }
-    http_reply(r, reply->code, reply->type, reply->body);
+    http_reply(r, status, type, body);
     call_free(call);
+}
+
+void monitor_reply_json(struct monitor_call *call, int status)
+{
+    buf_put_u8(&call->monitor->body, '\n');
+    monitor_reply(call, status, HTTP_TYPE_JSON, &call->monitor->body);
 }
 
 void monitor_reply_error(struct monitor_call *call, int status, const char *code,
@@ -56,20 +57,29 @@ void monitor_reply_error(struct monitor_call *call, int status, const char *code
     jw_str(&j, "message", message);
     jw_object_end(&j);
     jw_object_end(&j);
-    buf_put_u8(body, '\n');
-    monitor_reply_send(
-        call, &(struct monitor_reply){.code = status, .type = HTTP_TYPE_JSON, .body = body});
+    monitor_reply_json(call, status);
 }
 
-void monitor_reply_leader(struct monitor_call *call, const struct monitor_state *state)
+static void put_etag(struct monitor_call *call)
+{
+    char etag[24];
+
+    (void)snprintf(etag, sizeof etag, "\"%016" PRIx64 "\"", call->monitor->state.etag);
+    http_put_header(call->request, "ETag", etag);
+}
+
+void monitor_reply_leader(struct monitor_call *call)
 {
     struct monitor *m = call->monitor;
 
     m->body.size = 0;
     m->ops.put_leader(m->ops.server, &m->body);
-    buf_put_u8(&m->body, '\n');
-    monitor_reply_send(call, &(struct monitor_reply){.code = state->is_known ? 200 : 503,
-                                                     .type = HTTP_TYPE_JSON,
-                                                     .etag = state->etag,
-                                                     .body = &m->body});
+    put_etag(call);
+    monitor_reply_json(call, m->state.is_known ? 200 : 503);
+}
+
+void monitor_reply_unchanged(struct monitor_call *call)
+{
+    put_etag(call);
+    monitor_reply(call, 304, NULL, NULL);
 }

@@ -15,91 +15,55 @@
 
 struct monitor_route {
     const char *path;
-    void (*run)(struct monitor_call *call, const struct monitor_state *state);
-    const char *help; /* sentences for the manual */
+    void (*run)(struct monitor *m, struct monitor_call *call); /* `m->body` is empty */
+    const char *help;                                          /* sentences for the manual */
 };
 
 /* ---- Answers ---- */
-
-static void answer_text(struct monitor_call *call, int code, const char *text)
-{
-    struct buf *body = &call->monitor->body;
-
-    body->size = 0;
-    buf_put_str(body, text);
-    monitor_reply_send(call,
-                       &(struct monitor_reply){.code = code, .type = TYPE_TEXT, .body = body});
-}
 
 static void put_path(void *out, const char *path, const char *help)
 {
     buf_printf(out, "%s: %s\n", path, help);
 }
 
-static void answer_page(struct monitor_call *call)
-{
-    struct buf *body = &call->monitor->body;
-
-    body->size = 0;
-    buf_put_str(body, (const char *)monitor_page);
-    http_put_header(call->request, "Content-Security-Policy", monitor_page_policy);
-    http_put_header(call->request, "X-Content-Type-Options", "nosniff");
-    monitor_reply_send(call, &(struct monitor_reply){.code = 200, .type = TYPE_HTML, .body = body});
-}
-
 /* The text is for curl, and for health checks without a path. */
-static void run_index(struct monitor_call *call, const struct monitor_state *state)
+static void run_index(struct monitor *m, struct monitor_call *call)
 {
-    struct buf *body = &call->monitor->body;
-
-    (void)state;
     http_put_header(call->request, "Vary", "Accept");
     if (http_accepts(call->request, "text/html")) {
-        answer_page(call);
+        buf_put_str(&m->body, (const char *)monitor_page);
+        http_put_header(call->request, "Content-Security-Policy", monitor_page_policy);
+        http_put_header(call->request, "X-Content-Type-Options", "nosniff");
+        monitor_reply(call, 200, TYPE_HTML, &m->body);
         return;
     }
-    body->size = 0;
-    buf_put_str(body, "raftd is running. Its paths:\n\n");
-    monitor_each_path(put_path, body);
-    monitor_reply_send(call, &(struct monitor_reply){.code = 200, .type = TYPE_TEXT, .body = body});
+    buf_put_str(&m->body, "raftd is running. Its paths:\n\n");
+    monitor_each_path(put_path, &m->body);
+    monitor_reply(call, 200, TYPE_TEXT, &m->body);
 }
 
-static void run_livez(struct monitor_call *call, const struct monitor_state *state)
+static void run_livez(struct monitor *m, struct monitor_call *call)
 {
-    (void)state;
-    answer_text(call, 200, "ok\n");
+    buf_put_str(&m->body, "ok\n");
+    monitor_reply(call, 200, TYPE_TEXT, &m->body);
 }
 
-static void run_readyz(struct monitor_call *call, const struct monitor_state *state)
+static void run_readyz(struct monitor *m, struct monitor_call *call)
 {
-    struct monitor *m = call->monitor;
-    bool verbose = http_query_has(call->request, "verbose");
-
-    m->body.size = 0;
-    m->ops.put_ready(m->ops.server, verbose, &m->body);
-    monitor_reply_send(call, &(struct monitor_reply){.code = state->is_ready ? 200 : 503,
-                                                     .type = TYPE_TEXT,
-                                                     .body = &m->body});
+    m->ops.put_ready(m->ops.server, http_query_has(call->request, "verbose"), &m->body);
+    monitor_reply(call, m->state.is_ready ? 200 : 503, TYPE_TEXT, &m->body);
 }
 
-static void answer_health(struct monitor_call *call, bool yes, bool claim)
+static void run_health_leader(struct monitor *m, struct monitor_call *call)
 {
-    struct monitor *m = call->monitor;
-
-    m->body.size = 0;
-    m->ops.put_health(m->ops.server, claim, &m->body);
-    monitor_reply_send(call, &(struct monitor_reply){
-                                 .code = yes ? 200 : 503, .type = TYPE_TEXT, .body = &m->body});
+    m->ops.put_health(m->ops.server, m->state.is_leader, &m->body);
+    monitor_reply(call, m->state.is_leader ? 200 : 503, TYPE_TEXT, &m->body);
 }
 
-static void run_health_leader(struct monitor_call *call, const struct monitor_state *state)
+static void run_health_follower(struct monitor *m, struct monitor_call *call)
 {
-    answer_health(call, state->is_leader, state->is_leader);
-}
-
-static void run_health_follower(struct monitor_call *call, const struct monitor_state *state)
-{
-    answer_health(call, state->is_follower && state->is_ready, false);
+    m->ops.put_health(m->ops.server, false, &m->body);
+    monitor_reply(call, m->state.is_follower && m->state.is_ready ? 200 : 503, TYPE_TEXT, &m->body);
 }
 
 /* Does the text name the state with this etag? It may be W/"b24f..." (proxies that compress
@@ -176,74 +140,54 @@ static const char *parse_wish(const struct monitor_call *call, uint64_t etag, st
     return wrong;
 }
 
-static void run_leader(struct monitor_call *call, const struct monitor_state *state)
+static void run_leader(struct monitor *m, struct monitor_call *call)
 {
     struct wish wish = {.is_known = false};
-    const char *wrong = parse_wish(call, state->etag, &wish);
+    const char *wrong = parse_wish(call, m->state.etag, &wish);
 
     if (wrong) {
         monitor_reply_error(call, 400, "invalid", wrong);
     } else if (!wish.is_known) {
-        monitor_reply_leader(call, state);
+        monitor_reply_leader(call);
     } else if (wish.wait_ms == 0) {
-        monitor_reply_send(call, &(struct monitor_reply){.code = 304, .etag = state->etag});
+        monitor_reply_unchanged(call);
     } else {
-        monitor_watchers_wait(call, state->etag, wish.wait_ms);
+        monitor_watchers_wait(m, call, wish.wait_ms);
     }
 }
 
-static void run_watch(struct monitor_call *call, const struct monitor_state *state)
+static void run_watch(struct monitor *m, struct monitor_call *call)
 {
-    bool is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
-
+    call->is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
     if (http_query_has(call->request, "overview")) {
-        monitor_watchers_view(call, is_ndjson);
+        monitor_watchers_view(m, call);
     } else {
-        monitor_watchers_stream(call, is_ndjson, state);
+        monitor_watchers_stream(m, call);
     }
 }
 
-static void answer_json(struct monitor_call *call, void (*put)(void *server, struct buf *out))
+static void run_overview(struct monitor *m, struct monitor_call *call)
 {
-    struct monitor *m = call->monitor;
-
-    m->body.size = 0;
-    put(m->ops.server, &m->body);
-    buf_put_u8(&m->body, '\n');
-    monitor_reply_send(
-        call, &(struct monitor_reply){.code = 200, .type = HTTP_TYPE_JSON, .body = &m->body});
+    m->ops.put_overview(m->ops.server, &m->body);
+    monitor_reply_json(call, 200);
 }
 
-static void run_overview(struct monitor_call *call, const struct monitor_state *state)
+static void run_history(struct monitor *m, struct monitor_call *call)
 {
-    (void)state;
-    answer_json(call, call->monitor->ops.put_overview);
+    m->ops.put_history(m->ops.server, &m->body);
+    monitor_reply_json(call, 200);
 }
 
-static void run_history(struct monitor_call *call, const struct monitor_state *state)
+static void run_status(struct monitor *m, struct monitor_call *call)
 {
-    (void)state;
-    answer_json(call, call->monitor->ops.put_history);
-}
-
-static void ask(struct monitor_call *call, void (*op)(void *server, struct monitor_call *call))
-{
-    struct monitor *m = call->monitor;
-
     TAILQ_INSERT_TAIL(&m->asked, call, link);
-    op(m->ops.server, call);
+    m->ops.status(m->ops.server, call);
 }
 
-static void run_status(struct monitor_call *call, const struct monitor_state *state)
+static void run_members(struct monitor *m, struct monitor_call *call)
 {
-    (void)state;
-    ask(call, call->monitor->ops.status);
-}
-
-static void run_members(struct monitor_call *call, const struct monitor_state *state)
-{
-    (void)state;
-    ask(call, call->monitor->ops.members);
+    TAILQ_INSERT_TAIL(&m->asked, call, link);
+    m->ops.members(m->ops.server, call);
 }
 
 void monitor_answer(struct monitor_call *call, const void *json, size_t json_size)
@@ -253,20 +197,13 @@ void monitor_answer(struct monitor_call *call, const void *json, size_t json_siz
     TAILQ_REMOVE(&m->asked, call, link);
     m->body.size = 0;
     buf_put(&m->body, json, json_size);
-    buf_put_u8(&m->body, '\n');
-    monitor_reply_send(
-        call, &(struct monitor_reply){.code = 200, .type = HTTP_TYPE_JSON, .body = &m->body});
+    monitor_reply_json(call, 200);
 }
 
-static void run_metrics(struct monitor_call *call, const struct monitor_state *state)
+static void run_metrics(struct monitor *m, struct monitor_call *call)
 {
-    struct monitor *m = call->monitor;
-
-    (void)state;
-    m->body.size = 0;
     m->ops.put_metrics(m->ops.server, &m->body);
-    monitor_reply_send(
-        call, &(struct monitor_reply){.code = 200, .type = TYPE_METRICS, .body = &m->body});
+    monitor_reply(call, 200, TYPE_METRICS, &m->body);
 }
 
 /* The table of paths. The manual has the same order. */
@@ -348,7 +285,7 @@ static void refuse_path(struct monitor_call *call)
     monitor_reply_error(call, 404, "not_found", text);
 }
 
-void monitor_routes_run(struct monitor_call *call, const struct monitor_state *state)
+void monitor_routes_run(struct monitor_call *call)
 {
     if (http_is_gone(call->request)) {
         monitor_reply_cut(call);
@@ -361,6 +298,7 @@ void monitor_routes_run(struct monitor_call *call, const struct monitor_state *s
     } else if (method >= HTTP_POST || method == HTTP_OTHER) {
         monitor_reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
     } else {
-        route->run(call, state);
+        call->monitor->body.size = 0;
+        route->run(call->monitor, call);
     }
 }

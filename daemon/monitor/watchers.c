@@ -50,12 +50,10 @@ static void join(struct monitor_call *call, struct monitor_calls *calls)
     TAILQ_INSERT_TAIL(calls, call, link);
 }
 
-void monitor_watchers_wait(struct monitor_call *call, uint64_t etag, uint64_t wait_ms)
+void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_t wait_ms)
 {
-    struct monitor *m = call->monitor;
-
     if (admit(call)) {
-        call->etag = etag;
+        call->etag = m->state.etag;
         call->until = m->now + wait_ms;
         join(call, &m->waiting);
         http_watch_end(call->request);
@@ -78,97 +76,84 @@ static void stream_put(struct monitor_call *call, const struct buf *text)
     http_stream_put(call->request, text);
 }
 
-static void put_state(struct monitor *m, const struct monitor_state *state, bool is_ndjson)
+static void put_state(struct monitor *m, bool is_ndjson)
 {
     m->body.size = 0;
-    if (is_ndjson) {
-        m->ops.put_leader(m->ops.server, &m->body);
-        buf_put_u8(&m->body, '\n');
-        return;
+    if (!is_ndjson) {
+        buf_printf(&m->body, "event: state\nid: %016" PRIx64 "\ndata: ", m->state.etag);
     }
-    buf_printf(&m->body, "event: state\nid: %016" PRIx64 "\ndata: ", state->etag);
     m->ops.put_leader(m->ops.server, &m->body);
-    buf_put_str(&m->body, "\n\n");
+    buf_put_str(&m->body, is_ndjson ? "\n" : "\n\n");
 }
 
 /* A heartbeat has no claim. It tells the client that nothing has changed; a client that needs a
  * claim asks for one. */
-static void put_beat(struct buf *out, bool is_ndjson)
+static void put_beat(struct monitor *m, bool is_ndjson)
 {
-    out->size = 0;
-    buf_put_str(out, is_ndjson ? "{\"event\":\"hb\"}\n" : "event: hb\ndata: {}\n\n");
+    m->body.size = 0;
+    buf_put_str(&m->body, is_ndjson ? "{\"event\":\"hb\"}\n" : "event: hb\ndata: {}\n\n");
 }
 
 /* False: the request was answered instead. */
-static bool stream_begin(struct monitor_call *call, bool is_ndjson,
-                         bool (*admits)(struct monitor_call *))
+static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monitor_call *))
 {
-    const char *type = is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS;
+    const char *type = call->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS;
 
     if (!http_wants_body(call->request)) {
-        monitor_reply_send(call, &(struct monitor_reply){.code = 200, .type = type});
+        monitor_reply(call, 200, type, NULL);
         return false;
     }
     if (!admits(call)) {
         return false;
     }
-    call->is_ndjson = is_ndjson;
     http_buffer_little(call->request);
     http_put_header(call->request, "X-Accel-Buffering", "no"); /* or nginx holds events back */
     http_stream_begin(call->request, type);
     return true;
 }
 
-void monitor_watchers_stream(struct monitor_call *call, bool is_ndjson,
-                             const struct monitor_state *state)
+void monitor_watchers_stream(struct monitor *m, struct monitor_call *call)
 {
-    struct monitor *m = call->monitor;
-
-    if (!stream_begin(call, is_ndjson, admit)) {
+    if (!stream_begin(call, admit)) {
         return;
     }
-    call->etag = state->etag;
+    call->etag = m->state.etag;
     join(call, &m->streams);
-    put_state(m, state, is_ndjson);
+    put_state(m, call->is_ndjson);
     stream_put(call, &m->body);
     if (m->beat_at == UINT64_MAX) {
         m->beat_at = m->now + m->config.beat_ms;
     }
 }
 
-static void streams_tell(struct monitor *m, const struct monitor_state *state, bool is_ndjson)
+static void streams_tell(struct monitor *m, bool is_ndjson)
 {
     struct monitor_call *call;
     bool is_made = false;
 
     TAILQ_FOREACH (call, &m->streams, link) {
-        if (call->is_ndjson != is_ndjson || call->etag == state->etag || call->is_gone) {
+        if (call->is_ndjson != is_ndjson || call->etag == m->state.etag || call->is_gone) {
             continue;
         }
         if (!is_made) {
             is_made = true;
-            put_state(m, state, is_ndjson);
+            put_state(m, is_ndjson);
         }
-        call->etag = state->etag;
+        call->etag = m->state.etag;
         stream_put(call, &m->body);
     }
 }
 
 static void streams_beat(struct monitor *m)
 {
-    struct buf events = BUF_INIT;
-    struct buf lines = BUF_INIT;
     struct monitor_call *call;
 
-    put_beat(&events, false);
-    put_beat(&lines, true);
     TAILQ_FOREACH (call, &m->streams, link) {
         if (!call->is_gone) {
-            stream_put(call, call->is_ndjson ? &lines : &events);
+            put_beat(m, call->is_ndjson);
+            stream_put(call, &m->body);
         }
     }
-    buf_done(&events);
-    buf_done(&lines);
     m->beat_at = TAILQ_EMPTY(&m->streams) ? UINT64_MAX : m->now + m->config.beat_ms;
 }
 
@@ -195,11 +180,6 @@ static void put_overview(struct monitor *m, bool is_ndjson)
     buf_put_str(&m->body, is_ndjson ? "\n" : "\n\n");
 }
 
-static void put_viewers_beat(struct monitor *m, bool is_ndjson)
-{
-    put_beat(&m->body, is_ndjson);
-}
-
 static void viewers_told(struct monitor *m)
 {
     m->viewers.mark = m->ops.overview_mark(m->ops.server);
@@ -207,16 +187,14 @@ static void viewers_told(struct monitor *m)
     m->viewers.beat_at = m->now + MONITOR_VIEW_BEAT_MS;
 }
 
-void monitor_watchers_view(struct monitor_call *call, bool is_ndjson)
+void monitor_watchers_view(struct monitor *m, struct monitor_call *call)
 {
-    struct monitor *m = call->monitor;
-
-    if (!stream_begin(call, is_ndjson, admit_viewer)) {
+    if (!stream_begin(call, admit_viewer)) {
         return;
     }
     call->is_viewer = true;
     TAILQ_INSERT_TAIL(&m->viewers.calls, call, link);
-    put_overview(m, is_ndjson);
+    put_overview(m, call->is_ndjson);
     http_stream_put(call->request, &m->body);
     if (m->viewers.count++ == 0) {
         viewers_told(m);
@@ -261,35 +239,33 @@ static void viewers_turn(struct monitor *m)
         viewers_send(m, put_overview);
         viewers_told(m);
     } else if (m->now >= m->viewers.beat_at) {
-        viewers_send(m, put_viewers_beat);
+        viewers_send(m, put_beat);
         m->viewers.beat_at = m->now + MONITOR_VIEW_BEAT_MS;
     }
 }
 
 /* ---- The turn ---- */
 
-static void waiting_turn(struct monitor *m, const struct monitor_state *state)
+static void waiting_turn(struct monitor *m)
 {
     struct monitor_call *next;
 
     for (struct monitor_call *call = TAILQ_FIRST(&m->waiting); call; call = next) {
         next = TAILQ_NEXT(call, link);
-        if (call->etag == state->etag && m->now < call->until) {
+        if (call->etag == m->state.etag && m->now < call->until) {
             continue;
         }
         TAILQ_REMOVE(&m->waiting, call, link);
-        if (call->etag == state->etag) {
-            monitor_reply_send(call, &(struct monitor_reply){.code = 304, .etag = state->etag});
+        if (call->etag == m->state.etag) {
+            monitor_reply_unchanged(call);
         } else {
-            monitor_reply_leader(call, state);
+            monitor_reply_leader(call);
         }
     }
 }
 
 void monitor_watchers_turn(struct monitor *m)
 {
-    struct monitor_state state;
-
     if (m->gone) {
         reap(m, &m->waiting);
         reap(m, &m->streams);
@@ -300,10 +276,10 @@ void monitor_watchers_turn(struct monitor *m)
         m->beat_at = UINT64_MAX;
         return;
     }
-    m->ops.state(m->ops.server, &state);
-    waiting_turn(m, &state);
-    streams_tell(m, &state, false);
-    streams_tell(m, &state, true);
+    m->ops.state(m->ops.server, &m->state);
+    waiting_turn(m);
+    streams_tell(m, false);
+    streams_tell(m, true);
     if (m->now >= m->beat_at) {
         streams_beat(m);
     }
@@ -318,7 +294,7 @@ mono_ms monitor_watchers_due(const struct monitor *m)
     mono_ms due = m->gone ? m->now : mono_earlier(m->beat_at, viewers_due(m));
 
     TAILQ_FOREACH (call, &m->waiting, link) {
-        due = call->until < due ? call->until : due;
+        due = mono_earlier(due, call->until);
     }
     return due;
 }
