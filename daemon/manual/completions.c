@@ -11,9 +11,9 @@ enum value_kind {
     VALUE_TEXT,
     VALUE_FILE,
     VALUE_DIRECTORY,
-    VALUE_COMMAND,
+    VALUE_MEMBER,  /* asked of raftd when it is completed */
+    VALUE_COMMAND, /* from here on, the values are a list of words */
     VALUE_LEVEL,
-    VALUE_MEMBER, /* asked of raftd when it is completed */
 };
 
 /* By the placeholder, which is what people go by, too. */
@@ -69,66 +69,65 @@ static void put_names(struct buf *out)
     }
 }
 
+struct shell { /* how it offers the values of each kind */
+    const char *actions[VALUE_COMMAND];
+    const char *words_begin, *words_end; /* around a list of words */
+};
+
+static void put_action(struct buf *out, const struct shell *shell, enum value_kind kind)
+{
+    if (kind < VALUE_COMMAND) {
+        buf_put_str(out, shell->actions[kind]);
+        return;
+    }
+    buf_put_str(out, shell->words_begin);
+    (kind == VALUE_COMMAND ? put_names : put_levels)(out);
+    buf_put_str(out, shell->words_end);
+}
+
+static void put_option_action(struct buf *out, const struct shell *shell, const struct option *o)
+{
+    if (o->choices) {
+        buf_put_str(out, shell->words_begin);
+        put_choices(out, o);
+        buf_put_str(out, shell->words_end);
+    } else if (o->value) {
+        put_action(out, shell, option_kind(o));
+    }
+}
+
+/* The long and the short name. */
+static void put_option(struct buf *out, const struct option *o, const char *between)
+{
+    buf_printf(out, "--%s", o->name);
+    if (o->letter) {
+        buf_printf(out, "%s-%c", between, o->letter);
+    }
+}
+
+/* All options that take a value. */
+static void put_valued(struct buf *out, const char *before, const char *between)
+{
+    for (uint32_t i = 0; i < OPT_COUNT; i++) {
+        if (option_table[i].value) {
+            buf_put_str(out, before);
+            put_option(out, &option_table[i], between);
+            before = between;
+        }
+    }
+}
+
 /* ---- bash ---- */
 
-static void bash_words(struct buf *out, const struct option *o)
-{
-    buf_printf(out, "--%s", o->name);
-    if (o->letter) {
-        buf_printf(out, " -%c", o->letter);
-    }
-}
-
-static void bash_pattern(struct buf *out, const struct option *o)
-{
-    buf_printf(out, "--%s", o->name);
-    if (o->letter) {
-        buf_printf(out, " | -%c", o->letter);
-    }
-}
+static const struct shell bash = {
+    {":", "_raftctl_files", "_raftctl_files -d", "_raftctl_members"}, "_raftctl_words \"", "\""};
 
 static void bash_valued(struct buf *out)
 {
-    bool first = true;
-
-    for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (option_table[i].value) {
-            buf_put_str(out, first ? "        " : " | ");
-            bash_pattern(out, &option_table[i]);
-            first = false;
-        }
-    }
+    put_valued(out, "        ", " | ");
     buf_put_str(out,
                 ")\n            [[ ${COMP_WORDS[i + 1]} != = ]] || ((i++))\n            ((i++))\n"
                 "            ;;\n");
-}
-
-static void bash_action(struct buf *out, enum value_kind kind)
-{
-    switch (kind) {
-    case VALUE_FILE:
-        buf_put_str(out, "_raftctl_files");
-        break;
-    case VALUE_DIRECTORY:
-        buf_put_str(out, "_raftctl_files -d");
-        break;
-    case VALUE_COMMAND:
-        buf_put_str(out, "_raftctl_words \"");
-        put_names(out);
-        buf_put_u8(out, '"');
-        break;
-    case VALUE_LEVEL:
-        buf_put_str(out, "_raftctl_words \"");
-        put_levels(out);
-        buf_put_u8(out, '"');
-        break;
-    case VALUE_MEMBER:
-        buf_put_str(out, "_raftctl_members");
-        break;
-    case VALUE_TEXT:
-        buf_put_u8(out, ':');
-        break;
-    }
 }
 
 static void bash_values(struct buf *out)
@@ -139,15 +138,9 @@ static void bash_values(struct buf *out)
             continue;
         }
         buf_put_str(out, "    ");
-        bash_pattern(out, o);
+        put_option(out, o, " | ");
         buf_put_str(out, ") ");
-        if (o->choices) {
-            buf_put_str(out, "_raftctl_words \"");
-            put_choices(out, o);
-            buf_put_u8(out, '"');
-        } else {
-            bash_action(out, option_kind(o));
-        }
+        put_option_action(out, &bash, o);
         buf_put_str(out, " ;;\n");
     }
 }
@@ -161,7 +154,7 @@ static void bash_options(struct buf *out)
         buf_printf(out, "        %s) words+=\"", c->name);
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
             buf_put_u8(out, ' ');
-            bash_words(out, &option_table[*o]);
+            put_option(out, &option_table[*o], " ");
         }
         buf_put_str(out, "\" ;;\n");
     }
@@ -172,7 +165,7 @@ static void bash_arguments(struct buf *out)
     for (const struct command *c = command_table; c->name; c++) {
         if (kind_of(c->args) != VALUE_TEXT) {
             buf_printf(out, "    %s) ", c->name);
-            bash_action(out, kind_of(c->args));
+            put_action(out, &bash, kind_of(c->args));
             buf_put_str(out, " ;;\n");
         }
     }
@@ -192,7 +185,7 @@ int completions_bash(const char *which, struct buf *out)
         buf_put_str(out, "        words=\"");
         for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
             buf_put_str(out, i ? " " : "");
-            bash_words(out, &option_table[i]);
+            put_option(out, &option_table[i], " ");
         }
         buf_put_str(out, "\"\n");
     } else if (strcmp(which, "options") == 0) {
@@ -207,6 +200,9 @@ int completions_bash(const char *which, struct buf *out)
 
 /* ---- zsh ---- */
 
+/* The blank means a value for which there is nothing to offer. */
+static const struct shell zsh = {{" ", "_files", "_files -/", "_raftctl_members"}, "(", ")"};
+
 /* Within '...', where \ : [ ] mean something to _arguments and _describe. */
 static void zsh_text(struct buf *out, const char *text)
 {
@@ -217,34 +213,6 @@ static void zsh_text(struct buf *out, const char *text)
             buf_put_str(out, strchr("\\:[]", *text) ? "\\" : "");
             buf_put_u8(out, (uint8_t)*text);
         }
-    }
-}
-
-static void zsh_action(struct buf *out, enum value_kind kind)
-{
-    switch (kind) {
-    case VALUE_FILE:
-        buf_put_str(out, "_files");
-        break;
-    case VALUE_DIRECTORY:
-        buf_put_str(out, "_files -/");
-        break;
-    case VALUE_COMMAND:
-        buf_put_u8(out, '(');
-        put_names(out);
-        buf_put_u8(out, ')');
-        break;
-    case VALUE_LEVEL:
-        buf_put_u8(out, '(');
-        put_levels(out);
-        buf_put_u8(out, ')');
-        break;
-    case VALUE_MEMBER:
-        buf_put_str(out, "_raftctl_members");
-        break;
-    case VALUE_TEXT:
-        buf_put_u8(out, ' '); /* something, but nothing to offer */
-        break;
     }
 }
 
@@ -267,13 +235,7 @@ static void zsh_option(struct buf *out, const struct option *o)
         zsh_text(out, o->choices ? o->name : o->value);
         buf_put_u8(out, ':');
     }
-    if (o->choices) {
-        buf_put_u8(out, '(');
-        put_choices(out, o);
-        buf_put_u8(out, ')');
-    } else if (o->value) {
-        zsh_action(out, option_kind(o));
-    }
+    put_option_action(out, &zsh, o);
     buf_put_u8(out, '\'');
 }
 
@@ -288,7 +250,7 @@ static void zsh_case(struct buf *out, const struct command *c)
         buf_put_str(out, "\n            '*:");
         zsh_text(out, c->args);
         buf_put_u8(out, ':');
-        zsh_action(out, kind_of(c->args));
+        put_action(out, &zsh, kind_of(c->args));
         buf_put_u8(out, '\'');
     }
     buf_put_str(out, ") ;;\n");
@@ -321,6 +283,9 @@ int completions_zsh(const char *which, struct buf *out)
 
 /* ---- fish ---- */
 
+static const struct shell fish = {
+    {"", " -F", " -a '(__fish_complete_directories)'", " -a '(__raftctl_members)'"}, " -a '", "'"};
+
 static void fish_text(struct buf *out, const char *text)
 {
     buf_put_u8(out, '\'');
@@ -329,33 +294,6 @@ static void fish_text(struct buf *out, const char *text)
         buf_put_u8(out, (uint8_t)*text);
     }
     buf_put_u8(out, '\'');
-}
-
-static void fish_action(struct buf *out, enum value_kind kind)
-{
-    switch (kind) {
-    case VALUE_FILE:
-        buf_put_str(out, " -F");
-        break;
-    case VALUE_DIRECTORY:
-        buf_put_str(out, " -a '(__fish_complete_directories)'");
-        break;
-    case VALUE_COMMAND:
-        buf_put_str(out, " -a '");
-        put_names(out);
-        buf_put_u8(out, '\'');
-        break;
-    case VALUE_LEVEL:
-        buf_put_str(out, " -a '");
-        put_levels(out);
-        buf_put_u8(out, '\'');
-        break;
-    case VALUE_MEMBER:
-        buf_put_str(out, " -a '(__raftctl_members)'");
-        break;
-    case VALUE_TEXT:
-        break;
-    }
 }
 
 static void fish_option(struct buf *out, const char *command, const struct option *o)
@@ -371,36 +309,17 @@ static void fish_option(struct buf *out, const char *command, const struct optio
     if (o->value) { /* -x: no files */
         buf_put_str(out, option_kind(o) == VALUE_FILE ? " -r" : " -x");
     }
-    if (o->choices) {
-        buf_put_str(out, " -a '");
-        put_choices(out, o);
-        buf_put_u8(out, '\'');
-    } else if (o->value) {
-        fish_action(out, option_kind(o));
-    }
+    put_option_action(out, &fish, o);
     buf_put_str(out, " -d ");
     fish_text(out, o->help);
-    buf_put_u8(out, '\n');
-}
-
-static void fish_valued(struct buf *out)
-{
-    buf_put_str(out, "            case");
-    for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (option_table[i].value) {
-            buf_printf(out, " --%s", option_table[i].name);
-            if (option_table[i].letter) {
-                buf_printf(out, " -%c", option_table[i].letter);
-            }
-        }
-    }
     buf_put_u8(out, '\n');
 }
 
 int completions_fish(const char *which, struct buf *out)
 {
     if (strcmp(which, "valued") == 0) {
-        fish_valued(out);
+        put_valued(out, "            case ", " ");
+        buf_put_u8(out, '\n');
         return 0;
     }
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
@@ -415,7 +334,7 @@ int completions_fish(const char *which, struct buf *out)
         }
         if (kind_of(c->args) != VALUE_TEXT) {
             buf_printf(out, "complete -c raftctl -n '__raftctl_is %s'", c->name);
-            fish_action(out, kind_of(c->args));
+            put_action(out, &fish, kind_of(c->args));
             buf_put_u8(out, '\n');
         }
     }
