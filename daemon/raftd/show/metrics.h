@@ -9,8 +9,8 @@
 #include "raftd/show/report.h"
 
 struct metrics_view {
-    const struct report_status *status;
-    const struct server_counts *counts;
+    struct report_status status;
+    struct server_counts counts;
     struct http_stats http;
     struct api_stats api;
     struct call_count writes, reads;

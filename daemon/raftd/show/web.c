@@ -1,6 +1,5 @@
 /* What this node shows over HTTP. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <sys/resource.h>
 
 #include "base/crc.h"
@@ -10,94 +9,50 @@
 
 /* ---- Readiness ---- */
 
-enum { CHECK_WHY_SIZE = NODE_REASON_SIZE + 64 };
+enum { CHECK_MEMBER, CHECK_LEADER, CHECK_DISK, CHECK_RUNNING, CHECKS };
 
-struct check {
-    const char *name;
-    /* true: the condition holds; else `why` gets the reason */
-    bool (*holds)(const struct server *s, const struct node_public *p, char *why, size_t size);
-};
-
-static bool is_member(const struct server *s, const struct node_public *p, char *why, size_t size)
+static const char *reason_or(const struct node_public *p, const char *otherwise)
 {
-    (void)s;
-    if (p->role != 0) {
-        return true;
-    }
-    (void)snprintf(why, size, "%s", p->reason[0] ? p->reason : node_state_text(p->state));
-    return false;
+    return p->reason[0] ? p->reason : otherwise;
 }
 
-static bool knows_leader(const struct server *s, const struct node_public *p, char *why,
-                         size_t size)
+/* Sets why each check fails, or NULL. Returns the first that fails; CHECKS: the node is ready. */
+static size_t check(const struct server *s, const struct node_public *p, const char *why[CHECKS])
 {
-    (void)s;
-    if (p->leader) {
-        return true;
+    size_t first = 0;
+
+    why[CHECK_MEMBER] = p->role ? NULL : reason_or(p, node_state_text(p->state));
+    why[CHECK_LEADER] = p->leader ? NULL : reason_or(p, "no leader is known");
+    why[CHECK_DISK] = s->stalled ? "a log commit is overdue" : s->disk_low ? "space is low" : NULL;
+    why[CHECK_RUNNING] = s->draining ? "this raftd is stopping" : NULL;
+    while (first < CHECKS && !why[first]) {
+        first++;
     }
-    (void)snprintf(why, size, "%s", p->reason[0] ? p->reason : "no leader is known");
-    return false;
-}
-
-static bool has_disk(const struct server *s, const struct node_public *p, char *why, size_t size)
-{
-    (void)p;
-    if (!s->stalled && !s->disk_low) {
-        return true;
-    }
-    (void)snprintf(why, size, s->stalled ? "a log commit is overdue" : "space is low");
-    return false;
-}
-
-static bool stays(const struct server *s, const struct node_public *p, char *why, size_t size)
-{
-    (void)p;
-    (void)snprintf(why, size, "this raftd is stopping");
-    return !s->draining;
-}
-
-static const struct check checks[] = {
-    {"member", is_member}, {"leader", knows_leader}, {"disk", has_disk}, {"running", stays}};
-
-enum { CHECKS_COUNT = sizeof checks / sizeof checks[0] };
-
-static bool is_ready(const struct server *s, const struct node_public *p)
-{
-    char why[CHECK_WHY_SIZE];
-    bool ready = true;
-
-    for (size_t i = 0; i < CHECKS_COUNT; i++) {
-        ready = ready && checks[i].holds(s, p, why, sizeof why);
-    }
-    return ready;
+    return first;
 }
 
 /* The first line says whether the node is ready, and if not, why. Then a line for each check. */
 static void put_ready(void *server, bool verbose, struct buf *out)
 {
+    static const char *const names[CHECKS] = {"member", "leader", "disk", "running"};
     const struct server *s = server;
     struct node_public p;
-    struct buf lines = BUF_INIT;
-    bool ready = true;
+    const char *why[CHECKS];
 
     node_public_get(s->node, s->now, &p);
-    for (size_t i = 0; i < CHECKS_COUNT; i++) {
-        char why[CHECK_WHY_SIZE] = "";
-        bool holds = checks[i].holds(s, &p, why, sizeof why);
-        if (!holds && ready) {
-            buf_printf(out, "not ready: %s: %s\n", checks[i].name, why);
-        }
-        buf_printf(&lines, "%s %s%s%s\n", holds ? "[+]" : "[-]", checks[i].name,
-                   holds ? " ok" : ": ", holds ? "" : why);
-        ready = ready && holds;
-    }
-    if (ready) {
+    size_t failed = check(s, &p, why);
+    if (failed < CHECKS) {
+        buf_printf(out, "not ready: %s: %s\n", names[failed], why[failed]);
+    } else {
         buf_put_str(out, "ok\n");
     }
-    if (verbose) {
-        buf_put(out, lines.data, lines.size);
+    for (size_t i = 0; verbose && i < CHECKS; i++) {
+        if (why[i]) {
+            buf_printf(out, "[-] %s: %s\n", names[i], why[i]);
+        } else {
+            buf_printf(out, "[+] %s ok\n", names[i]);
+        }
     }
-    buf_done(&lines);
 }
 
 /* ---- The leader ---- */
@@ -167,6 +122,7 @@ static void state(void *server, struct monitor_state *out)
     const struct server *s = server;
     struct node_public p;
     struct report_web web;
+    const char *why[CHECKS];
 
     look(s, &p, &web);
     *out =
@@ -174,7 +130,7 @@ static void state(void *server, struct monitor_state *out)
                                .is_known = p.leader != 0,
                                .is_leader = p.is_leader,
                                .is_follower = p.state == NODE_FOLLOWER || p.state == NODE_LEARNER,
-                               .is_ready = is_ready(s, &p)};
+                               .is_ready = check(s, &p, why) == CHECKS};
 }
 
 static void put_leader(void *server, struct buf *out)
@@ -229,15 +185,11 @@ static double started_s(struct server *s)
 static void put_metrics(void *server, struct buf *out)
 {
     struct server *s = server;
-    struct report_status status;
     struct rusage used;
 
-    show_status(s, &status);
-    show_told(s, &status.public);
     (void)getrusage(RUSAGE_SELF, &used);
     struct metrics_view view = {
-        .status = &status,
-        .counts = &s->counts,
+        .counts = s->counts,
         .writes = s->calls.counts[CALL_WRITE],
         .reads = s->calls.counts[CALL_READ],
         .watches_cancelled = s->socket->watches_cancelled,
@@ -246,6 +198,8 @@ static void put_metrics(void *server, struct buf *out)
         .started_s = started_s(s),
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };
+    show_status(s, &view.status);
+    show_told(s, &view.status.public);
     monitor_stats_get(s->monitor, &view.http);
     api_stats_get(s->api, &view.api);
     metrics_put(out, &view);

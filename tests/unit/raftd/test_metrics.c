@@ -10,9 +10,11 @@
 
 #include "raftd/show/metrics.h"
 
-static void fill(struct report_status *status, struct metrics_view *view,
-                 const struct server_counts *counts)
+static void fill(struct metrics_view *view)
 {
+    struct report_status *status = &view->status;
+
+    *view = (struct metrics_view){.started_s = 1.5};
     *status = (struct report_status){.id = 1,
                                      .public = {.state = NODE_LEADER,
                                                 .is_leader = true,
@@ -33,7 +35,6 @@ static void fill(struct report_status *status, struct metrics_view *view,
         (struct report_member){.id = 1, .match_index = 40, .contact_ms = 0, .answers = REPORT_YES};
     status->members.rows[1] = (struct report_member){
         .id = 2, .match_index = REPORT_UNKNOWN, .lag = REPORT_UNKNOWN, .contact_ms = 1500};
-    *view = (struct metrics_view){.status = status, .counts = counts, .started_s = 1.5};
 }
 
 static void assert_line(struct buf *out, const char *line)
@@ -45,15 +46,13 @@ static void assert_line(struct buf *out, const char *line)
 
 static void test_base_units_and_labels(void **state)
 {
-    const struct server_counts counts = {.leaderships = 0};
-    struct report_status status;
     struct metrics_view view;
     struct buf out = BUF_INIT;
 
     (void)state;
-    fill(&status, &view, &counts);
+    fill(&view);
     view.writes.answered = 3;
-    status.tls =
+    view.status.tls =
         (struct report_tls){.is_on = true, .cert_until_s = 1798761600, .ca_until_s = 2000000000};
     metrics_put(&out, &view);
     assert_line(&out, "\nraftd_tls_certificate_expiry_timestamp_seconds 1798761600\n");
@@ -81,14 +80,12 @@ static void test_base_units_and_labels(void **state)
 /* Not 0, and not 18446744073709551615. */
 static void test_what_is_not_known_has_no_sample(void **state)
 {
-    const struct server_counts counts = {.leaderships = 0};
-    struct report_status status;
     struct metrics_view view;
     struct buf out = BUF_INIT;
 
     (void)state;
-    fill(&status, &view, &counts);
-    status.public.leader = 0;
+    fill(&view);
+    view.status.public.leader = 0;
     metrics_put(&out, &view);
     assert_line(&out, "# TYPE raftd_disk_free_bytes gauge\n# HELP raftd_disk_reserve_bytes");
     assert_null(strstr(buf_str(&out), "raftd_member_match_index{id=\"2\"}"));
