@@ -191,11 +191,6 @@ static int set_http(const char *value, struct config_addresses *list, struct buf
     return 0;
 }
 
-static int set_listen(const char *value, struct config *c, struct buf *why)
-{
-    return parse_address(value, &c->listen, why);
-}
-
 static int set_text(const struct option *o, const char *value, struct config *c, struct buf *why)
 {
     size_t size = strlen(value);
@@ -363,7 +358,7 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_TEXT:
         return set_text(o, value, c, why);
     case OPTION_LISTEN:
-        return set_listen(value, c, why);
+        return parse_address(value, &c->listen, why);
     case OPTION_ADVERTISE:
         return set_advertise(value, c, why);
     case OPTION_MEMBER:

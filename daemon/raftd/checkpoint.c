@@ -79,23 +79,16 @@ int raftd_state_restore(struct server *s)
 
 /* ---- While it runs ---- */
 
-static void rows_reserve(struct server *s, uint32_t count)
-{
-    if (count > s->checkpoint_capacity) {
-        s->checkpoint_capacity = count;
-        s->checkpoint_rows = mem_realloc(s->checkpoint_rows, count * sizeof *s->checkpoint_rows);
-    }
-}
-
 static void submit(struct server *s)
 {
     const struct node_checkpoint *f = node_checkpoint_take(s->node);
 
     s->checkpoint_snapshot = f->mark.installed ? f->mark.at.index : 0;
     s->checkpoint_format = f->level;
-    rows_reserve(s, f->rows.count);
     for (uint32_t i = 0; i < f->rows.count; i++) {
         const struct state_row *row = &f->rows.rows[i];
+        s->checkpoint_rows =
+            mem_grow(s->checkpoint_rows, i, &s->checkpoint_capacity, sizeof *s->checkpoint_rows);
         s->checkpoint_rows[i] = (struct store_row){.key = f->rows.bytes.data + row->key_at,
                                                    .key_size = row->key_size,
                                                    .value = f->rows.bytes.data + row->value_at,

@@ -6,23 +6,14 @@
 #include "base/err.h"
 #include "base/log.h"
 
-static enum log_level level_of(int severity)
-{
-    switch (severity) {
-    case EVENT_LOG_DEBUG:
-        return LOG_DEBUG;
-    case EVENT_LOG_MSG:
-        return LOG_NOTICE;
-    case EVENT_LOG_WARN:
-        return LOG_WARNING;
-    default:
-        return LOG_ERROR;
-    }
-}
-
 static void take_message(int severity, const char *message)
 {
-    log_write(level_of(severity), "raftd", "libevent reports", LOG_STR("text", message), LOG_END);
+    static const enum log_level levels[] = {[EVENT_LOG_DEBUG] = LOG_DEBUG,
+                                            [EVENT_LOG_MSG] = LOG_NOTICE,
+                                            [EVENT_LOG_WARN] = LOG_WARNING,
+                                            [EVENT_LOG_ERR] = LOG_ERROR};
+
+    log_write(levels[severity], "raftd", "libevent reports", LOG_STR("text", message), LOG_END);
 }
 
 static void take_end(int error)

@@ -31,15 +31,13 @@ struct inbox_item {
 
 /* ---- The callbacks of the links: they queue ---- */
 
-/* The caller fills in the item. */
-static struct inbox_item *inbox_push(struct server *s, enum inbox_kind kind)
+/* The caller fills in the rest of the item. */
+static struct inbox_item *inbox_push(struct server *s, enum inbox_kind kind, raft_id from)
 {
-    if (s->inbox_count == s->inbox_capacity) {
-        s->inbox_capacity = s->inbox_capacity ? s->inbox_capacity * 2 : 256;
-        s->inbox = mem_realloc(s->inbox, s->inbox_capacity * sizeof *s->inbox);
-    }
+    s->inbox = mem_grow(s->inbox, s->inbox_count, &s->inbox_capacity, sizeof *s->inbox);
     struct inbox_item *item = &s->inbox[s->inbox_count++];
     item->kind = kind;
+    item->from = from;
     return item;
 }
 
@@ -68,9 +66,7 @@ static void peer_refused_cb(void *arg, raft_id peer, const struct peer_refusal *
         s->inbox_dropped++;
         return;
     }
-    item = inbox_push(s, INBOX_REFUSED);
-    item->from = peer;
-    item->refusal = mem_dup(refusal, sizeof *refusal);
+    inbox_push(s, INBOX_REFUSED, peer)->refusal = mem_dup(refusal, sizeof *refusal);
 }
 
 static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
@@ -96,8 +92,7 @@ static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why)
     struct inbox_item *item = inbox_find(arg, INBOX_UNREACHABLE, peer);
 
     if (!item) {
-        item = inbox_push(arg, INBOX_UNREACHABLE);
-        item->from = peer;
+        item = inbox_push(arg, INBOX_UNREACHABLE, peer);
         item->refusal = mem_zalloc(sizeof *item->refusal);
     }
     item->refusal->code = code;
@@ -133,9 +128,7 @@ static void peer_hello_cb(void *arg, const struct peer_hello *hello)
         }
         return;
     }
-    item = inbox_push(arg, INBOX_HELLO);
-    item->from = hello->id;
-    item->hello = mem_dup(hello, sizeof *hello);
+    inbox_push(arg, INBOX_HELLO, hello->id)->hello = mem_dup(hello, sizeof *hello);
 }
 
 static void peer_message_cb(void *arg, raft_id from, struct peer_msg *msg)
@@ -147,15 +140,13 @@ static void peer_message_cb(void *arg, raft_id from, struct peer_msg *msg)
         peer_msg_done(msg);
         return;
     }
-    struct inbox_item *item = inbox_push(s, INBOX_MESSAGE);
-    item->from = from;
-    item->message = *msg;
+    inbox_push(s, INBOX_MESSAGE, from)->message = *msg;
 }
 
 static void peer_down_cb(void *arg, raft_id peer)
 {
     if (!inbox_find(arg, INBOX_LINK_DOWN, peer)) {
-        inbox_push(arg, INBOX_LINK_DOWN)->from = peer;
+        (void)inbox_push(arg, INBOX_LINK_DOWN, peer);
     }
 }
 
@@ -214,8 +205,7 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         mem_free(item->hello);
         break;
     case INBOX_LINK_DOWN:
-        if (net_is_connected(s->net,
-                             item->from)) { /* its queue was full, or it is connected again */
+        if (net_is_connected(s->net, item->from)) { /* its queue was full, or it is back */
             node_messages_lost(n, item->from);
         } else {
             node_link_down(n, item->from);

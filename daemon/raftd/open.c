@@ -322,18 +322,16 @@ static void open_loop(struct server *s)
 
 static void open_events(struct server *s)
 {
-    static const int numbers[] = {SIGTERM, SIGINT, SIGHUP};
-
     s->timer = evtimer_new(s->base, timer_cb, s);
-    s->store_event =
-        event_new(s->base, store_event_fd(s->store), EV_READ | EV_PERSIST, store_cb, s);
-    s->state_event =
+    rd_assert(s->timer);
+    s->events[0] = event_new(s->base, store_event_fd(s->store), EV_READ | EV_PERSIST, store_cb, s);
+    s->events[1] =
         event_new(s->base, store_state_event_fd(s->store), EV_READ | EV_PERSIST, store_cb, s);
-    rd_assert(s->timer && s->store_event && event_add(s->store_event, NULL) == 0);
-    rd_assert(s->state_event && event_add(s->state_event, NULL) == 0);
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
-        s->signals[i] = evsignal_new(s->base, numbers[i], signal_cb, s);
-        rd_assert(s->signals[i] && evsignal_add(s->signals[i], NULL) == 0);
+    s->events[2] = evsignal_new(s->base, SIGTERM, signal_cb, s);
+    s->events[3] = evsignal_new(s->base, SIGINT, signal_cb, s);
+    s->events[4] = evsignal_new(s->base, SIGHUP, signal_cb, s);
+    for (size_t i = 0; i < sizeof s->events / sizeof s->events[0]; i++) {
+        rd_assert(s->events[i] && event_add(s->events[i], NULL) == 0);
     }
 }
 
@@ -412,25 +410,14 @@ int raftd_open(struct config *config, const struct server_source *source, struct
 /* ---- Stop ---- */
 
 /* The earlier handlers are in force again, so a signal no longer waits for the loop. */
-static void close_signals(struct server *s)
-{
-    for (size_t i = 0; i < sizeof s->signals / sizeof s->signals[0]; i++) {
-        if (s->signals[i]) {
-            event_free(s->signals[i]);
-        }
-    }
-}
-
 static void close_events(struct server *s)
 {
-    if (s->store_event) {
-        event_free(s->store_event);
+    if (!s->timer) {
+        return;
     }
-    if (s->state_event) {
-        event_free(s->state_event);
-    }
-    if (s->timer) {
-        event_free(s->timer);
+    event_free(s->timer);
+    for (size_t i = 0; i < sizeof s->events / sizeof s->events[0]; i++) {
+        event_free(s->events[i]);
     }
 }
 
@@ -439,7 +426,7 @@ void raftd_close(struct server *s)
     if (!s) {
         return;
     }
-    close_signals(s);
+    close_events(s);
     calls_checkpoint(&s->calls);
     calls_done(&s->calls);
     if (s->admin) {
@@ -453,7 +440,6 @@ void raftd_close(struct server *s)
         net_close(s->net);
     }
     tls_context_unref(s->certs);
-    close_events(s);
     if (s->store) {
         if (s->ran) {
             /* the store, which snapshots are read from, is about to be closed */
@@ -467,9 +453,7 @@ void raftd_close(struct server *s)
     commands_free(s);
     buf_done(&s->lock_lists[0].json);
     buf_done(&s->lock_lists[1].json);
-    if (s->node) {
-        node_free(s->node);
-    }
+    node_free(s->node);
     mem_free(s->checkpoint_rows);
     raft_point_done(&s->mark.at);
     event_base_free(s->base);

@@ -54,18 +54,14 @@ static void reload_take(int number)
 
 void stop_init(void)
 {
-    static const int numbers[] = {SIGTERM, SIGINT};
     struct sigaction action = {.sa_handler = stop_take, .sa_flags = SA_RESTART};
     struct sigaction reload = {.sa_handler = reload_take, .sa_flags = SA_RESTART};
 
     first = 0;
     (void)sigemptyset(&action.sa_mask);
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
-        (void)sigaddset(&action.sa_mask, numbers[i]);
-    }
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
-        rd_assert(sigaction(numbers[i], &action, NULL) == 0);
-    }
+    (void)sigaddset(&action.sa_mask, SIGTERM);
+    (void)sigaddset(&action.sa_mask, SIGINT);
+    rd_assert(sigaction(SIGTERM, &action, NULL) == 0 && sigaction(SIGINT, &action, NULL) == 0);
     (void)sigemptyset(&reload.sa_mask);
     rd_assert(sigaction(SIGHUP, &reload, NULL) == 0);
 }

@@ -27,12 +27,17 @@ void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
     commands_slot_close(s, slot);
 }
 
-void commands_reply_error(struct server *s, struct slot *slot, int code, raft_id leader,
-                          const char *why)
+/* `leader`: 0, or the node to ask instead. */
+static void refuse(struct server *s, struct slot *slot, int code, raft_id leader, const char *why)
 {
     s->counts.changes.failed += slot->is_change;
     admin_answer(slot->call, code, leader, why, NULL, 0);
     commands_slot_close(s, slot);
+}
+
+void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why)
+{
+    refuse(s, slot, code, 0, why);
 }
 
 static void run_answer(struct server *s, struct slot *slot, const struct node_answer *answer)
@@ -53,7 +58,7 @@ static void answer_one(struct server *s, const struct node_answer *a)
     if (a->code && !slot->is_view) {
         char why[sizeof a->message];
         refusal_explain(a, why, sizeof why);
-        commands_reply_error(s, slot, a->code, a->leader, why);
+        refuse(s, slot, a->code, a->leader, why);
         return;
     }
     run_answer(s, slot, a);
@@ -104,7 +109,7 @@ void commands_stop(struct server *s)
         } else if (slot->answer) {
             const struct call_error *why = calls_stop_error(slot->is_change);
 
-            commands_reply_error(s, slot, why->code, 0, why->why);
+            commands_reply_error(s, slot, why->code, why->why);
         }
     }
 }

@@ -14,6 +14,9 @@ enum {
     READ_MS = 120000,          /* limit for reading all rows */
 };
 
+static const char unreadable[] =
+    "this node cannot read its state on disk (its log says why): back up from another member";
+
 /* The node has applied all writes that were acknowledged before the backup was asked for. From
  * here on commands_backups_turn() does the rest. */
 static void begin(struct server *s, struct slot *slot, const struct node_answer *answer)
@@ -74,7 +77,7 @@ static mono_ms overdue_at(const struct backup *b)
     if (!b->snapshot) {
         return b->until;
     }
-    return b->moved + STALLED_MS < b->began + READ_MS ? b->moved + STALLED_MS : b->began + READ_MS;
+    return mono_earlier(b->moved + STALLED_MS, b->began + READ_MS);
 }
 
 mono_ms commands_backups_due(const struct server *s)
@@ -84,18 +87,12 @@ mono_ms commands_backups_due(const struct server *s)
 
     for (const struct slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
         mono_ms own = slot->backup->snapshot && has_space(slot) ? s->now : overdue_at(slot->backup);
-        due = own < due ? own : due;
+        due = mono_earlier(due, own);
     }
     return due;
 }
 
 /* ---- Ends ---- */
-
-static void fail(struct server *s, struct slot *slot, int code, const char *why)
-{
-    admin_answer(slot->call, code, 0, why, NULL, 0);
-    commands_slot_close(s, slot);
-}
 
 static void fail_overdue(struct server *s, struct slot *slot)
 {
@@ -114,7 +111,7 @@ static void fail_overdue(struct server *s, struct slot *slot)
                        (unsigned long long)b->wanted,
                        (unsigned long long)node_checkpointed_to(s->node));
     }
-    fail(s, slot, -RD_ETIMEOUT, why);
+    commands_reply_error(s, slot, -RD_ETIMEOUT, why);
 }
 
 /* ---- Pieces ---- */
@@ -166,9 +163,7 @@ static void open_rows(struct server *s, struct slot *slot)
 
     b->snapshot = server_snapshot_open(s, &b->mark);
     if (!b->snapshot) {
-        fail(s, slot, -RD_ENOT_READY,
-             "this node cannot read its state on disk (its log says why): back up from another "
-             "member");
+        commands_reply_error(s, slot, -RD_ENOT_READY, unreadable);
         return;
     }
     b->began = b->moved = s->now;
@@ -185,8 +180,7 @@ static void finish(struct server *s, struct slot *slot)
     piece_end(s, slot);
     s->json.size = 0;
     report_backup(&s->json, b->mark.at.index, b->mark.revision, b->sent);
-    admin_answer(slot->call, 0, 0, NULL, s->json.data, s->json.size);
-    commands_slot_close(s, slot);
+    commands_reply(s, slot, &s->json);
 }
 
 static void send_rows(struct server *s, struct slot *slot)
@@ -196,12 +190,11 @@ static void send_rows(struct server *s, struct slot *slot)
     piece_begin(s, STREAM_ROWS);
     int more = server_snapshot_read(s, b->snapshot, SERVER_PIECE_BYTES, &s->json);
     if (more < 0) {
-        fail(s, slot, more == -RD_ENOT_READY ? -RD_ENOT_READY : -RD_EINVALID,
-             more == -RD_ENOT_READY
-                 ? "too much was written while the client read the backup slowly: try again"
-                 : "this node cannot read its state on disk (its log says why): back up from "
-                   "another "
-                   "member");
+        commands_reply_error(
+            s, slot, more == -RD_ENOT_READY ? -RD_ENOT_READY : -RD_EINVALID,
+            more == -RD_ENOT_READY
+                ? "too much was written while the client read the backup slowly: try again"
+                : unreadable);
         return;
     }
     b->moved = s->now;
@@ -220,9 +213,10 @@ static void go_on(struct server *s, struct slot *slot)
     } else if (!b->snapshot && node_checkpointed_to(s->node) >= b->wanted) {
         open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */
     } else if (!b->snapshot && b->checkpoint_failures != s->checkpoint_failures) {
-        fail(s, slot, -RD_ENO_SPACE,
-             "this node cannot write its state to disk (its log says why): back up from another "
-             "member");
+        commands_reply_error(
+            s, slot, -RD_ENO_SPACE,
+            "this node cannot write its state to disk (its log says why): back up from another "
+            "member");
     } else if (s->now >= overdue_at(b)) {
         fail_overdue(s, slot);
     }

@@ -30,7 +30,7 @@ static void answer_leader(struct server *s, struct slot *slot, const struct node
 
     (void)answer;
     if (p->leader == 0) {
-        commands_reply_error(s, slot, -RD_ENO_LEADER, 0,
+        commands_reply_error(s, slot, -RD_ENO_LEADER,
                              p->reason[0] ? p->reason : "no leader is known");
         return;
     }

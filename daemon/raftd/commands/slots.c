@@ -32,10 +32,7 @@ struct slot *commands_slot_find(const struct server *s, uint64_t token)
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
     if (s->slots_free == 0) {
-        if (s->slots_count == s->slots_capacity) {
-            s->slots_capacity = s->slots_capacity ? s->slots_capacity * 2 : 64;
-            s->slots = mem_realloc(s->slots, s->slots_capacity * sizeof *s->slots);
-        }
+        s->slots = mem_grow(s->slots, s->slots_count, &s->slots_capacity, sizeof *s->slots);
         s->slots[s->slots_count] = (struct slot){0};
         s->slots_free = ++s->slots_count;
     }

@@ -26,7 +26,7 @@ static void answer_members(struct server *s, struct slot *slot, const struct nod
     (void)answer;
     if (shown->members.size == 0) {
         struct report_members members;
-        show_members(s, show_membership(s), &members);
+        show_members(s, &members);
         report_members(&shown->members, &members);
     }
     commands_reply(s, slot, &shown->members);

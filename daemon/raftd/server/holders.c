@@ -30,28 +30,18 @@ static struct holder *find(const struct holders *h, uint64_t client)
     return NULL;
 }
 
-static struct holder *add(struct holders *h, uint64_t client)
-{
-    if (h->count == HOLDERS_MAX) {
-        return NULL;
-    }
-    if (!h->rows) {
-        h->rows = mem_alloc(HOLDERS_MAX * sizeof *h->rows);
-    }
-    h->rows[h->count] = (struct holder){.client = client};
-    return &h->rows[h->count++];
-}
-
 bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until)
 {
     struct holder *row = find(h, client);
 
     if (!row) {
         forget_lapsed(h, now);
-        row = add(h, client);
-    }
-    if (!row) {
-        return false;
+        if (h->count == HOLDERS_MAX) {
+            return false;
+        }
+        h->rows = mem_grow(h->rows, h->count, &h->capacity, sizeof *h->rows);
+        row = &h->rows[h->count++];
+        *row = (struct holder){.client = client};
     }
     row->until = until > row->until ? until : row->until;
     return true;

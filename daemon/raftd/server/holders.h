@@ -20,7 +20,7 @@ struct holders {
         uint64_t client; /* admin_call_client(): the number of its connection */
         mono_ms until;
     } *rows;
-    uint32_t count;
+    uint32_t count, capacity;
 };
 
 /* This client got a claim that is valid until `until`. False: there are too many holders, so

@@ -102,12 +102,10 @@ struct server {
     mono_ms progress_at;      /* during a long start: when systemd gets the next message */
     mono_ms progress_said_at; /* and when the log gets one */
 
-    struct event *store_event;
-    struct event *state_event;
     struct event *timer;
-    struct event *signals[3];
-    bool store_ready; /* the store's eventfd was readable */
-    mono_ms timer_at; /* when it fires; UINT64_MAX: not set */
+    struct event *events[5]; /* the two eventfds of the store, and three signals */
+    bool store_ready;        /* the store's eventfd was readable */
+    mono_ms timer_at;        /* when it fires; UINT64_MAX: not set */
     bool stop_wanted;
     bool reload_wanted;
 

@@ -8,12 +8,7 @@
 
 /* view.c: plain data for report.h. Strings are borrowed until the node's next turn. */
 struct report_leader show_leader(const struct server *s, const struct node_public *p);
-/* The members that `members` shows: the committed membership. After a restart, until there is a
- * leader, it is not known what is committed. Then it is the one in force, because operators need
- * it most in an outage. */
-const struct raft_membership *show_membership(const struct server *s);
-void show_members(const struct server *s, const struct raft_membership *m,
-                  struct report_members *out);
+void show_members(const struct server *s, struct report_members *out);
 /* Removes what always changes, so watchers only get real changes. The start of a hand-over while
  * the leader still has its claim is no change either: reporting it would hand out one more
  * claim, for which the successor would have to wait. */

@@ -89,18 +89,20 @@ static void view_member(const struct server *s, const struct raft_member *member
     }
 }
 
-const struct raft_membership *show_membership(const struct server *s)
+/* The members that `members` shows: the committed membership. After a restart, until there is a
+ * leader, it is not known what is committed. Then it is the one in force, because operators need
+ * it most in an outage. */
+static const struct raft_membership *membership_shown(const struct server *s)
 {
     const struct raft *r = node_raft(s->node);
     const struct raft_membership *committed = raft_membership_committed(r);
 
-    /* After a restart it is not known what is committed, until there is a leader. */
     return committed->members_count ? committed : raft_membership(r);
 }
 
-void show_members(const struct server *s, const struct raft_membership *m,
-                  struct report_members *out)
+void show_members(const struct server *s, struct report_members *out)
 {
+    const struct raft_membership *m = membership_shown(s);
     struct node_health health;
 
     node_health_get(s->node, s->now, &health);
@@ -254,7 +256,7 @@ static void view_raft(const struct server *s, struct report_status *out)
     out->revision = state_revision(state);
     out->digest_index = state_index(state);
     out->digest = state_digest(state);
-    show_members(s, show_membership(s), &out->members);
+    show_members(s, &out->members);
 }
 
 /* ---- The verdict ---- */

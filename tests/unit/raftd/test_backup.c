@@ -67,6 +67,18 @@ void commands_slot_close(struct server *s, struct slot *slot)
     s->backups--;
 }
 
+void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why)
+{
+    admin_answer(slot->call, code, 0, why, NULL, 0);
+    commands_slot_close(s, slot);
+}
+
+void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
+{
+    (void)json;
+    commands_reply_error(s, slot, 0, NULL);
+}
+
 /* ---- The node ---- */
 
 void node_read(struct node *n, uint64_t token, mono_ms deadline)
