@@ -57,8 +57,8 @@ static void reply_list(struct call *call)
     }
     if (native_report_list(call_text(call), call_state(call), native_request(call))) {
         call_fail(call, -RD_ETOO_LARGE,
-                  "the list does not fit into one reply (7 MiB): give a prefix or a limit, or ask "
-                  "for the keys only");
+                  "the list does not fit into one reply (7 MiB): give a prefix, --limit or "
+                  "--keys-only (under /v1/: limit or keys_only)");
     } else {
         native_reply(call);
     }
