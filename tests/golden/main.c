@@ -3,45 +3,7 @@
  *   golden FILE            exit status 1 and the first difference when they differ
  *   golden --accept FILE   write the trace into the file
  *
- * Lines that start with # and empty lines are comments. Indented lines are the expected trace of the
- * command above them. The first comment has the form that scripts/rules reads. Commands:
- *
- *   cluster N [key=value]...    N empty cores; members (the first so many), T, heartbeat, entries,
- *                               bytes, msgs, window, cache
- *   past ID term=T vote=V loyal=MS log=T1,T2,...   a disk with entries of these terms; an entry like
- *                               T:promote4 changes the membership
- *   ... base=N                  the first N entries are in its state and no longer in its log
- *   wipe ID                     a new empty disk, with another store
- *   start ID|all                restart ID     crash ID
- *   form ID                     all start empty, ID founds the cluster and leads it, quietly
- *   adopt ID                    an empty core joins the cluster
- *   autosave on|off             is every save durable at once
- *   persist ID|all              a save is taken and durable    save ID / saved ID: its two halves
- *   wait MS                     time passes, and no core gets a tick
- *   advance MS                  time passes, and each core gets its ticks on time
- *   campaign ID                 its election timer runs out; the others' do not
- *   tick ID     paused ID     disk ID stall|ok     linkdown ID PEER
- *   propose ID TEXT             read ID TOKEN
- *   change ID add|promote|demote|remove ID [auto] [force]     transfer ID TARGET|best
- *   removed ID     retire ID
- *   claimed ID MS               a client gets a claim that is valid for MS
- *   held ID MS     released ID  a registered holder gets one; all holders have stopped
- *   shortest ID MS              the shortest election timeout of a member that it knows of
- *   stuck ID MS                 its stall_timeout
- *   deliver FROM->TO [TYPE] [COUNT]   the messages under way now; * is any core; deliver all
- *   duplicate FROM->TO [TYPE]   the same, and the messages stay under way
- *   drop FROM->TO [TYPE]        drop all
- *   beat LEADER PEER N          N heartbeats that only this peer receives, quietly
- *   checkpoint ID INDEX              the state up to that entry is on its disk
- *   trim ID INDEX               entries up to that one, which are in the state, may be forgotten
- *   piece FROM->TO OFFSET SIZE [last]   a piece of the state on the sender's disk
- *   taken ID HAS [held=END] [reject]   the receiver has processed the last piece
- *   install ID [untold]         that snapshot is the state on its disk; untold: unknown to the core
- *   needs ID                    the entries still needed, and the members that need a snapshot
- *   settle                      deliver and save until nothing is left to do
- *   quietly COMMAND...          without its trace
- *   inject FROM->TO TYPE key=value...   a message that no core sent
- *   status [ID]   timer ID   log ID   members ID   queue */
+ * golden.h lists the commands of a script. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
