@@ -48,11 +48,13 @@ static void left(struct call *call)
     }
 }
 
+/* Each try waits longer, because a slow cluster may never answer within the first deadline. */
 static void leave(struct call *call)
 {
-    const struct contestant *c = call->contestant;
+    struct contestant *c = call->contestant;
 
     call_write(call, c->owns_lease ? revocation(call) : contest_leave(&c->contest), left);
+    call->deadline += c->leaves++ * call_patience(call);
 }
 
 /* ---- Ends that the client learns of ---- */

@@ -18,6 +18,7 @@ struct contestant {
     call_step *won;    /* the call's `time` is that of the lease */
     call_step *lost;   /* the wait has ended, and the key is deleted */
     mono_ms renew_at;
+    uint32_t leaves; /* tries so far */
 };
 
 /* For the call's lease, which is 0 for an observer. The call owns the result. NULL: its user may
