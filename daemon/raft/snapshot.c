@@ -117,7 +117,9 @@ void snapshot_on_piece(struct raft *r, const struct raft_msg *m)
         return; /* not a valid snapshot */
     }
     bool holds = rlog_holds(&r->log, m->index, m->log_term);
-    if (holds && rlog_chain(&r->log, m->index) != m->chain) {
+    /* Another entry is committed here if `raftctl recover` was run on older data than ours. */
+    bool is_committed = m->index >= r->log.base.index && m->index <= r->commit;
+    if (holds ? rlog_chain(&r->log, m->index) != m->chain : is_committed) {
         r->fx->diverged = true;
         return;
     }

@@ -315,6 +315,22 @@ static void a_snapshot_of_another_history_stops_the_node(void **state)
     rig_done(&g);
 }
 
+static void a_snapshot_against_a_committed_entry_stops_the_node(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct raft_point p = follow(&g, 12);
+
+    rig_hear(&g, piece(&p, 0, false)); /* entry 12 is committed now */
+    assert_false(g.fx.diverged);
+    struct raft_msg m = piece(&p, 0, false);
+    m.log_term = ++m.term;
+    rig_hear(&g, m);
+    assert_true(g.fx.diverged);
+    raft_point_done(&p);
+    rig_done(&g);
+}
+
 static void a_leader_never_needs_a_snapshot(void **state)
 {
     (void)state;
@@ -398,6 +414,7 @@ int main(void)
         cmocka_unit_test(a_base_needs_a_valid_membership),
         cmocka_unit_test(an_answer_repeats_the_fields_of_the_piece),
         cmocka_unit_test(a_snapshot_of_another_history_stops_the_node),
+        cmocka_unit_test(a_snapshot_against_a_committed_entry_stops_the_node),
         cmocka_unit_test(a_leader_never_needs_a_snapshot),
         cmocka_unit_test(a_snapshot_with_an_invalid_membership_stops_the_node),
         cmocka_unit_test(a_save_of_the_old_log_does_not_count_for_the_new_one),
