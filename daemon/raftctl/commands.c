@@ -31,6 +31,10 @@
     "It may or may not have been done: check which node leads, repeating it may move leadership "  \
     "again"
 
+#define NEW_NUMBERS                                                                                \
+    "The revision and the term continue with numbers from the clock. If the clock is correct, "    \
+    "they are above all earlier ones, also those of lost data. So no fence is used twice."
+
 #define OPTIONS(...) ((const enum option_id[]){__VA_ARGS__})
 
 /* ---- What an answer means for the exit status ---- */
@@ -626,14 +630,13 @@ const struct command command_table[] = {
      .args = "FILE",
      .args_min = 1,
      .args_max = 1,
-     .options = OPTIONS(OPT_DATA_DIR, OPT_ID, OPT_ADDRESS, OPT_END),
+     .options = OPTIONS(OPT_DATA_DIR, OPT_ID, OPT_ADDRESS, OPT_REVISION, OPT_TERM, OPT_END),
      .required = OPT_DATA_DIR,
      .help = "make a new data directory from a backup: a new cluster",
      .details =
          "D must be empty or not exist. The new cluster has a new id, and this node as its only "
-         "voter. Start raftd on D, then add the other nodes with add-server, with empty data. "
-         "Revisions continue 1,000,000,000 and terms (fences) 1,000,000 above those of the "
-         "backup, so that none is used twice, even if there were writes after the backup.",
+         "voter. Start raftd on D, then add the other nodes with add-server, with empty "
+         "data.\n\n" NEW_NUMBERS,
      .run = restore_run},
     {.name = "check",
      .group = GROUP_DATA,
@@ -651,7 +654,7 @@ const struct command command_table[] = {
     {.name = "recover",
      .group = GROUP_DATA,
      .args = "",
-     .options = OPTIONS(OPT_DATA_DIR, OPT_MEMBERS, OPT_FORCE, OPT_END),
+     .options = OPTIONS(OPT_DATA_DIR, OPT_MEMBERS, OPT_FORCE, OPT_REVISION, OPT_TERM, OPT_END),
      .required = OPT_DATA_DIR,
      .also = OPTIONS(OPT_MEMBERS, OPT_END),
      .help = "after a permanent loss of quorum: continue with this node's data",
@@ -661,7 +664,8 @@ const struct command command_table[] = {
          "nodes that still have their data. All entries in this node's log become committed, and "
          "the members that are not listed are removed permanently. If a member has moved, list "
          "it with its new address, as in 3@10.0.1.3:7400. This also helps if all members have "
-         "moved. Without --force nothing is changed, and the command prints what it would do.",
+         "moved. Without --force nothing is changed, and the command prints what it would "
+         "do.\n\n" NEW_NUMBERS,
      .run = recover_run},
     {.name = "reset",
      .group = GROUP_DATA,

@@ -14,8 +14,8 @@ raftctl_sources = files(
   # top, locks and history
   'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/picture.c', 'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
   # backups and data directories
-  'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/look.c', 'data/recover.c',
-  'data/reset.c', 'data/restore.c',
+  'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/look.c', 'data/numbers.c',
+  'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
   include_directories: inc, dependencies: [base, health, raft, state, wire, store, jansson, libmd, ncurses],

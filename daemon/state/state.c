@@ -90,12 +90,17 @@ static void write_rows(const struct state *s, struct state_rows *rows)
     }
 }
 
-static void note_deleted(struct state *s, struct state_rows *rows)
+static void forget_deleted(struct state *s, struct state_rows *rows)
 {
     if (rows) {
         rows_set_deleted(rows, &s->deleted, false);
     }
     kv_map_done(&s->deleted);
+}
+
+static void note_deleted(struct state *s, struct state_rows *rows)
+{
+    forget_deleted(s, rows);
     for (uint32_t i = 0; i < s->run->changes_count; i++) {
         const struct change *change = &s->run->changes[i];
 
@@ -350,15 +355,20 @@ uint64_t state_digest(const struct state *s)
            s->deleted.digest;
 }
 
-/* ---- In another cluster ---- */
+/* ---- After a loss of data ---- */
+
+void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows *rows)
+{
+    rd_assert(revisions > 0 && watch_count(s->watches) == 0);
+    s->revision += revisions;
+    forget_deleted(s, rows);
+    history_reset(s->history, s->level > 1 ? s->revision : 0);
+}
 
 void state_move_on(struct state *s, uint64_t revisions)
 {
-    rd_assert(revisions > 0 && watch_count(s->watches) == 0);
     window_set_done(&s->windows);
-    s->revision += revisions;
-    kv_map_done(&s->deleted);
-    history_reset(s->history, s->level > 1 ? s->revision : 0);
+    state_skip_revisions(s, revisions, NULL);
 }
 
 void state_data_rows(const struct state *s, struct state_rows *rows)

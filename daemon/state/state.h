@@ -157,10 +157,12 @@ uint64_t state_keys(const struct state *s);
  * index */
 uint64_t state_digest(const struct state *s);
 
-/* ---- In another cluster ---- */
+/* ---- After a loss of data ---- */
 
-/* The state is used for another cluster. All origins are forgotten, and the revision increases
- * by `revisions`, so that no revision is used twice. `revisions` is above 0, and no watch is open (asserted). */
+/* The revision increases by `revisions`, so that no revision is used twice, and the history begins
+ * there. `revisions` is above 0, and no watch is open (asserted). `rows` may be NULL. */
+void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows *rows);
+/* The same for a state that another cluster uses: all origins are forgotten, too. */
 void state_move_on(struct state *s, uint64_t revisions);
 
 /* Appends all rows except those of origins, in the order of the store. */

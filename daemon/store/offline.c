@@ -1,4 +1,4 @@
-/* Reads a data directory that no raftd uses, and adds a membership to its log. */
+/* Reads a data directory that no raftd uses, and replaces its log by a snapshot. */
 #include "store/offline.h"
 
 #include <stdio.h>
@@ -64,22 +64,30 @@ static void begin_after(struct store_offline *o, const struct raft_point *p)
     take_membership(o, p->membership_index, p->membership);
 }
 
-static int verify_log(struct store_offline *o)
+int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg)
 {
     const struct store_files *files = &o->files;
     struct store_reader reader;
-    int rc = store_reader_open(&files->log, files->dbi, &reader);
 
+    if (o->is_new_base) {
+        return 0;
+    }
+    int rc = store_reader_open(&files->log, files->dbi, &reader);
     if (rc != 0) {
         return store_fault_report("the log cannot be read", files->log.path, rc);
     }
-    begin_after(o, &o->found.base);
     const struct store_trust trust = {.base = &o->found.base,
                                       .term_max = o->found.term,
                                       .tail = store_tail_batch(&files->replay.tail)};
-    int code = store_rlog_verify(&reader, &trust, add_entry, o);
+    int code = store_rlog_verify(&reader, &trust, cb, arg);
     store_reader_close(&reader);
     return code;
+}
+
+static int verify_log(struct store_offline *o)
+{
+    begin_after(o, &o->found.base);
+    return store_offline_entries(o, add_entry, o);
 }
 
 /* ---- The state ---- */
@@ -218,28 +226,47 @@ int store_offline_rows(struct store_offline *o, store_row_cb *cb, void *arg)
     return code;
 }
 
-int store_offline_append(struct store_offline *o, raft_term term, struct blob *membership)
+static int save_term(struct store_offline *o, raft_term term)
 {
     const struct store_found *f = &o->found;
-    struct raft_entry entry = {
-        .index = f->last + 1, .term = term, .type = RAFT_ENTRY_MEMBERSHIP, .data = membership};
-    const struct store_batch batch = {.seq = 1,
-                                      .hard_set = true,
-                                      .cluster = f->cluster,
-                                      .term = term,
-                                      .vote = f->id,
-                                      .loyal_ms = f->loyal_ms,
-                                      .base = o->is_new_base ? &f->base : NULL,
-                                      .reset = o->is_new_base,
-                                      .first = entry.index,
-                                      .entries = &entry,
-                                      .entries_count = 1};
-
-    rd_assert(term > f->term && f->id != 0);
-    entry.chain = raft_chain_after(f->last_chain, &entry);
     struct store_commit commit = store_files_replay(&o->files);
-    commit.batch = batch;
+
+    commit.batch = (struct store_batch){.seq = 1,
+                                        .hard_set = true,
+                                        .cluster = f->cluster,
+                                        .term = term,
+                                        .vote = f->id,
+                                        .loyal_ms = f->loyal_ms,
+                                        .base = o->is_new_base ? &f->base : NULL,
+                                        .reset = o->is_new_base};
     return store_writer_offline(&o->files.log, o->files.dbi, &commit);
+}
+
+static int cut_log(struct store_offline *o, const struct raft_point *base)
+{
+    const struct store_commit commit = {.batch = {.seq = 2, .base = base, .reset = true}};
+
+    return store_writer_offline(&o->files.log, o->files.dbi, &commit);
+}
+
+/* The order is that of a node that receives a snapshot. So the transaction of the rows decides,
+ * and the next start cuts the log if the last step is missing (trap 42). */
+int store_offline_replace_log(struct store_offline *o, const struct store_checkpoint *state)
+{
+    struct store_checkpoint snapshot = *state;
+    struct raft_point *at = &snapshot.mark.at;
+    const struct raft_entry entry = {.index = o->found.last + 1,
+                                     .term = at->term,
+                                     .type = RAFT_ENTRY_MEMBERSHIP,
+                                     .data = at->membership};
+
+    rd_assert(at->term > o->found.term && o->found.id != 0);
+    at->index = at->membership_index = entry.index;
+    at->chain = raft_chain_after(o->found.last_chain, &entry);
+    snapshot.mark.installed = true;
+    int code = save_term(o, at->term);
+    code = code ? code : store_rows_offline(&o->files.state, &snapshot);
+    return code ? code : cut_log(o, at);
 }
 
 void store_offline_close(struct store_offline *o)

@@ -53,10 +53,13 @@ const struct store_found *store_offline_found(const struct store_offline *o);
 /* Calls cb for every row of the state, in key order. A negative code of cb ends it and is
  * returned. */
 int store_offline_rows(struct store_offline *o, store_row_cb *cb, void *arg);
-/* Adds a membership at the end of the log, in `term`, and saves that term with a vote for this
- * node. It is one transaction, durable when this returns. Call it at most once, and only after
- * opening with `to_change`. */
-int store_offline_append(struct store_offline *o, raft_term term, struct blob *membership);
+/* The same for every entry of the log. */
+int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg);
+/* Ends the log with a membership in a new term, and replaces the log by a snapshot as of that
+ * entry. Of the point of `state`, only the term and the membership are read. The term is saved with
+ * a vote for this node. If the call is interrupted, either all has happened, or only the term was
+ * saved. Call it at most once, and only after opening with `to_change`. */
+int store_offline_replace_log(struct store_offline *o, const struct store_checkpoint *state);
 void store_offline_close(struct store_offline *o);
 
 struct store_beginning { /* a new store that begins with data */

@@ -74,19 +74,13 @@ static int refuse_name(const struct store_dir *dir, const char *name)
 static int write_rows(const struct store_files *files, const struct store_beginning *b,
                       const struct store_mark *mark)
 {
-    struct store_rows rows;
     const struct store_checkpoint checkpoint = {.format = b->format,
                                                 .anew = true,
                                                 .rows = b->rows,
                                                 .rows_count = b->rows_count,
                                                 .mark = *mark};
-    int code = store_rows_init(&rows, &files->state);
 
-    if (code == 0) {
-        code = store_rows_now(&rows, &checkpoint);
-        store_worker_done(&rows.worker);
-    }
-    return code;
+    return store_rows_offline(&files->state, &checkpoint);
 }
 
 static int write_log(const struct store_files *files, const struct store_beginning *b,

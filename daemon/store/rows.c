@@ -216,11 +216,17 @@ int store_rows_look(struct store_rows *r, const struct store_env *env)
     return rc ? store_fault_report("the state cannot be opened", env->path, rc) : 0;
 }
 
-int store_rows_now(const struct store_rows *r, const struct store_checkpoint *checkpoint)
+int store_rows_offline(const struct store_env *env, const struct store_checkpoint *checkpoint)
 {
-    int rc = write_checkpoint(r, checkpoint);
+    struct store_rows r;
+    int code = store_rows_init(&r, env);
 
-    return rc ? store_fault_report("the state cannot be written", r->env->path, rc) : 0;
+    if (code != 0) {
+        return code;
+    }
+    int rc = write_checkpoint(&r, checkpoint);
+    store_worker_done(&r.worker);
+    return rc ? store_fault_report("the state cannot be written", env->path, rc) : 0;
 }
 
 static int refuse(const struct store_rows *r, const char *why)

@@ -32,7 +32,8 @@ int store_rows_look(struct store_rows *r, const struct store_env *env);
 
 /* Writes in this thread, for commands on a directory that no raftd uses. 0, or a code after one
  * log line. */
-int store_rows_now(const struct store_rows *r, const struct store_checkpoint *checkpoint);
+/* Writes one checkpoint on this thread. */
+int store_rows_offline(const struct store_env *env, const struct store_checkpoint *checkpoint);
 
 /* The mark of the rows in this transaction; index 0: there is none. The caller gets a reference.
  * 0, or a code after one log line. */

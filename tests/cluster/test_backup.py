@@ -15,8 +15,16 @@ import pytest
 
 from harness import RAFTCTL, SLOWDOWN, as_nobody, Node, process_state, wait_until
 
-REVISIONS = 1_000_000_000
-TERMS = 1_000_000
+
+
+def numbers_now():
+    """The revision and the term that restore and recover take from the clock."""
+    ms = time.time_ns() // 1_000_000
+    return {"revision": ms * 1000, "term": ms // 10}
+
+
+def assert_from_the_clock(answer, since):
+    assert all(since[name] <= answer[name] <= now for name, now in numbers_now().items()), answer
 
 
 class Load:
@@ -79,8 +87,10 @@ def test_a_backup_under_load_holds_what_was_acknowledged(trio, from_leader):
     assert answer["revision"] >= len(before) and answer["bytes"] == file.stat().st_size
     assert file.stat().st_mode & 0o7777 == 0o600
     assert sorted(p.name for p in trio.dir.iterdir()) == ["backup", "n1", "n2", "n3"]
+    since = numbers_now()
     node, made = restored(trio, file)
-    assert made["index"] == answer["index"] and made["revision"] == answer["revision"] + REVISIONS
+    assert made["index"] == answer["index"]
+    assert_from_the_clock(made, since)
     assert made["bytes"] == answer["bytes"]
     node.start()
     leads(node)
@@ -108,12 +118,12 @@ def test_a_restored_cluster_goes_on(trio):
     assert check["base_index"] == check["last_index"] == made["index"]
     node.start()
     mine = leads(node)
-    assert mine["fence"] > status["fence"] + TERMS - 1
-    assert mine["revision"] > want["revision"] + REVISIONS - 1
+    assert mine["fence"] > made["term"] > status["fence"]
+    assert mine["revision"] == made["revision"] > want["revision"]
     found = node.ok("list")
     assert found["kvs"] == want["kvs"], "keys, values, and the revisions they were changed at"
     written = node.ok("put", "new", "1")
-    assert written["revision"] == made["revision"] + 1 and written["term"] > status["term"] + TERMS - 1
+    assert written["revision"] == made["revision"] + 1 and written["term"] > made["term"]
     # The restored cluster can grow.
     for number in (5, 6):
         more = trio.add_node(number, start=False)
@@ -128,7 +138,7 @@ def test_a_restored_cluster_goes_on(trio):
     node.restart()
     trio.settled(trio.nodes[3:])
     # The original cluster is not affected.
-    assert trio[1].ok("put", "still", "here")["revision"] < REVISIONS
+    assert trio[1].ok("put", "still", "here")["revision"] == want["revision"] + 1
 
 
 def test_the_node_and_its_address_are_as_in_the_backup(trio):
@@ -425,3 +435,28 @@ def test_four_backups_at_once_and_a_silent_client_loses_its_place(single):
     for client in clients:
         assert b"the client reads the backup too slowly" in read_all(client)
     assert sorted(p.name for p in single.dir.iterdir()) == ["fifth", "n1"]
+
+
+def test_two_restores_of_one_backup_share_no_number(single):
+    node = single[1]
+    node.ok("backup", node.dir / "backup")
+    seen = []
+    for name in "ab":
+        node.stop()
+        node.data.rename(node.dir / name)
+        node.ok("restore", node.dir / "backup", "--data-dir", node.data)
+        leads(node.start())
+        seen += [node.ok("put", "k", "v") for _ in range(2)]
+    assert seen[2]["revision"] > seen[1]["revision"] and seen[2]["term"] > seen[1]["term"]
+
+
+def test_restore_with_given_numbers(single):
+    node = single[1]
+    put = node.ok("put", "k", "v")
+    node.ok("backup", node.dir / "backup")
+    words = ["restore", node.dir / "backup", "--data-dir", node.dir / "new"]
+    for name in ("revision", "term"):
+        assert f"the new {name}, {put[name]}, is not above" in node.ctl(*words, f"--{name}", put[name]).message
+    assert not (node.dir / "new").exists()
+    made = node.ok(*words, "--revision", 500, "--term", 70)
+    assert (made["revision"], made["term"]) == (500, 70)

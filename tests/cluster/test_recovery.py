@@ -8,10 +8,10 @@ import subprocess
 import pytest
 
 from harness import EXIT_CONFIG, EXIT_DATA, RAFTCTL, ROOT, wait_until
-from test_backup import data_of, leads
+from key_watches import KeyWatch
+from test_backup import assert_from_the_clock, data_of, leads, numbers_now
 from test_disk import strace_works
 
-TERMS = 1_000_000
 REBUILD_NODE = "rebuild this node: raftctl remove-server, reset --force, add-server; see raftd-recovery(7)"
 SMALL_LOG = {"storage.log_keep_entries": 5, "storage.log_keep_bytes": "4K"}
 
@@ -159,16 +159,17 @@ def test_one_survivor_of_three(make_cluster, options):
     assert words.returncode == 6 and words.stdout == ""
     assert f"up to entry {before['last_index']} of term {before['last_term']}" in words.stderr
     assert f"the voters, and all members: {survivor.id} ({survivor.address})" in words.stderr
+    since = numbers_now()
     answer = recover(survivor, survivor.id)
-    assert answer.obj == {"term": before["term"] + TERMS, "members": [survivor.id],
-                          "index": before["last_index"] + 1}
+    assert_from_the_clock(answer.obj, since)
+    assert (answer.obj["members"], answer.obj["index"]) == ([survivor.id], before["last_index"] + 1)
     after = check(survivor)
     assert after["last_index"] == before["last_index"] + 1 and after["last_term"] == answer.obj["term"]
     assert [m["id"] for m in after["members"]] == [survivor.id]
     survivor.start()
     status = leads(survivor)
-    assert status["fence"] > states[0]["term"] + TERMS
-    assert data_of(survivor) == done and survivor.ok("put", "after", "1")["revision"] > len(done)
+    assert status["fence"] > answer.obj["term"] > states[0]["term"]
+    assert data_of(survivor) == done and survivor.ok("put", "after", "1")["revision"] == answer.obj["revision"] + 1
     # A removed node that comes back learns that it was removed.
     lost.start()
     gone = wait_until(lambda: (s := lost.status())["state"] == "removed" and s, 15,
@@ -218,6 +219,67 @@ def test_two_survivors_of_five(make_cluster):
         assert two.ok("add-server", node.id, node.address, timeout="30s")["role"] == "voter"
     cluster.agree_on({n.id: "voter" for n in cluster})
     assert data_of(lost[0]) == done
+
+
+def fence_of_a_lock(node):
+    done = node.run("lock", "m", "--", "sh", "-c", "echo $RAFTD_FENCE", timeout="30s", text=True)
+    assert done.returncode == 0, done
+    return int(done.stdout)
+
+
+def test_a_fence_that_only_lost_nodes_know_is_not_used_again(make_cluster):
+    """Both survivors have the same log, and the second one gets the new revision by a snapshot."""
+    cluster = make_cluster(5).formed()
+    leader = cluster.leader()
+    lease = leader.ok("put", "leased", "v", "--ttl", "1h")["lease"]
+    leader.ok("put", "gone", "v")
+    leader.ok("backup", leader.dir / "backup")
+    known = leader.ok("del", "gone")["revision"]
+    cluster.settled()
+    one, two = cluster.others(leader)[:2]
+    one.stop()
+    two.stop()
+    lost_fence = max(fence_of_a_lock(leader) for _ in range(3))
+    for node in cluster.running():
+        node.kill()
+    made = recover(one, one.id, two.id).obj
+    states = cluster.settled([one.start(), two.start()])
+    assert {s["revision"] for s in states} == {made["revision"]}
+    with KeyWatch(two, "--prefix", "", "--after", known) as watch:
+        assert watch.line(30)["error"]["code"] == "compacted"
+    assert two.ok("renew-lease", lease)["ttl_ms"] == 3600000 and data_of(two) == {"leased": "v"}
+    assert fence_of_a_lock(two) == made["revision"] + 1 > lost_fence
+
+
+def test_a_survivor_with_newer_data_stops(trio):
+    """recover was run on the wrong node. The other one must not answer reads from its own data."""
+    older, newer = trio.others(trio.leader())
+    older.stop()
+    write(newer, 20, "a")
+    for node in (newer, *trio.others(older, newer)):
+        node.stop()
+    assert recover(older, older.id, newer.id).code == 0
+    newer.start()
+    older.start()
+    newer.wait_exit(30, expect=EXIT_DATA)
+    assert "the data of one of them is wrong" in newer.log_tail()
+
+
+def test_recover_with_given_numbers(single):
+    node = single[1]
+    write(node, 20, "a")
+    put = node.ok("put", "k", "v")
+    node.kill()  # so the state on disk lacks the last revisions
+    before = check(node)
+    words = ["recover", "--data-dir", node.data, "--members", 1, "--force"]
+    for name in ("revision", "term"):
+        for number, says in ((put[name], "is not above that of the data"), (1 << 53, "is above the limit")):
+            answer = node.ctl(*words, f"--{name}", number)
+            assert answer.code == 1 and f"the new {name}, {number}, {says}" in answer.message, answer
+    assert check(node) == before
+    node.ok(*words, "--revision", put["revision"] + 1, "--term", 70)
+    status = leads(node.start())
+    assert (status["revision"], status["term"]) == (put["revision"] + 1, 71)
 
 
 def test_recover_refuses_invalid_members(trio):
@@ -425,7 +487,7 @@ def test_a_recover_killed_anywhere_happened_or_did_not(trio):
     before = check(node)
     kept = node.dir / "kept"
     shutil.copytree(node.data, kept)
-    words = ["recover", "--data-dir", node.data, "--members", node.id, "--force"]
+    words = ["recover", "--data-dir", node.data, "--members", node.id, "--force", "--revision", 5000, "--term", 70]
     number = 0
     while True:
         number += 1
@@ -433,10 +495,13 @@ def test_a_recover_killed_anywhere_happened_or_did_not(trio):
         killed = killed_at(number, *words)
         found = check(node)
         if found["last_index"] == before["last_index"]:
-            assert killed and found == before
+            promised = {"term": 70, "vote": node.id, "journal_entries": 0, "format": 2}
+            assert killed and found in (before, {**before, **promised})
         else:
-            assert found["last_term"] == found["term"] == before["term"] + TERMS
+            assert found["last_term"] == found["term"] == 70 and found["revision"] == 5000
             assert [m["id"] for m in found["members"]] == [node.id]
+            assert leads(node.start())["revision"] == 5000 and data_of(node) == done
+            node.stop()
         if not killed:
             break
         assert recover(node, node.id).code == 0

@@ -18,7 +18,7 @@ from load import Load
 from slow_links import Writers
 from test_addresses import addresses, move
 from test_backup import data_of
-from test_recovery import check, needs_strace, write
+from test_recovery import check, needs_strace, recover, write
 
 PROTOCOL = 4  # the highest that this raftd speaks
 
@@ -375,6 +375,23 @@ def test_a_snapshot_for_the_other_version(make_cluster, old, away):
     states = cluster.settled(seconds=30)
     assert len({s["digest"]["value"] for s in states}) == 1
     assert "installed a snapshot" in cluster[3].log_text()
+
+
+@each_version
+def test_an_old_survivor_follows_a_recovered_node(make_cluster, old):
+    cluster = make_cluster(3)
+    make_old(cluster, old)
+    done = write(cluster.formed()[1], 20, "a")
+    cluster.settled()
+    for node in (cluster[3], cluster[2], cluster[1]):
+        node.kill()
+    cluster[1].build = BUILD
+    made = recover(cluster[1], 1, 2).obj
+    cluster[1].build = old
+    cluster[1].start()
+    assert cluster[2].start().ok("put", "k", "v", timeout="30s")["revision"] == made["revision"] + 1
+    assert data_of(cluster[2]) == {**done, "k": "v"}
+    cluster.settled()
 
 
 @each_version

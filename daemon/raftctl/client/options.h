@@ -43,6 +43,8 @@ enum option_id {
     OPT_NO_WAIT,
     OPT_FORCE,
     OPT_MEMBERS,
+    OPT_REVISION,
+    OPT_TERM,
     OPT_ID,
     OPT_ADDRESS,
     OPT_HOOK,

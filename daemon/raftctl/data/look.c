@@ -4,23 +4,45 @@
 #include <stdio.h>
 
 #include "base/err.h"
-#include "state/state.h"
+#include "base/mem.h"
 
 static int row_cb(void *arg, const void *key, size_t key_size, const void *value, size_t value_size)
 {
     return state_load_row(arg, key, key_size, value, value_size);
 }
 
-/* Make a state of the rows, and compare its digest with the one that was stored with them. */
-static void look_at_rows(struct store_offline *o, struct look *out)
+int look_load(struct store_offline *o, struct state *state)
 {
     const struct store_mark *mark = &store_offline_found(o)->mark;
-    struct state *state = state_new();
     int code = store_offline_rows(o, row_cb, state);
 
     if (code == 0 && mark->at.index != 0) {
         code = state_load_done(state, mark->at.index, mark->at.term, mark->revision, mark->digest);
     }
+    return code;
+}
+
+struct store_row *look_store_rows(const struct state_rows *rows)
+{
+    struct store_row *out = mem_alloc(rows->count * sizeof *out);
+
+    for (uint32_t i = 0; i < rows->count; i++) {
+        const struct state_row *row = &rows->rows[i];
+        out[i] = (struct store_row){.key = rows->bytes.data + row->key_at,
+                                    .key_size = row->key_size,
+                                    .value = rows->bytes.data + row->value_at,
+                                    .value_size = row->value_size,
+                                    .deleted = row->deleted};
+    }
+    return out;
+}
+
+static void look_at_rows(struct store_offline *o, struct look *out)
+{
+    const struct store_mark *mark = &store_offline_found(o)->mark;
+    struct state *state = state_new();
+    int code = look_load(o, state);
+
     if (code != 0) {
         out->state_is_bad = true;
         (void)snprintf(out->state_why, sizeof out->state_why,

@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "raft/membership.h"
+#include "state/state.h"
 #include "store/offline.h"
 
 enum { LOOK_WHY_SIZE = 512 };
@@ -18,6 +19,11 @@ struct look {
 
 /* Runs in a child (see child.h). 0, or a negative code. A bad state is not an error here. */
 int look_at(struct store_offline *o, struct look *out);
+
+/* Loads the rows into a new state, and compares its digest with the one that was stored. */
+int look_load(struct store_offline *o, struct state *state);
+/* The rows as the store takes them. They point into `rows`; the caller frees the array. */
+struct store_row *look_store_rows(const struct state_rows *rows);
 
 /* This node in the membership. NULL: it is not a member with this store. Borrowed. */
 const struct raft_member *look_member(const struct look *l);

@@ -12,6 +12,8 @@
 #include "raftctl/client/output.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
+#include "raftctl/data/numbers.h"
+#include "raftctl/data/replay.h"
 
 struct survivor {
     raft_id id;
@@ -21,13 +23,13 @@ struct survivor {
 struct asked {
     const char *data_dir;
     bool force;
+    struct numbers numbers;
     uint32_t count;
     struct survivor members[RAFT_VOTERS_MAX];
 };
 
 struct plan { /* the answer of the child */
     struct look look;
-    raft_term term;
     struct raft_membership after;
     struct ctl_error refused; /* code 0: it can be done */
 };
@@ -155,9 +157,6 @@ static void check(const struct asked *a, struct plan *p)
             "check says more): recover from another survivor, or restore a backup");
     } else if (!look_member(l)) {
         refuse_member(a, p);
-    } else if (l->found.term > RAFT_NUMBER_MAX - RECOVER_TERMS) {
-        (void)ctl_fail(&p->refused, -RD_EINVALID,
-                       "its term, %" PRIu64 ", is too high to continue from", l->found.term);
     } else {
         check_listed(a, p);
     }
@@ -202,7 +201,6 @@ static void make_plan(const struct asked *a, struct plan *p)
     const struct raft_membership *before = &p->look.membership;
     raft_index index = p->look.found.last + 1;
 
-    p->term = p->look.found.term + RECOVER_TERMS;
     p->after = *before;
     p->after.index = index;
     for (uint32_t i = 0; i < before->members_count; i++) {
@@ -220,12 +218,42 @@ static void make_plan(const struct asked *a, struct plan *p)
     check_addresses(p);
 }
 
-static int carry_out(struct store_offline *o, const struct plan *p)
+/* No entry can raise the revision, so the other survivors get the state as a snapshot. */
+static int write_snapshot(struct store_offline *o, const struct asked *a, const struct plan *p,
+                          struct replay *r)
 {
-    struct blob *membership = membership_encode(&p->after);
-    int code = store_offline_append(o, p->term, membership);
+    replay_membership(r, &p->after);
+    state_skip_revisions(r->state, a->numbers.revision - state_revision(r->state), &r->rows);
+    struct store_row *rows = look_store_rows(&r->rows);
+    const struct store_checkpoint state = {
+        .format = state_level(r->state),
+        .anew = r->anew,
+        .rows = rows,
+        .rows_count = r->rows.count,
+        .mark = {.at = {.term = a->numbers.term, .membership = membership_encode(&p->after)},
+                 .revision = state_revision(r->state),
+                 .digest = state_digest(r->state)}};
+    int code = store_offline_replace_log(o, &state);
 
-    blob_unref(membership);
+    blob_unref(state.mark.at.membership);
+    mem_free(rows);
+    return code;
+}
+
+/* Without --force it only finds out whether the plan can be carried out. */
+static int carry_out(struct store_offline *o, const struct asked *a, struct plan *p)
+{
+    struct replay r;
+    int code = replay_log(&r, o, &p->look, &p->refused);
+
+    if (code == 0) {
+        const struct numbers stored = {state_revision(r.state), p->look.found.term};
+        code = numbers_check(&a->numbers, &stored, &p->refused);
+    }
+    if (code == 0 && a->force) {
+        code = write_snapshot(o, a, p, &r);
+    }
+    replay_done(&r);
     return code;
 }
 
@@ -249,7 +277,7 @@ static int job(const void *arg, void *answer)
         code = p->refused.code;
     }
     if (code == 0) {
-        code = a->force ? carry_out(o, p) : 0;
+        code = carry_out(o, a, p);
     }
     store_offline_close(o);
     return code;
@@ -286,7 +314,8 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
              f->last, f->last_term);
     ctl_note(ctl,
              "  entry %" PRIu64 " of term %" PRIu64 " makes these the voters, and all members: %s",
-             p->after.index, p->term, buf_str(&stay));
+             p->after.index, a->numbers.term, buf_str(&stay));
+    ctl_note(ctl, "  the revision becomes %" PRIu64, a->numbers.revision);
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
     int code =
         gone.size
@@ -317,18 +346,22 @@ static json_t *ids_json(const struct raft_membership *m)
     return list;
 }
 
-static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *e)
+static int print(const struct ctl *ctl, const struct numbers *numbers, const struct plan *p,
+                 struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        json_t *answer = json_pack("{s:I, s:o, s:I}", "term", (json_int_t)p->term, "members",
-                                   ids_json(&p->after), "index", (json_int_t)p->after.index);
+        json_t *answer =
+            json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)numbers->term, "members",
+                      ids_json(&p->after), "index", (json_int_t)p->after.index, "revision",
+                      (json_int_t)numbers->revision);
         ctl_put_json(answer, &out);
         json_decref(answer);
     } else {
-        buf_printf(&out, "entry %" PRIu64 " of term %" PRIu64 ": the members are ", p->after.index,
-                   p->term);
+        buf_printf(&out,
+                   "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",
+                   p->after.index, numbers->term, numbers->revision);
         look_put_members(&p->after, &out);
         bool removed = p->after.members_count < p->look.membership.members_count;
         buf_put_str(&out, removed ? "\nStart raftd on them, then add the others again, with empty "
@@ -342,7 +375,9 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct asked asked = {.data_dir = inv->text[OPT_DATA_DIR], .force = inv->set[OPT_FORCE]};
+    struct asked asked = {.data_dir = inv->text[OPT_DATA_DIR],
+                          .force = inv->set[OPT_FORCE],
+                          .numbers = numbers_choose(inv)};
     struct plan *plan = mem_zalloc(sizeof *plan);
     struct buf reason = BUF_INIT;
     int code = parse_members(inv->text[OPT_MEMBERS], &asked, e);
@@ -354,7 +389,8 @@ int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
         } else if (code) {
             code = child_fail(e, code, &reason);
         } else {
-            code = asked.force ? print(ctl, plan, e) : refuse_unforced(ctl, &asked, plan, e);
+            code = asked.force ? print(ctl, &asked.numbers, plan, e)
+                               : refuse_unforced(ctl, &asked, plan, e);
         }
     }
     buf_done(&reason);

@@ -5,10 +5,6 @@
 
 #include "raftctl/client/command.h"
 
-/* The new term is this far above the old one, so that it is higher than all terms and fences that
- * only lost nodes knew. */
-enum { RECOVER_TERMS = 1000000 };
-
 run_fn recover_run;
 
 #endif

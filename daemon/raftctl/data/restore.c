@@ -16,6 +16,8 @@
 #include "raftctl/client/output.h"
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/child.h"
+#include "raftctl/data/look.h"
+#include "raftctl/data/numbers.h"
 #include "store/offline.h"
 
 struct plan {
@@ -83,19 +85,6 @@ static void random_uuid(struct uuid *out)
     rd_assert(size == (ssize_t)sizeof out->bytes);
 }
 
-static void fill_rows(struct plan *p)
-{
-    state_data_rows(p->backup.state, &p->rows);
-    p->store_rows = mem_alloc(p->rows.count * sizeof *p->store_rows);
-    for (uint32_t i = 0; i < p->rows.count; i++) {
-        const struct state_row *row = &p->rows.rows[i];
-        p->store_rows[i] = (struct store_row){.key = p->rows.bytes.data + row->key_at,
-                                              .key_size = row->key_size,
-                                              .value = p->rows.bytes.data + row->value_at,
-                                              .value_size = row->value_size};
-    }
-}
-
 static struct blob *membership_of(const void *arg, const struct uuid *store)
 {
     const struct plan *p = arg;
@@ -110,23 +99,21 @@ static struct blob *membership_of(const void *arg, const struct uuid *store)
     return data;
 }
 
-static int fill_beginning(struct plan *p, struct ctl_error *e)
+static int fill_beginning(struct plan *p, struct numbers numbers, struct ctl_error *e)
 {
     const struct stream_head *head = &p->backup.head;
     struct store_beginning *b = &p->beginning;
+    int code = numbers_check(&numbers, &(struct numbers){head->revision, head->term}, e);
 
-    if (head->term > RAFT_NUMBER_MAX - RESTORE_TERMS ||
-        head->revision > RAFT_NUMBER_MAX - RESTORE_REVISIONS) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "%s has term %" PRIu64 " and revision %" PRIu64
-                        ": one of them is too high to continue from",
-                        p->file, head->term, head->revision);
+    if (code != 0) {
+        return code;
     }
-    state_move_on(p->backup.state, RESTORE_REVISIONS);
-    fill_rows(p);
+    state_move_on(p->backup.state, numbers.revision - head->revision);
+    state_data_rows(p->backup.state, &p->rows);
+    p->store_rows = look_store_rows(&p->rows);
     *b = (struct store_beginning){.id = p->self.id,
                                   .mark = {.at = {.index = head->index,
-                                                  .term = head->term + RESTORE_TERMS,
+                                                  .term = numbers.term,
                                                   .chain = head->chain,
                                                   .membership_index = head->index},
                                            .revision = state_revision(p->backup.state),
@@ -201,7 +188,7 @@ static int restore(struct ctl *ctl, struct plan *p, const struct invocation *inv
     int code = choose_self(p, inv, e);
 
     if (code == 0) {
-        code = fill_beginning(p, e);
+        code = fill_beginning(p, numbers_choose(inv), e);
     }
     if (code == 0) {
         code = child_run(p->data_dir, job, p, NULL, 0, &reason);

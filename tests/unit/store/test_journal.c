@@ -66,7 +66,7 @@ static void assert_check_finds(uint32_t format, uint32_t journal_entries)
     assert_int_equal(found.format, format);
     assert_int_equal(found.journal_entries, journal_entries);
     assert_int_equal(found.term, rig.story.term);
-    assert_int_equal(found.first, 1);
+    assert_int_equal(found.first, rig.story.base.index < log->count ? 1 : 0);
     assert_int_equal(found.last, log->count);
     assert_int_equal(found.last_chain, log->entries[log->count - 1].chain);
 }
@@ -301,7 +301,7 @@ static void check_verifies_the_chain_in_the_journal(void **state)
     assert_int_equal(store_offline_open(rig.dir, false, &o), -RD_ECORRUPT);
 }
 
-static void recover_appends_after_the_journal(void **state)
+static void recover_continues_after_the_journal(void **state)
 {
     struct store_offline *o;
 
@@ -312,7 +312,10 @@ static void recover_appends_after_the_journal(void **state)
     added->type = RAFT_ENTRY_MEMBERSHIP;
     added->chain = raft_chain_after(rig.story.log.entries[1].chain, added);
     assert_int_equal(store_offline_open(rig.dir, true, &o), 0);
-    assert_int_equal(store_offline_append(o, added->term, added->data), 0);
+    const struct store_checkpoint snapshot = {
+        .mark.at = {.term = added->term, .membership = added->data}};
+    assert_int_equal(store_offline_replace_log(o, &snapshot), 0);
+    (void)rig_trim(3);
     store_offline_close(o);
     assert_check_finds(STORE_FORMAT_MIN, 0);
     write_and_crash();
@@ -349,7 +352,7 @@ int main(void)
         WITH_RIG(an_lmdb_from_before_a_start_is_refused),
         WITH_RIG(check_reads_the_journal_and_does_not_replay_it),
         WITH_RIG(check_verifies_the_chain_in_the_journal),
-        WITH_RIG(recover_appends_after_the_journal),
+        WITH_RIG(recover_continues_after_the_journal),
         WITH_RIG(reset_removes_the_journal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -221,16 +221,18 @@ static void a_mark_of_another_term_is_found(void **state)
     assert_misfit(*state, "the log holds no such entry");
 }
 
-/* ---- Adding ---- */
+/* ---- Replacing the log ---- */
 
-static void assert_appended(const char *dir, raft_index first, raft_index last)
+static void assert_replaced(const char *dir, raft_index last)
 {
     struct store_offline *o = open_sound(dir, false);
     const struct store_found *f = store_offline_found(o);
 
     assert_int_equal(f->term, 1001);
     assert_int_equal(f->vote, FIXTURE_NODE);
-    assert_int_equal(f->first, first);
+    assert_int_equal(f->first, 0);
+    assert_int_equal(f->mark.at.index, last);
+    assert_int_equal(f->mark.revision, 5000);
     assert_int_equal(f->last, last);
     assert_int_equal(f->last_term, 1001);
     assert_int_equal(f->membership_index, last);
@@ -244,12 +246,14 @@ static void assert_appended(const char *dir, raft_index first, raft_index last)
     store_close(s);
 }
 
-static void append(const char *dir)
+static void replace_log(const char *dir)
 {
     struct store_offline *o = open_sound(dir, true);
     struct blob *membership = blob_copy("new", 3);
+    const struct store_checkpoint state = {
+        .mark = {.at = {.term = 1001, .membership = membership}, .revision = 5000}};
 
-    assert_int_equal(store_offline_append(o, 1001, membership), 0);
+    assert_int_equal(store_offline_replace_log(o, &state), 0);
     blob_unref(membership);
     store_offline_close(o);
 }
@@ -257,8 +261,8 @@ static void append(const char *dir)
 static void a_membership_is_added(void **state)
 {
     fill(*state, (struct store_mark){.at = {.index = 2, .term = 1}}, true);
-    append(*state);
-    assert_appended(*state, 1, 4);
+    replace_log(*state);
+    assert_replaced(*state, 4);
 }
 
 /* The process ended after it wrote the rows of a snapshot, before it cut the log. */
@@ -282,8 +286,8 @@ static void after_a_snapshot_the_log_begins_there(void **state)
     assert_int_equal(f->membership_index, 8);
     assert_memory_equal(f->membership->data, "who2", 4);
     store_offline_close(o);
-    append(*state);
-    assert_appended(*state, 10, 10);
+    replace_log(*state);
+    assert_replaced(*state, 10);
 }
 
 #define OFFLINE_TEST(f) cmocka_unit_test_setup_teardown(f, fixture_setup, fixture_teardown)

@@ -228,11 +228,9 @@ static void checkpoint_in_format_2(void *dir)
     const struct store_checkpoint f = {
         .format = 2, .rows = &one, .rows_count = 1, .mark.at.index = 7};
     struct store_env env;
-    struct store_rows rows;
 
     assert_int_equal(store_env_open(dir, STORE_ENV_STATE, FIXTURE_MAP_SIZE, &env), 0);
-    assert_int_equal(store_rows_init(&rows, &env), 0);
-    _exit(err_exit_daemon(store_rows_now(&rows, &f)));
+    _exit(err_exit_daemon(store_rows_offline(&env, &f)));
 }
 
 static void assert_format_is_not_raised(char *dir, fixture_edit_cb *damage)

@@ -1,0 +1,19 @@
+/* numbers.h - the revision and the term with which `restore` and `recover` continue.
+ *
+ * Clients may have seen numbers that only the lost data has. A cluster counts more slowly than the
+ * wall clock, so all of them are lower than numbers that are taken from the clock. Threads: any. */
+#ifndef RAFTD_RAFTCTL_DATA_NUMBERS_H
+#define RAFTD_RAFTCTL_DATA_NUMBERS_H
+
+#include "raftctl/client/command.h"
+
+struct numbers {
+    uint64_t revision; /* the microseconds since 1970, or --revision */
+    uint64_t term;     /* the hundredths of a second since 1970, or --term */
+};
+
+struct numbers numbers_choose(const struct invocation *inv);
+/* Refuses numbers that are not above those of the data, or are too high. */
+int numbers_check(const struct numbers *chosen, const struct numbers *stored, struct ctl_error *e);
+
+#endif
