@@ -23,8 +23,7 @@ static void refuse(struct exchange *x, const struct sink *sink, enum etcd_failur
         [ETCD_NO_USER] = "this port needs a user: send NAME:SECRET as Authorization: Basic",
         [ETCD_WRONG_SECRET] = "the name of the user or the secret is wrong",
         [ETCD_NO_PATH] =
-            "there is no such path; this port has /v1/keys, /v1/changes, /v1/leases and "
-            "/v1/locks/NAME",
+            "there is no such path; try /v1/keys, /v1/changes, /v1/leases or /v1/locks/NAME",
         [ETCD_BAD_TOKEN] = "the token is not valid: get a new one, or use Authorization: Basic"};
     struct call_error error = etcd_error(failure);
 
