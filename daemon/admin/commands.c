@@ -26,7 +26,7 @@ static const struct admin_command *find(const struct admin_ops *ops, const char 
 
     do {
         row = next_row(ops, &table, row);
-    } while (row && strcmp(row->name, name) != 0);
+    } while (row && (row->name[0] != name[0] || strcmp(row->name, name) != 0));
     return row;
 }
 

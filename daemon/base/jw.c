@@ -12,30 +12,31 @@ struct jw jw_begin(struct buf *out)
     return (struct jw){.out = out, .comma = false};
 }
 
+static void put_escape(struct buf *out, uint8_t c)
+{
+    static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
+    const char *hit = c ? strchr(special, c) : NULL;
+
+    if (hit) {
+        buf_put(out, (char[]){'\\', letters[hit - special]}, 2);
+    } else {
+        buf_printf(out, "\\u%04x", c < 0x80 ? c : 0xfffdU); /* the replacement character */
+    }
+}
+
 static void put_escaped(struct buf *out, const uint8_t *p, size_t size)
 {
-    /* pairs: a character and the letter of its escape */
-    static const char shorts[] = "\"\"\\\\\bb\ff\nn\rr\tt";
-    bool utf8 = utf8_is_valid(p, size);
+    uint8_t highest = utf8_is_valid(p, size) ? 0xff : 0x7f;
 
     buf_put_u8(out, '"');
-    for (size_t i = 0; i < size; i++) {
-        const char *hit = NULL;
-        for (size_t s = 0; s + 1 < sizeof shorts; s += 2) {
-            if ((uint8_t)shorts[s] == p[i]) {
-                hit = &shorts[s + 1];
-                break;
-            }
+    for (size_t i = 0, plain; i < size; i++) {
+        for (plain = i; i < size && p[i] >= 0x20 && p[i] <= highest && p[i] != 0x7f &&
+                        p[i] != '"' && p[i] != '\\';) {
+            i++;
         }
-        if (hit) {
-            buf_put_u8(out, '\\');
-            buf_put_u8(out, (uint8_t)*hit);
-        } else if (p[i] < 0x20 || p[i] == 0x7f) {
-            buf_printf(out, "\\u%04x", p[i]);
-        } else if (p[i] >= 0x80 && !utf8) {
-            buf_put_str(out, "\\ufffd"); /* the replacement character */
-        } else {
-            buf_put_u8(out, p[i]);
+        buf_put(out, p + plain, i - plain);
+        if (i < size) {
+            put_escape(out, p[i]);
         }
     }
     buf_put_u8(out, '"');
@@ -48,7 +49,10 @@ static void put_key(struct jw *j, const char *key, const char *suffix)
     }
     j->comma = true;
     if (key) {
-        buf_printf(j->out, "\"%s%s\":", key, suffix);
+        buf_put_u8(j->out, '"');
+        buf_put_str(j->out, key);
+        buf_put_str(j->out, suffix);
+        buf_put(j->out, "\":", 2);
     }
 }
 
@@ -87,8 +91,15 @@ void jw_array_end(struct jw *j)
 
 void jw_u64(struct jw *j, const char *key, uint64_t v)
 {
+    char digits[20];
+    size_t first = sizeof digits;
+
+    do { /* printf() would take a tenth of the time of a read */
+        digits[--first] = (char)('0' + v % 10);
+        v /= 10;
+    } while (v);
     put_key(j, key, "");
-    buf_printf(j->out, "%" PRIu64, v);
+    buf_put(j->out, digits + first, sizeof digits - first);
 }
 
 void jw_i64(struct jw *j, const char *key, int64_t v)

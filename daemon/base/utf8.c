@@ -39,7 +39,7 @@ bool utf8_is_valid(const void *data, size_t size)
     const uint8_t *p = data;
 
     while (size) {
-        size_t n = utf8_sequence(p, size);
+        size_t n = *p < 0x80 ? 1 : utf8_sequence(p, size);
         if (n == 0) {
             return false;
         }

@@ -22,11 +22,22 @@ void native_report_lease_id(struct jw *j, const char *field, uint64_t lease)
 
 /* ---- Writes ---- */
 
-/* The most frequent reply. Three numbers need no escaping, so one format is enough. */
+static struct jw begin_put(struct buf *out, const struct state_result *r)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_u64(&j, "revision", r->revision);
+    jw_u64(&j, "index", r->index);
+    jw_u64(&j, "term", r->term);
+    return j;
+}
+
 void native_report_put(struct buf *out, const struct state_result *r)
 {
-    buf_printf(out, "{\"revision\":%" PRIu64 ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 "}",
-               r->revision, r->index, r->term);
+    struct jw j = begin_put(out, r);
+
+    jw_object_end(&j);
 }
 
 void native_report_del(struct buf *out, const struct state_result *r)
@@ -39,12 +50,8 @@ void native_report_put_leased(struct buf *out, const struct state *state, uint64
                               const struct state_result *r)
 {
     const struct state_lease *found = state_lease(state, lease); /* it may have ended since */
-    struct jw j = jw_begin(out);
+    struct jw j = begin_put(out, r);
 
-    jw_object(&j, NULL);
-    jw_u64(&j, "revision", r->revision);
-    jw_u64(&j, "index", r->index);
-    jw_u64(&j, "term", r->term);
     native_report_lease_id(&j, "lease", lease);
     jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);
     jw_object_end(&j);
