@@ -193,7 +193,8 @@ static void serve_version(struct gateway *g, struct exchange *x)
 static void serve_health(struct gateway *g, struct exchange *x)
 {
     const struct calls *calls = g->entrance->calls;
-    bool is_healthy = !calls->leaderless_since && state_level(node_state(calls->config.node)) >= 2;
+    bool is_healthy = !calls->leaderless_since && !node_is_removed(calls->config.node) &&
+                      state_level(node_state(calls->config.node)) >= 2;
 
     buf_printf(&x->body, "{\"health\":\"%s\"}", is_healthy ? "true" : "false");
     x->status = is_healthy ? 200 : 503;

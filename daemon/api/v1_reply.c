@@ -130,8 +130,11 @@ static void end(void *exchange, const void *answer, const struct call_error *err
     struct exchange *x = exchange;
 
     if (error) {
-        exchange_count(x, error);
-        put_error(x, error);
+        struct call_error told = *error;
+
+        told.code = x->call && call_lacks_level(x->call) ? -RD_ENOT_READY : told.code;
+        exchange_count(x, &told);
+        put_error(x, &told);
     } else if (text) {
         buf_put(&x->body, text->data, text->size);
         buf_put_str(&x->body, x->is_raw ? "" : "\n");
@@ -139,12 +142,12 @@ static void end(void *exchange, const void *answer, const struct call_error *err
     exchange_reply(x);
 }
 
-/* A client that waits for a lock gets no status, because it may still be in the line. */
+/* A client that waits for a lock gets no status if it may still be in the line. */
 static void cut(void *exchange, const struct call_error *why)
 {
     struct exchange *x = exchange;
 
-    if (why && x->is_streaming && exchange_has_room(x)) {
+    if (why && (x->is_streaming || why->code == -RD_EREMOVED) && exchange_has_room(x)) {
         put_error(x, why);
         exchange_reply(x);
     } else {

@@ -114,6 +114,7 @@ struct call *call_new(struct entrance *entrance, const struct method *method,
                           .began = calls->now,
                           .sink = sink,
                           .client = client,
+                          .needs_level_2 = method->flags & METHOD_LEVEL_2,
                           .expects_more = method->flags & METHOD_MANY,
                           .kind = method->kind,
                           .sleeps_until = UINT64_MAX};
@@ -235,7 +236,7 @@ const struct state *call_state(const struct call *call)
 
 bool call_lacks_level(const struct call *call)
 {
-    return call->method->flags & METHOD_LEVEL_2 && state_level(call_state(call)) < 2;
+    return call->needs_level_2 && state_level(call_state(call)) < 2;
 }
 
 struct buf *call_text(struct call *call)

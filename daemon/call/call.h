@@ -111,12 +111,13 @@ struct call {
     uint64_t token;
     mono_ms began;
 
-    /* A transport may set the last three before calls_start(). */
+    /* A transport may set the last four before calls_start(). */
     const struct sink *sink;
     void *client;            /* NULL: it has left */
     const struct user *user; /* NULL: it may use all keys */
     uint32_t timeout_ms;  /* of the whole call; 0: CALL_PATIENCE_MS for each answer of the node */
     bool outlasts_leader; /* CALL_ISOLATED_T does not apply */
+    bool needs_level_2;   /* as METHOD_LEVEL_2 */
 
     STAILQ_HEAD(, call_input) inputs;
     uint32_t inputs_count; /* a transport stops reading while there are many */
@@ -138,6 +139,7 @@ struct call {
 
     call_step *next;      /* NULL: a step is running */
     mono_ms sleeps_until; /* UINT64_MAX: it does not sleep */
+    uint64_t steps;       /* that it has taken */
     bool is_held, is_abandoned, is_doomed;
 
     enum call_ask ask; /* what the node is asked, until it answers */
@@ -217,7 +219,7 @@ void *call_own(struct call *call, size_t size, call_step *done);
 void *call_request(const struct call *call); /* the oldest one; NULL: none */
 void call_drop_request(struct call *call);
 const struct state *call_state(const struct call *call);
-bool call_lacks_level(const struct call *call); /* METHOD_LEVEL_2, and this node is at level 1 */
+bool call_lacks_level(const struct call *call); /* it needs level 2, and this node is at level 1 */
 struct buf *call_text(struct call *call);       /* empty, and shared by all steps */
 mono_ms call_patience(const struct call *call);
 mono_ms call_deadline(const struct call *call); /* for an answer of the node */

@@ -117,6 +117,20 @@ void calls_abandon(struct call *call)
 
 /* ---- New calls ---- */
 
+/* A client must not trust the silence of a node that may be cut off from the others. But the first
+ * question of a call has a deadline of its own, and the node's refusal says more. */
+static mono_ms isolated_at(const struct call *call)
+{
+    mono_ms since = call->calls->leaderless_since;
+    bool is_beginning = call->steps == 1 && (call->ask || call->queue);
+
+    if (!since || !call->is_held || !call->client || call->outlasts_leader || is_beginning) {
+        return UINT64_MAX;
+    }
+    return (since > call->began ? since : call->began) +
+           (mono_ms)CALL_ISOLATED_T * call->calls->config.election_timeout_ms;
+}
+
 static void take_step(struct call *call, call_step *step)
 {
     struct calls *calls = call->calls;
@@ -124,13 +138,18 @@ static void take_step(struct call *call, call_step *step)
     call->next = NULL;
     call->needs_answer = false;
     calls->review_at = call->is_abandoned && call->client ? 0 : calls->review_at;
+    call->steps++;
     calls->running = call;
     step(call);
     pool_done(&calls->scratch);
     if (calls->text.capacity > TEXT_KEEP) {
         buf_done(&calls->text);
     }
-    rd_assert(!calls->running || calls->running->next); /* the rule of call.h */
+    if (calls->running) {
+        rd_assert(call->next); /* the rule of call.h */
+        calls->review_at = mono_earlier(
+            calls->review_at, call->entrance->is_draining ? calls->now : isolated_at(call));
+    }
 }
 
 static void refuse_held(struct call *call)
@@ -153,6 +172,10 @@ static void begin(struct call *call)
     struct entrance *e = call->entrance;
 
     if (call->method->flags & METHOD_HELD) {
+        if (node_is_removed(call->calls->config.node)) {
+            call_fail(call, -RD_EREMOVED, node_removed_text);
+            return;
+        }
         if (e->held >= e->held_max) { /* not at once, because Patroni asks again without a pause */
             call_sleep(call, call->calls->now + CALL_RETRY_MS, refuse_held);
             return;
@@ -169,11 +192,6 @@ static void begin(struct call *call)
 
 void calls_start(struct call *call)
 {
-    bool may_last = call->method->flags & (METHOD_HELD | METHOD_MANY);
-
-    if (call->entrance->is_draining || (may_last && call->calls->leaderless_since)) {
-        call->calls->review_at = 0;
-    }
     take_step(call, begin);
 }
 
@@ -230,19 +248,6 @@ bool calls_own(uint64_t token)
     return token & CALL_TOKEN;
 }
 
-/* A client must not trust the silence of a node that may be cut off from the others. */
-static mono_ms isolated_at(const struct call *call)
-{
-    mono_ms since = call->calls->leaderless_since;
-    bool ends_by_its_timeout = call->timeout_ms && (call->ask || call->code);
-
-    if (!since || !call->is_held || !call->client || call->outlasts_leader || ends_by_its_timeout) {
-        return UINT64_MAX;
-    }
-    return (since > call->began ? since : call->began) +
-           (mono_ms)CALL_ISOLATED_T * call->calls->config.election_timeout_ms;
-}
-
 /* The next step may run in a later turn. A read is still linearizable then. */
 void calls_answer(struct calls *calls, struct node_answer *answer)
 {
@@ -263,7 +268,6 @@ void calls_answer(struct calls *calls, struct node_answer *answer)
         refusal_explain(answer, call->why, sizeof call->why);
     }
     call->ask = ASK_NOTHING;
-    calls->review_at = mono_earlier(calls->review_at, isolated_at(call));
     call_resume(call);
 }
 

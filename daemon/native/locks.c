@@ -91,15 +91,10 @@ static void unlocked(struct call *call)
     }
 }
 
-static void unlock_now(struct call *call)
-{
-    call_write(call, contest_resign(&call->contestant->contest), unlocked);
-}
-
 void native_unlock(struct call *call)
 {
     if (begin(call)) {
-        native_write_unless(call, native_lacks_leases, unlock_now);
+        call_write(call, contest_resign(&call->contestant->contest), unlocked);
     }
 }
 

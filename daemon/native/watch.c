@@ -18,7 +18,7 @@ static void refuse_compacted(struct call *call)
 
     (void)snprintf(call->why, sizeof call->why,
                    "the watch needs revision %" PRIu64 ", but the history of this node begins at "
-                   "%" PRIu64 ": list the keys again, and watch after the revision of that list",
+                   "%" PRIu64 ": list the keys again, and watch --after the revision of that list",
                    watch_revision(call->watches->open) + 1, oldest);
     native_report_compacted(json, oldest);
     call->entrance->watches_cancelled++;

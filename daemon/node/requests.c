@@ -5,7 +5,7 @@
 
 const char requests_not_written[] = "the write was not applied";
 const char requests_not_read[] =
-    "nothing was read; get and list with --stale read this node's own state";
+    "nothing was read or changed; get and list with --stale read this node's own state";
 
 bool requests_are_taken(struct node *n, uint64_t token)
 {

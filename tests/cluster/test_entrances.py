@@ -5,9 +5,9 @@ import urllib.parse
 
 import pytest
 from admin_socket import ERRORS, AdminSocket
-from gateway import Client, Stream
+from gateway import Client, Stream, named
 from harness import CALM, wait_until
-from test_api_v1 import NDJSON, send
+from test_api_v1 import NDJSON, error, send
 from test_http_limits import metrics
 
 LEASE = object()  # stands for the id of the lease that was made last
@@ -159,6 +159,9 @@ def test_without_a_quorum_only_the_published_codes_differ(make_cluster):
     node = cluster[1]
     for other in cluster.others(node):
         other.kill()
+    wait_until(lambda: Client(node.api).call("/health", method="GET").status == 503, 30, "the node has no leader")
+    early = [send(Client(node.api), request) for request in ("POST locks/m", "GET changes?key=k", "GET locks/m?watch")]
+    assert [client.receive().status for client in early] == [503] * 3, "a status, not a closed connection"
     wait_until(lambda: "1 of 3" in node.ctl("get", "k", timeout="100ms").message, 30, "the node is alone")
     on_socket = play(node, ThroughSocket, NEED_A_LEADER)
     for (socket, socket_added), (port, port_added) in zip(on_socket, play(node, ThroughPort, NEED_A_LEADER)):
@@ -173,6 +176,9 @@ def test_a_removed_node_says_so_at_once(make_cluster):
     leader = cluster.leader()
     node = cluster.others(leader)[0]
     streams = [Stream(send(Client(node.api, NDJSON), f"GET {path}")) for path in ("changes?key=k", "locks/k?watch")]
+    send(Client(node.api), "POST locks/m?ttl=1h").receive()
+    waiter = send(Client(node.api), "POST locks/m?ttl=1h&wait=1h")
+    wait_until(lambda: len(node.ok("list", "m/")["kvs"]) == 2, 30, "the client is in the line")
     with AdminSocket(node.sock) as keys, AdminSocket(node.sock) as holder:
         keys.send(("watch-key", {"key": "k"}))
         holder.send(("watch-holder", {"key": "k"}))
@@ -183,9 +189,21 @@ def test_a_removed_node_says_so_at_once(make_cluster):
             number, message, _ = next(reply for reply in iter(socket.reply, None) if reply[0])
             assert [*iter(stream.next, None)][-1] == {"error": {"code": "removed", "message": message}}
             assert ERRORS[number] == "removed"
+    assert error(waiter.receive()) == (503, "removed")
+    assert Client(node.api).call("watch", {"create_request": named("k")}).status == 503
+    assert Client(node.api).call("/health", method="GET").status == 503
     seen = play(node, ThroughSocket, NEED_A_LEADER)
     assert seen == play(node, ThroughPort, NEED_A_LEADER)
     assert {outcome(each)[0] for each in seen} == {"removed"}
+
+
+def test_a_node_in_no_cluster_does_not_deny_keys_on_the_port(make_cluster):
+    """The client has to try its next endpoint."""
+    node = make_cluster(1, founding=False, api=True).start()[1]
+    for path in ("keys/k?stale", "keys?stale", "keys/k"):
+        answer = send(Client(node.api), f"GET {path}").receive()
+        assert error(answer) == (503, "not_ready")
+        assert answer.obj["error"]["message"] == node.ctl("get", "k").message
 
 
 # ---- Order ----
