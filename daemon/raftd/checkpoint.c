@@ -109,8 +109,7 @@ static void note_format(struct server *s)
 {
     if (s->checkpoint_format > s->info.format) {
         s->info.format = s->checkpoint_format;
-        log_notice("raftd",
-                   "the cluster is at level 2: a raftd without leases cannot use this data",
+        log_notice("raftd", "the data has the format for leases, which raftd 0.1.0 cannot read",
                    LOG_U64("format", s->info.format));
     }
 }
