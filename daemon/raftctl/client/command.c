@@ -22,7 +22,7 @@ bool command_requires(const struct command *command, enum option_id option)
             return true;
         }
     }
-    return command->required == option;
+    return option >= OPT_GLOBALS && command->required == option;
 }
 
 /* ---- Near misses ---- */

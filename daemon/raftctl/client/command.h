@@ -54,11 +54,11 @@ enum command_group { /* where help shows it */
 struct command {
     const char *name;
     enum command_group group;
-    const char *args; /* as shown in help, "" if there are none */
+    char args[32]; /* as shown in help; empty if there are none */
     uint32_t args_min, args_max;
     bool takes_rest; /* the last argument and all that follow are another program's command line */
     const enum option_id *options; /* ends with OPT_END */
-    enum option_id required;       /* an option that must be given, or OPT_END */
+    enum option_id required;       /* an option of its own that must be given; 0: none */
     const enum option_id *also;    /* more of them, ends with OPT_END; NULL: none */
     enum command_needs needs;
     /* For a command that changes something: what to do if no answer came, so that the outcome is
