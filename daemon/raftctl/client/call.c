@@ -273,7 +273,7 @@ static int print_text(const struct ctl *ctl, const struct invocation *inv, const
     if (!json) {
         return command_unreadable(ctl, e);
     }
-    inv->command->render(ctl, inv, json, &text);
+    inv->command->render(&(struct result){ctl, inv, json}, &text);
     json_decref(json);
     int code = ctl_write(&text, e);
     buf_done(&text);

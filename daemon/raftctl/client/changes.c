@@ -152,68 +152,55 @@ static void put_index(const json_t *answer, struct buf *out)
     }
 }
 
-void render_bootstrap(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                      struct buf *out)
+void render_bootstrap(const struct result *r, struct buf *out)
 {
-    const char *id = answer_text(answer, "cluster_id");
+    const char *id = answer_text(r->answer, "cluster_id");
 
-    (void)ctl;
-    (void)inv;
     buf_put_str(out, "cluster ");
     terminal_safe(out, id ? id : "-");
     buf_put_str(out, " begins with this node as its only voter\n");
 }
 
-void render_member(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                   struct buf *out)
+void render_member(const struct result *r, struct buf *out)
 {
-    const char *role = answer_text(answer, "role");
+    const char *role = answer_text(r->answer, "role");
 
-    (void)ctl;
-    put_node(answer, "id", out);
+    put_node(r->answer, "id", out);
     buf_put_str(out, " is a ");
     terminal_safe(out, role ? role : "member");
-    put_index(answer, out);
-    if (inv->set[OPT_NO_WAIT] && !inv->set[OPT_LEARNER] && role && strcmp(role, "learner") == 0) {
+    put_index(r->answer, out);
+    if (r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] && role &&
+        strcmp(role, "learner") == 0) {
         buf_put_str(out, ", a voter once it has caught up");
     }
     buf_put_u8(out, '\n');
 }
 
-void render_address(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                    struct buf *out)
+void render_address(const struct result *r, struct buf *out)
 {
-    const char *address = answer_text(answer, "address");
+    const char *address = answer_text(r->answer, "address");
 
-    (void)ctl;
-    (void)inv;
-    put_node(answer, "id", out);
+    put_node(r->answer, "id", out);
     buf_put_str(out, " has the address ");
     terminal_safe(out, address ? address : "-");
-    put_index(answer, out);
+    put_index(r->answer, out);
     buf_put_u8(out, '\n');
 }
 
-void render_removed(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                    struct buf *out)
+void render_removed(const struct result *r, struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
-    put_node(answer, "id", out);
+    put_node(r->answer, "id", out);
     buf_put_str(out, " removed");
-    put_index(answer, out);
+    put_index(r->answer, out);
     buf_put_u8(out, '\n');
 }
 
-void render_replaced(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                     struct buf *out)
+void render_replaced(const struct result *r, struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
-    put_node(answer, "added", out);
+    put_node(r->answer, "added", out);
     buf_put_str(out, " replaces ");
-    put_node(answer, "removed", out);
-    put_index(answer, out);
+    put_node(r->answer, "removed", out);
+    put_index(r->answer, out);
     buf_put_u8(out, '\n');
 }
 
@@ -239,17 +226,14 @@ static void put_handed_over(const json_t *answer, struct buf *out)
     buf_put_u8(out, '\n');
 }
 
-void render_hand_over(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                      struct buf *out)
+void render_hand_over(const struct result *r, struct buf *out)
 {
-    uint64_t to = answer_number(answer, "to", NONE);
+    uint64_t to = answer_number(r->answer, "to", NONE);
 
-    (void)ctl;
-    (void)inv;
-    if (to != NONE && to == answer_number(answer, "from", NONE)) {
+    if (to != NONE && to == answer_number(r->answer, "from", NONE)) {
         buf_printf(out, "node %" PRIu64 " leads already\n", to);
     } else {
-        put_handed_over(answer, out);
+        put_handed_over(r->answer, out);
     }
 }
 

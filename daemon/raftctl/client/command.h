@@ -22,10 +22,16 @@
 typedef int fill_fn(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
                     struct ctl_error *e);
 
+/* The answer to a command, with the command line that asked for it. */
+struct result {
+    const struct ctl *ctl;
+    const struct invocation *inv;
+    const json_t *answer;
+};
+
 /* Append the answer as text for people. It cannot fail: fields that an older or newer raftd does
  * not send are left out. */
-typedef void render_fn(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                       struct buf *out);
+typedef void render_fn(const struct result *r, struct buf *out);
 
 /* Send many requests, and append one answer. 0, or a negative code and the error. */
 typedef int call_fn(struct ctl *ctl, const struct invocation *inv, struct buf *answer,

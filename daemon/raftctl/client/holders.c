@@ -30,21 +30,18 @@ int fill_holder(const struct ctl *ctl, const struct invocation *inv, struct admi
 }
 
 /* The value is the first column, so `cut -f1` gives an empty line while there is no holder. */
-void render_holder(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                   struct buf *out)
+void render_holder(const struct result *r, struct buf *out)
 {
-    const char *lease = answer_text(answer, "lease");
+    const char *lease = answer_text(r->answer, "lease");
     struct buf value = BUF_INIT;
 
-    (void)ctl;
-    (void)inv;
     if (!lease) {
         buf_put_str(out, "\tno holder\n");
         return;
     }
-    (void)answer_bytes(answer, "value", &value);
+    (void)answer_bytes(r->answer, "value", &value);
     terminal_escaped(out, value.data, value.size);
-    buf_printf(out, "\tfence %" PRIu64 ", lease %s\n", answer_number(answer, "fence", 0), lease);
+    buf_printf(out, "\tfence %" PRIu64 ", lease %s\n", answer_number(r->answer, "fence", 0), lease);
     buf_done(&value);
 }
 
@@ -60,7 +57,7 @@ static int print_if_new(struct resumed *stream, const json_t *holder, struct ctl
         ctl_put_json(holder, &line);
         buf_put_u8(&line, '\n');
     } else {
-        render_holder(stream->ctl, NULL, holder, &line);
+        render_holder(&(struct result){.answer = holder}, &line);
     }
     int code = strcmp(buf_str(&line), buf_str(last)) != 0 ? ctl_write(&line, e) : 0;
     buf_done(last);

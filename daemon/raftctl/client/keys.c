@@ -172,40 +172,32 @@ int fill_list(const struct ctl *ctl, const struct invocation *inv, struct admin_
 
 /* ---- Answers ---- */
 
-void render_put(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                struct buf *out)
+void render_put(const struct result *r, struct buf *out)
 {
-    const char *lease = answer_text(answer, "lease");
+    const char *lease = answer_text(r->answer, "lease");
 
-    lease_note_ttl(ctl, inv, answer);
-    buf_printf(out, "revision %" PRIu64 "%s%s\n", answer_number(answer, "revision", 0),
+    lease_note_ttl(r->ctl, r->inv, r->answer);
+    buf_printf(out, "revision %" PRIu64 "%s%s\n", answer_number(r->answer, "revision", 0),
                lease ? ", lease " : "", lease ? lease : "");
 }
 
-void render_get(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                struct buf *out)
+void render_get(const struct result *r, struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
-    (void)answer_bytes(answer, "value", out);
+    (void)answer_bytes(r->answer, "value", out);
     if (isatty(STDOUT_FILENO)) {
         buf_put_u8(out, '\n');
     }
 }
 
-void render_del(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                struct buf *out)
+void render_del(const struct result *r, struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
     buf_printf(out, "deleted %" PRIu64 ", revision %" PRIu64 "\n",
-               answer_number(answer, "deleted", 0), answer_number(answer, "revision", 0));
+               answer_number(r->answer, "deleted", 0), answer_number(r->answer, "revision", 0));
 }
 
-void render_list(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                 struct buf *out)
+void render_list(const struct result *r, struct buf *out)
 {
-    const json_t *kvs = json_object_get(answer, "kvs");
+    const json_t *kvs = json_object_get(r->answer, "kvs");
     size_t count = json_array_size(kvs);
 
     for (size_t i = 0; i < count; i++) {
@@ -215,7 +207,7 @@ void render_list(const struct ctl *ctl, const struct invocation *inv, const json
         terminal_escaped(out, bytes.data, bytes.size);
         buf_put_u8(out, '\t');
         bytes.size = 0;
-        if (inv->set[OPT_KEYS_ONLY]) {
+        if (r->inv->set[OPT_KEYS_ONLY]) {
             buf_printf(out, "%" PRIu64, answer_number(kv, "size", 0));
         } else {
             (void)answer_bytes(kv, "value", &bytes);
@@ -225,16 +217,17 @@ void render_list(const struct ctl *ctl, const struct invocation *inv, const json
         buf_done(&bytes);
     }
     if (count == 0) {
-        bool prefix = inv->args_count && inv->args[0][0];
-        ctl_note(ctl, "no keys%s%s", prefix ? " begin with " : "", prefix ? inv->args[0] : "");
+        bool prefix = r->inv->args_count && r->inv->args[0][0];
+        ctl_note(r->ctl, "no keys%s%s", prefix ? " begin with " : "",
+                 prefix ? r->inv->args[0] : "");
     }
-    if (json_is_true(json_object_get(answer, "more"))) {
+    if (json_is_true(json_object_get(r->answer, "more"))) {
         struct buf next = BUF_INIT;
-        (void)answer_bytes(answer, "next", &next);
+        (void)answer_bytes(r->answer, "next", &next);
         if (next.size) {
-            ctl_note(ctl, "more keys follow: go on with --from '%s'", buf_str(&next));
+            ctl_note(r->ctl, "more keys follow: go on with --from '%s'", buf_str(&next));
         } else { /* an older raftd */
-            ctl_note(ctl, "more keys follow: raise --limit, or give a longer prefix");
+            ctl_note(r->ctl, "more keys follow: raise --limit, or give a longer prefix");
         }
         buf_done(&next);
     }

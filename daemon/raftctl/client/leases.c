@@ -92,19 +92,16 @@ void lease_note_ttl(const struct ctl *ctl, const struct invocation *inv, const j
     }
 }
 
-void render_add_lease(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                      struct buf *out)
+void render_add_lease(const struct result *r, struct buf *out)
 {
-    lease_note_ttl(ctl, inv, answer);
-    buf_printf(out, "%s\n", id_of(answer));
+    lease_note_ttl(r->ctl, r->inv, r->answer);
+    buf_printf(out, "%s\n", id_of(r->answer));
 }
 
-void render_renew_lease(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                        struct buf *out)
+void render_renew_lease(const struct result *r, struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
-    buf_printf(out, "lease %s renewed for %s\n", id_of(answer), duration_of(answer, "ttl_ms").text);
+    buf_printf(out, "lease %s renewed for %s\n", id_of(r->answer),
+               duration_of(r->answer, "ttl_ms").text);
 }
 
 static void put_keys(const json_t *lease, size_t count_max, struct buf *out)
@@ -128,14 +125,13 @@ static void put_keys(const json_t *lease, size_t count_max, struct buf *out)
     }
 }
 
-void render_leases(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                   struct buf *out)
+void render_leases(const struct result *r, struct buf *out)
 {
     enum { KEYS_SHOWN = 3 };
-    const json_t *leases = json_object_get(answer, "leases");
+    const json_t *leases = json_object_get(r->answer, "leases");
 
     if (json_array_size(leases) == 0) {
-        ctl_note(ctl, "no leases");
+        ctl_note(r->ctl, "no leases");
         return;
     }
     buf_printf(out, "%-16s  %7s  %9s  KEYS\n", "LEASE", "TTL", "REMAINING");
@@ -145,7 +141,7 @@ void render_leases(const struct ctl *ctl, const struct invocation *inv, const js
         buf_printf(out, "%-16s  %7s  %9s  ", id_of(lease), duration_of(lease, "ttl_ms").text,
                    duration_of(lease, "remaining_ms").text);
         size_t before = out->size;
-        put_keys(lease, inv->args_count ? SIZE_MAX : KEYS_SHOWN, out);
+        put_keys(lease, r->inv->args_count ? SIZE_MAX : KEYS_SHOWN, out);
         buf_put_str(out, out->size == before ? "-\n" : "\n");
     }
 }

@@ -21,15 +21,13 @@ int fill_log_level(const struct ctl *ctl, const struct invocation *inv, struct a
     return 0;
 }
 
-void render_log_level(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                      struct buf *out)
+void render_log_level(const struct result *r, struct buf *out)
 {
     enum log_level level = LOG_INFO;
 
-    (void)answer;
     (void)out;
-    (void)log_level_by_name(inv->args[0], &level);
-    ctl_note(ctl, "this node logs at %s until it restarts", log_level_name(level));
+    (void)log_level_by_name(r->inv->args[0], &level);
+    ctl_note(r->ctl, "this node logs at %s until it restarts", log_level_name(level));
 }
 
 /* One line of names; nothing if there are none. */
@@ -45,17 +43,15 @@ static void put_keys(struct buf *out, const char *title, const json_t *keys)
     }
 }
 
-void render_reload(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                   struct buf *out)
+void render_reload(const struct result *r, struct buf *out)
 {
-    const json_t *changed = json_object_get(answer, "changed");
-    const json_t *waiting = json_object_get(answer, "needs_restart");
+    const json_t *changed = json_object_get(r->answer, "changed");
+    const json_t *waiting = json_object_get(r->answer, "needs_restart");
 
-    (void)inv;
     put_keys(out, "changed: ", changed);
     put_keys(out, "needs a restart: ", waiting);
     if (json_array_size(changed) == 0) {
-        ctl_note(ctl, "the configuration is read: %s",
+        ctl_note(r->ctl, "the configuration is read: %s",
                  json_array_size(waiting) ? "nothing of it can change while raftd runs"
                                           : "nothing has changed");
     }

@@ -346,23 +346,21 @@ void status_put_troubles(const json_t *members, struct buf *out)
     }
 }
 
-void render_status(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                   struct buf *out)
+void render_status(const struct result *r, struct buf *out)
 {
-    bool leads = json_is_true(json_object_get(answer, "is_leader"));
-    const json_t *members = json_object_get(answer, "members");
+    bool leads = json_is_true(json_object_get(r->answer, "is_leader"));
+    const json_t *members = json_object_get(r->answer, "members");
     size_t begin = out->size;
 
-    (void)ctl;
-    (void)inv;
-    put_cluster(answer, out);
-    put_health(answer, out);
-    status_put_node(answer, out);
-    status_put_leader(answer, leads ? answer_number(answer, "lease_remaining_ms", 0) : 0, out);
-    put_log(answer, out);
-    put_tls(answer, out);
-    put_http(answer, out);
-    if (json_is_true(json_object_get(json_object_get(answer, "membership"), "pending"))) {
+    put_cluster(r->answer, out);
+    put_health(r->answer, out);
+    status_put_node(r->answer, out);
+    status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
+                      out);
+    put_log(r->answer, out);
+    put_tls(r->answer, out);
+    put_http(r->answer, out);
+    if (json_is_true(json_object_get(json_object_get(r->answer, "membership"), "pending"))) {
         buf_put_str(out, "change    a membership change is not committed yet\n");
     }
     terminal_wrap(out, begin, STATUS_INDENT, terminal_columns());
@@ -370,7 +368,7 @@ void render_status(const struct ctl *ctl, const struct invocation *inv, const js
         buf_put_u8(out, '\n');
         struct table t = {.width_max = terminal_columns(),
                           .spare = {MEMBER_CONTACT, MEMBER_VERSION, MEMBER_LAG}};
-        status_members(answer, members, &t);
+        status_members(r->answer, members, &t);
         table_end(&t, out);
         begin = out->size;
         status_put_troubles(members, out);
@@ -380,17 +378,15 @@ void render_status(const struct ctl *ctl, const struct invocation *inv, const js
 
 /* ---- Members ---- */
 
-void render_members(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                    struct buf *out)
+void render_members(const struct result *r, struct buf *out)
 {
-    const json_t *members = json_object_get(answer, "members");
+    const json_t *members = json_object_get(r->answer, "members");
     static const char *const heads[] = {"ID",  "NAME",    "ROLE", "ADDRESS",
                                         "URI", "ANSWERS", "DISK", NULL};
     struct table t = {.width_max = terminal_columns()};
 
-    (void)inv;
     if (json_array_size(members) == 0) {
-        ctl_note(ctl, "no members: this node is in no cluster yet");
+        ctl_note(r->ctl, "no members: this node is in no cluster yet");
         return;
     }
     t.right[0] = true;
@@ -406,8 +402,8 @@ void render_members(const struct ctl *ctl, const struct invocation *inv, const j
         table_cell(&t, "%s", answer_or_dash(m, "disk"));
     }
     table_end(&t, out);
-    if (json_is_true(json_object_get(answer, "pending"))) {
-        ctl_note(ctl, "a membership change is not committed yet");
+    if (json_is_true(json_object_get(r->answer, "pending"))) {
+        ctl_note(r->ctl, "a membership change is not committed yet");
     }
 }
 
@@ -430,26 +426,20 @@ static void put_leader_words(const json_t *answer, struct buf *out)
     }
 }
 
-void render_leader(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                   struct buf *out)
+void render_leader(const struct result *r, struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
-    put_leader_words(answer, out);
-    buf_printf(out, "  term %" PRIu64 "\n", answer_number(answer, "term", 0));
+    put_leader_words(r->answer, out);
+    buf_printf(out, "  term %" PRIu64 "\n", answer_number(r->answer, "term", 0));
 }
 
-void render_is_leader(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                      struct buf *out)
+void render_is_leader(const struct result *r, struct buf *out)
 {
-    (void)ctl;
-    (void)inv;
-    if (!json_is_true(json_object_get(answer, "is_leader"))) {
+    if (!json_is_true(json_object_get(r->answer, "is_leader"))) {
         buf_put_str(out, "no\n");
         return;
     }
-    buf_printf(out, "yes, fence %" PRIu64 ", for another ", answer_number(answer, "fence", 0));
-    human_duration(out, answer_number(answer, "lease_remaining_ms", 0));
+    buf_printf(out, "yes, fence %" PRIu64 ", for another ", answer_number(r->answer, "fence", 0));
+    human_duration(out, answer_number(r->answer, "lease_remaining_ms", 0));
     buf_put_str(out, "\n");
 }
 

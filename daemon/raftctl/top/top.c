@@ -156,26 +156,24 @@ int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer
     return code;
 }
 
-void render_locks(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                  struct buf *out)
+void render_locks(const struct result *r, struct buf *out)
 {
     const struct list *l = &lists[LIST_LOCKS];
-    json_t *locks = list_sorted(list_rows(l, answer), list_order(l, 0), false);
+    json_t *locks = list_sorted(list_rows(l, r->answer), list_order(l, 0), false);
     struct buf count = BUF_INIT;
-    bool is_cut = list_put_count(l, answer, &count);
+    bool is_cut = list_put_count(l, r->answer, &count);
 
-    (void)inv;
     terminal_use_locale();
     if (json_array_size(locks)) {
-        list_put(l, answer, locks, 0, out);
+        list_put(l, r->answer, locks, 0, out);
     } else if (!is_cut) {
-        ctl_note(ctl, "no locks");
+        ctl_note(r->ctl, "no locks");
     }
     if (is_cut) { /* below the table, where it stays in view */
         buf_printf(out, "(%s locks; raftctl holder NAME shows any lock)\n", buf_str(&count));
     }
-    if (json_is_false(json_object_get(answer, "leader_known"))) {
-        ctl_note(ctl, "this node knows no leader, so the list may be out of date");
+    if (json_is_false(json_object_get(r->answer, "leader_known"))) {
+        ctl_note(r->ctl, "this node knows no leader, so the list may be out of date");
     }
     json_decref(locks);
     buf_done(&count);
@@ -183,16 +181,14 @@ void render_locks(const struct ctl *ctl, const struct invocation *inv, const jso
 
 /* ---- history ---- */
 
-void render_history(const struct ctl *ctl, const struct invocation *inv, const json_t *answer,
-                    struct buf *out)
+void render_history(const struct result *r, struct buf *out)
 {
-    const json_t *changes = json_object_get(answer, "changes");
+    const json_t *changes = json_object_get(r->answer, "changes");
 
-    (void)inv;
     if (json_array_size(changes)) {
         list_put(&lists[LIST_HISTORY], NULL, changes, 0, out);
     } else {
-        ctl_note(ctl, "no change of leader since %s",
-                 list_time(answer_number(answer, "since_ms", 0), 0).text);
+        ctl_note(r->ctl, "no change of leader since %s",
+                 list_time(answer_number(r->answer, "since_ms", 0), 0).text);
     }
 }

@@ -32,7 +32,7 @@ static void expect(render_fn *render, const char *json, const char *expected)
     struct buf out = BUF_INIT;
     json_t *value = parse(json);
 
-    render(&quiet, &none, value, &out);
+    render(&(struct result){&quiet, &none, value}, &out);
     assert_string_equal(buf_str(&out), expected);
     json_decref(value);
     buf_done(&out);
@@ -44,7 +44,7 @@ static void expect_health(const char *json, const char *expected)
     struct buf out = BUF_INIT;
     json_t *value = parse(json);
 
-    render_status(&quiet, &none, value, &out);
+    render_status(&(struct result){&quiet, &none, value}, &out);
     const char *line = strchr(buf_str(&out), '\n') + 1;
     char health[256] = "";
     assert_in_range(strcspn(line, "\n"), 1, sizeof health - 1);
@@ -194,14 +194,14 @@ static void status_survives_nonsense(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
         json_t *value = parse(values[i]);
-        render_status(&quiet, &none, value, &out);
-        render_members(&quiet, &none, value, &out);
-        render_leader(&quiet, &none, value, &out);
-        render_list(&quiet, &none, value, &out);
-        render_member(&quiet, &none, value, &out);
-        render_removed(&quiet, &none, value, &out);
-        render_replaced(&quiet, &none, value, &out);
-        render_hand_over(&quiet, &none, value, &out);
+        render_status(&(struct result){&quiet, &none, value}, &out);
+        render_members(&(struct result){&quiet, &none, value}, &out);
+        render_leader(&(struct result){&quiet, &none, value}, &out);
+        render_list(&(struct result){&quiet, &none, value}, &out);
+        render_member(&(struct result){&quiet, &none, value}, &out);
+        render_removed(&(struct result){&quiet, &none, value}, &out);
+        render_replaced(&(struct result){&quiet, &none, value}, &out);
+        render_hand_over(&(struct result){&quiet, &none, value}, &out);
         render_watch(value, &out);
         render_where(value, &out);
         json_decref(value);
@@ -456,7 +456,7 @@ static void status_shows_the_bound_address(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct buf out = BUF_INIT;
         json_t *value = parse(cases[i][0]);
-        render_status(&quiet, &none, value, &out);
+        render_status(&(struct result){&quiet, &none, value}, &out);
         assert_non_null(strstr(buf_str(&out), cases[i][1]));
         json_decref(value);
         buf_done(&out);
@@ -475,7 +475,7 @@ static void the_member_table_fits_a_terminal(void **state)
     json_object_set_new(member, "address", json_string("192.168.100.101:17400"));
     assert_int_equal(openpty(&ends[0], &ends[1], NULL, NULL, NULL), 0);
     assert_int_equal(dup2(ends[1], STDOUT_FILENO), STDOUT_FILENO);
-    render_status(&quiet, &none, value, &out);
+    render_status(&(struct result){&quiet, &none, value}, &out);
     assert_int_equal(dup2(saved, STDOUT_FILENO), STDOUT_FILENO);
     assert_int_equal(close(saved) | close(ends[0]) | close(ends[1]), 0);
     assert_non_null(

@@ -223,7 +223,7 @@ static void it_says_what_it_does_not_show(void **state)
     expect("", "Leases: this user may not see them");
     scene.rows = scene.columns = 0;
     expect("", "\njob50 ");
-    render_locks(&(struct ctl){0}, NULL, overview, &shown);
+    render_locks(&(struct result){&(struct ctl){0}, NULL, overview}, &shown);
     assert_non_null(strstr(buf_str(&shown), "\n(the first 50 of 70 locks; "));
     json_object_set_new(overview, "locks_partial", json_true());
     expect("", "of 70 or more,");
