@@ -114,6 +114,6 @@ int main(int argc, char **argv)
         return print_help(inv.command);
     }
     int status = command_run(&ctl, &inv, &e);
-    client_close(ctl.client);
+    client_close(&ctl.client);
     return status < 0 ? fail(&ctl, inv.command, &e) : status;
 }

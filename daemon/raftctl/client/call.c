@@ -11,17 +11,11 @@
 #include "raftctl/client/error.h"
 #include "raftctl/client/output.h"
 
-static void drop_client(struct ctl *ctl)
-{
-    client_close(ctl->client);
-    ctl->client = NULL;
-}
-
 int command_unanswered(struct ctl *ctl, const struct command *command, int code,
                        struct ctl_error *e)
 {
     if (code == -RD_EDAEMON) {
-        drop_client(ctl);
+        client_close(&ctl->client);
     }
     if (command->unanswered) {
         struct ctl_error cause = *e;
@@ -64,13 +58,13 @@ int command_reply(struct ctl *ctl, const struct command *command, const struct a
 {
     if (client_is_refusal(reply)) {
         /* It is about the connection, which raftd closes. The request was not read. */
-        drop_client(ctl);
+        client_close(&ctl->client);
     }
     if (reply->code) {
         return command_refused(command, reply, e);
     }
     if (reply->more) {
-        drop_client(ctl);
+        client_close(&ctl->client);
         return ctl_fail(e, -RD_EDAEMON,
                         "raftd at %s sent several replies to %s: is it of the same version?",
                         ctl->socket, command->name);
@@ -210,7 +204,7 @@ int command_ask(struct ctl *ctl, const struct command *command, struct admin_req
     code = client_send(ctl->client, req, deadline, e);
     if (code) {
         /* Part of a frame may have been sent, so the connection cannot be used any more. */
-        drop_client(ctl);
+        client_close(&ctl->client);
         return code;
     }
     return await(ctl, command, req->id, deadline, out, e);

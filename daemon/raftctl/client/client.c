@@ -126,15 +126,17 @@ int client_open(const char *socket_path, uint64_t deadline, struct client **out,
     return 0;
 }
 
-void client_close(struct client *c)
+void client_close(struct client **client)
 {
-    if (!c) {
-        return;
+    struct client *c = *client;
+
+    if (c) {
+        (void)close(c->fd);
+        buf_done(&c->in);
+        buf_done(&c->out);
+        mem_free(c);
+        *client = NULL;
     }
-    (void)close(c->fd);
-    buf_done(&c->in);
-    buf_done(&c->out);
-    mem_free(c);
 }
 
 /* ---- Talking ---- */
@@ -151,7 +153,7 @@ static int connection_lost(struct client *c, struct ctl_error *e, int error)
 
 int client_fd(const struct client *c)
 {
-    return c->fd;
+    return c ? c->fd : -1;
 }
 
 void client_mind_reader(struct client *c, int fd)

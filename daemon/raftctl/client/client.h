@@ -19,7 +19,7 @@ struct client;
 /* Connect. 0; -RD_EDAEMON: no process listens, or the backlog was full until the deadline;
  * -RD_EPERMISSION; -RD_EUSAGE: the path is too long for a socket. */
 int client_open(const char *socket, uint64_t deadline, struct client **out, struct ctl_error *e);
-void client_close(struct client *c); /* NULL is fine */
+void client_close(struct client **client); /* *client may be NULL, and is NULL afterwards */
 
 /* Send a request under a new id, which is 1 or more and is left in req->id. 0, or: -RD_EDAEMON:
  * part of the request was not sent, so it was not executed; -RD_ETIMEOUT: the same, and the
@@ -50,7 +50,7 @@ json_t *client_json(const struct admin_reply *reply);
 void client_mind_reader(struct client *c, int fd);
 
 /* A descriptor for poll(): when it is readable, client_receive() may have a reply. Replies may also
- * be buffered: call client_receive() until -RD_ETIMEOUT before poll(). */
+ * be buffered: call client_receive() until -RD_ETIMEOUT before poll(). -1: `c` is NULL. */
 int client_fd(const struct client *c);
 
 /* Connect without a client: a non-blocking, close-on-exec descriptor. Errors as client_open(). */

@@ -198,8 +198,7 @@ static bool is_on_its_way(struct pipeline *p, const struct blob *key)
 static void break_off(struct pipeline *p, int code, struct sent *last, struct ctl_error *why)
 {
     fail(p, last, why);
-    client_close(p->ctl->client);
-    p->ctl->client = NULL;
+    client_close(&p->ctl->client);
     fail_all(p, code, why);
 }
 

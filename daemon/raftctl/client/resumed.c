@@ -43,8 +43,7 @@ static int watch_once(struct resumed *w, struct ctl_error *e)
         admin_reply_done(&reply);
         deadline = UINT64_MAX; /* from now on, no message means that nothing has changed */
     }
-    client_close(ctl->client);
-    ctl->client = NULL;
+    client_close(&ctl->client);
     return code;
 }
 

@@ -306,8 +306,7 @@ static int wait_for_raftd(struct wait *w, struct ctl_error *e)
 
     w->absent = true;
     w->absence = *e;
-    client_close(w->ctl->client);
-    w->ctl->client = NULL;
+    client_close(&w->ctl->client);
     w->status_open = false;
     w->last[0] = 0;
     w->leader = 0;

@@ -56,7 +56,7 @@ static void doze(const struct exec *x, int job_fd, uint64_t until)
     uint64_t now = mono_now_ms();
     uint64_t left = until > now ? until - now : 0;
     struct pollfd p[] = {{.fd = x->relay.fd, .events = POLLIN},
-                         {.fd = holder_fd(&x->holder), .events = POLLIN},
+                         {.fd = client_fd(x->ctl->client), .events = POLLIN},
                          {.fd = job_fd, .events = POLLIN}};
 
     (void)poll(p, sizeof p / sizeof p[0], left < POLL_MS_MAX ? (int)left : POLL_MS_MAX);
@@ -81,7 +81,7 @@ static int converse(struct exec *x, enum deadline_verdict *verdict, struct ctl_e
     int code = x->ctl->client ? 0 : holder_open(&x->holder, e);
     code = code ? code : holder_turn(&x->holder, verdict, e);
     if (code) {
-        holder_close(&x->holder);
+        client_close(&x->ctl->client);
         x->retry_ms = mono_earlier(2 * x->retry_ms, x->holder.kind->retry_ms_max);
         x->retry_at = ctl_deadline(x->retry_ms);
         (void)snprintf(x->missing, sizeof x->missing, "%s", e->message);
@@ -95,7 +95,7 @@ static int converse(struct exec *x, enum deadline_verdict *verdict, struct ctl_e
 
 static uint64_t converse_due(const struct exec *x)
 {
-    return x->ctl->client ? holder_due(&x->holder) : x->retry_at;
+    return x->ctl->client ? deadline_due(&x->holder.deadline) : x->retry_at;
 }
 
 /* ---- Until the program may start ---- */

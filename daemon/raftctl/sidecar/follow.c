@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/mono.h"
+#include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
 #include "raftctl/client/output.h"
@@ -132,7 +133,7 @@ static void read_signals(struct follow *f)
 static void wait_for_news(const struct follow *f)
 {
     struct pollfd p[2] = {{.fd = f->signals, .events = POLLIN},
-                          {.fd = f->stops ? -1 : stream_fd(&f->stream), .events = POLLIN}};
+                          {.fd = f->stops ? -1 : client_fd(f->ctl->client), .events = POLLIN}};
     uint64_t due = round_deadline(&f->round);
     uint64_t now = mono_now_ms();
 

@@ -11,12 +11,6 @@ enum { CONNECT_MS = 200 }; /* only used if the backlog is full; signals are not 
 
 /* ---- The connection ---- */
 
-void holder_close(struct holder *h)
-{
-    client_close(h->ctl->client);
-    h->ctl->client = NULL;
-}
-
 int holder_open(struct holder *h, struct ctl_error *e)
 {
     if (!h->kind->outlasts_connection) {
@@ -27,16 +21,6 @@ int holder_open(struct holder *h, struct ctl_error *e)
     h->has_to_wait = false;
     h->where[0] = 0;
     return client_open(h->ctl->socket, ctl_deadline(CONNECT_MS), &h->ctl->client, e);
-}
-
-int holder_fd(const struct holder *h)
-{
-    return h->ctl->client ? client_fd(h->ctl->client) : -1;
-}
-
-uint64_t holder_due(const struct holder *h)
-{
-    return h->ctl->client ? deadline_due(&h->deadline) : UINT64_MAX;
 }
 
 /* ---- Requests and replies ---- */
@@ -117,5 +101,5 @@ int holder_turn(struct holder *h, enum deadline_verdict *out, struct ctl_error *
 void holder_release(struct holder *h)
 {
     h->kind->release(h);
-    holder_close(h);
+    client_close(&h->ctl->client);
 }

@@ -45,13 +45,9 @@ struct holder { /* the caller sets the first five fields */
 };
 
 int holder_open(struct holder *h, struct ctl_error *e); /* returns as client_open() */
-void holder_close(struct holder *h);                    /* does nothing if it is closed */
 
-/* The descriptor for poll(), and the time at which holder_turn() has to be called. */
-int holder_fd(const struct holder *h);
-uint64_t holder_due(const struct holder *h);
-
-/* Take all replies, and send the next question if it is due. *out is not DEADLINE_NONE if there was
+/* Call it when ctl->client is readable, and at deadline_due(). It takes all replies, and sends
+ * the next question if it is due. *out is not DEADLINE_NONE if there was
  * an answer that matters, even after an error. 0, or why the connection ended or was refused. */
 int holder_turn(struct holder *h, enum deadline_verdict *out, struct ctl_error *e);
 

@@ -152,7 +152,7 @@ static int remove_lease(struct holder *h, uint64_t deadline, struct ctl_error *e
     int code = h->ctl->client ? 0 : holder_open(h, e);
 
     code = code ? code : holder_call(h, &request, deadline, e);
-    holder_close(h);
+    client_close(&h->ctl->client);
     return code == -RD_ENO_LEASE ? 0 : code;
 }
 

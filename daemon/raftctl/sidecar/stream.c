@@ -18,8 +18,7 @@ void stream_init(struct stream *s, struct ctl *ctl, uint64_t silence_ms)
 
 void stream_close(struct stream *s)
 {
-    client_close(s->ctl->client);
-    s->ctl->client = NULL;
+    client_close(&s->ctl->client);
     s->live = false;
     s->probe_open = false;
 }
@@ -135,11 +134,6 @@ enum stream_news stream_step(struct stream *s, json_t **state, struct ctl_error 
     }
     *state = newest;
     return STREAM_STATE;
-}
-
-int stream_fd(const struct stream *s)
-{
-    return s->ctl->client ? client_fd(s->ctl->client) : -1;
 }
 
 uint64_t stream_deadline(const struct stream *s)

@@ -35,8 +35,7 @@ void stream_close(struct stream *s);
 /* Connect, receive and probe as far as possible at once. */
 enum stream_news stream_step(struct stream *s, json_t **state, struct ctl_error *e);
 
-/* Call stream_step() when the descriptor (-1: none) is readable, and at the deadline. */
-int stream_fd(const struct stream *s);
+/* Call stream_step() when ctl->client is readable, and at the deadline. */
 uint64_t stream_deadline(const struct stream *s);
 
 #endif

@@ -51,8 +51,7 @@ static int receive(struct feed *f, uint64_t now, struct ctl_error *e)
 
 static void disconnect(struct feed *f, const struct ctl_error *why)
 {
-    client_close(f->ctl->client);
-    f->ctl->client = NULL;
+    client_close(&f->ctl->client);
     f->waits = false;
     f->trouble = *why;
     f->rates = (struct rates){0}; /* the next process has other counters */
@@ -78,9 +77,4 @@ bool feed_step(struct feed *f, uint64_t now)
                         f->ctl->socket);
     }
     return code != 0;
-}
-
-int feed_fd(const struct feed *f)
-{
-    return f->ctl->client ? client_fd(f->ctl->client) : -1;
 }

@@ -20,8 +20,7 @@ struct feed {
     uint64_t due;
 };
 
-/* Call it when feed_fd() (-1: none) is readable, and at `due`. true: there is news to show. */
+/* Call it when ctl->client is readable, and at `due`. true: there is news to show. */
 bool feed_step(struct feed *f, uint64_t now);
-int feed_fd(const struct feed *f);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
+#include "raftctl/client/client.h"
 #include "raftctl/client/output.h"
 #include "raftctl/top/feed.h"
 #include "raftctl/top/layout.h"
@@ -107,7 +108,7 @@ static int show_live(struct ctl *ctl, const struct invocation *inv, struct ctl_e
         if (changed) {
             draw(&f, &view, now);
         }
-        changed = screen_wait(feed_fd(&f), f.due - now, &view);
+        changed = screen_wait(client_fd(ctl->client), f.due - now, &view);
     }
     json_decref(f.overview);
     return code;
