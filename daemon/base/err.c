@@ -45,16 +45,6 @@ const char *err_text(int code)
     return text ? text : "unknown error";
 }
 
-int err_by_name(const char *name)
-{
-    for (size_t i = 0; i < sizeof err_table / sizeof err_table[0]; i++) {
-        if (strcmp(err_table[i].name, name) == 0) {
-            return -err_table[i].code;
-        }
-    }
-    return -RD_EINVALID;
-}
-
 int err_exit_ctl(int code)
 {
     const struct err_row *row = err_find(code);

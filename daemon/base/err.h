@@ -79,9 +79,6 @@ const char *err_name(int code);
 /* One sentence for people; never NULL. */
 const char *err_text(int code);
 
-/* The negative code with this name, or -RD_EINVALID if there is none. */
-int err_by_name(const char *name);
-
 /* Exit status of raftctl for a result code. */
 int err_exit_ctl(int code);
 

@@ -124,11 +124,6 @@ void log_set_level(enum log_level level)
     log_state.level = level;
 }
 
-enum log_level log_level_get(void)
-{
-    return log_state.level;
-}
-
 bool log_level_by_name(const char *name, enum log_level *out)
 {
     for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {

@@ -44,7 +44,6 @@ struct log_field {
 /* Finds out whether stderr is the journal, a pipe, a socket or a terminal. */
 void log_init(enum log_level level, enum log_format format);
 void log_set_level(enum log_level level);
-enum log_level log_level_get(void);
 bool log_level_by_name(const char *name, enum log_level *out); /* "info", "WARN" */
 const char *log_level_name(enum log_level level);
 

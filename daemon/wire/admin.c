@@ -184,32 +184,15 @@ int admin_request_decode(const struct frame *f, struct admin_request *out)
 
 /* The text in a form that may be sent. It is borrowed from `message` if that is valid, otherwise
  * from `memory`, which the caller frees. */
-static ProtobufCBinaryData message_view(const char *message, size_t size, char **memory)
+static ProtobufCBinaryData message_view(const char *message, char **memory)
 {
-    ProtobufCBinaryData whole = field_view(message, size);
+    ProtobufCBinaryData whole = field_view(message, strlen(message));
 
-    *memory = NULL;
-    if (size <= ADMIN_MESSAGE_MAX && field_is_text(&whole)) {
+    if (whole.len <= ADMIN_MESSAGE_MAX && field_is_text(&whole)) {
         return whole;
     }
-    size_t keep = strnlen(message, size);
-    *memory = mem_dup(message, keep);
-    return field_view(*memory, field_mend_text(*memory, keep, ADMIN_MESSAGE_MAX));
-}
-
-static int reply_put(struct buf *out, Raftd__Admin__Reply *m, int code, const void *json,
-                     size_t json_size)
-{
-    rd_assert(code <= 0);
-    if (json_size > ADMIN_JSON_MAX) {
-        return -RD_ETOO_LARGE;
-    }
-    uint32_t number = (uint32_t)-code;
-    m->code = field_is_code(number) ? number : RD_EINVALID;
-    size_t at = field_pack(&m->base, json_size, out);
-    buf_put(out, json, json_size);
-    frame_end(out, at);
-    return 0;
+    *memory = mem_dup(message, whole.len);
+    return field_view(*memory, field_mend_text(*memory, whole.len, ADMIN_MESSAGE_MAX));
 }
 
 int admin_reply_put(struct buf *out, uint64_t id, int code, bool more, uint32_t leader,
@@ -217,35 +200,26 @@ int admin_reply_put(struct buf *out, uint64_t id, int code, bool more, uint32_t 
 {
     Raftd__Admin__Reply m;
     char *memory = NULL;
+    uint32_t number = (uint32_t)-code;
 
+    rd_assert(code <= 0);
+    json_size = json ? json_size : 0;
+    if (json_size > ADMIN_JSON_MAX) {
+        return -RD_ETOO_LARGE;
+    }
     raftd__admin__reply__init(&m);
     m.id = id;
+    m.code = field_is_code(number) ? number : RD_EINVALID;
     m.more = more;
     m.leader = leader;
     if (message) {
-        m.message = message_view(message, strlen(message), &memory);
+        m.message = message_view(message, &memory);
     }
-    int err = reply_put(out, &m, code, json, json ? json_size : 0);
+    size_t at = field_pack(&m.base, json_size, out);
+    buf_put(out, json, json_size);
+    frame_end(out, at);
     mem_free(memory);
-    return err;
-}
-
-int admin_reply_encode(const struct admin_reply *r, struct buf *out)
-{
-    Raftd__Admin__Reply m;
-    char *memory = NULL;
-
-    raftd__admin__reply__init(&m);
-    m.id = r->id;
-    m.more = r->more;
-    m.leader = r->leader;
-    if (r->message) {
-        m.message = message_view((const char *)r->message->data, r->message->size, &memory);
-    }
-    int err =
-        reply_put(out, &m, r->code, r->json ? r->json->data : NULL, r->json ? r->json->size : 0);
-    mem_free(memory);
-    return err;
+    return 0;
 }
 
 static int reply_check(const Raftd__Admin__Reply *m, size_t json_size)

@@ -67,9 +67,8 @@ void admin_reply_done(struct admin_reply *r);
 int admin_request_encode(const struct admin_request *r, struct buf *out);
 /* Appends one frame. -RD_ETOO_LARGE (json above ADMIN_JSON_MAX): nothing was appended. A message
  * above ADMIN_MESSAGE_MAX is cut, and one that is not UTF-8 is repaired. A code that is not in
- * base/err.h is sent as `invalid`. An empty message or json counts as none. */
-int admin_reply_encode(const struct admin_reply *r, struct buf *out);
-/* The same without a struct. `message` and `json` are borrowed and may be NULL. */
+ * base/err.h is sent as `invalid`. An empty message or json counts as none.
+ * `message` and `json` are borrowed and may be NULL. */
 int admin_reply_put(struct buf *out, uint64_t id, int code, bool more, uint32_t leader,
                     const char *message, const void *json, size_t json_size);
 

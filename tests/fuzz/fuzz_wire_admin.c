@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "replies.h"
 #include "target.h"
 #include "wire/admin.h"
 

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/replies.h"
 #include "base/err.h"
 #include "fixture.h"
 #include "state/command.h"

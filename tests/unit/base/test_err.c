@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <errno.h>
 
+#include "../../lib/err_names.h"
 #include "base/err.h"
 
 #define ROW(symbol, value, name, status, text) {(symbol), (value), (name), (status), (text)},

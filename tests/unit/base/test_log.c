@@ -179,9 +179,6 @@ static void level_names(void **state)
     assert_false(log_level_by_name("in", &level));
     assert_false(log_level_by_name("", &level));
     assert_int_equal(level, LOG_NOTICE); /* untouched */
-    log_set_level(LOG_WARNING);
-    assert_int_equal(log_level_get(), LOG_WARNING);
-    log_set_level(LOG_INFO);
 }
 
 /* A wrong variable, or the stream of another service. */

@@ -27,6 +27,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "../../lib/err_names.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "base/jw.h"

@@ -475,6 +475,7 @@ static void the_table_is_complete(void **state)
         assert_ptr_equal(command_find(command_table, c->name), c);
         assert_non_null(c->help);
         assert_non_null(c->details);
+        assert_non_null(memchr(c->args, 0, sizeof c->args));
         assert_true(c->args_max <= INVOCATION_ARGS_MAX);
         assert_true((c->run != NULL) != (c->render != NULL));
         assert_true(strlen(c->name) < sizeof((struct admin_request *)0)->command);

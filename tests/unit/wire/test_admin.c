@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../../lib/replies.h"
 #include "admin.pb-c.h"
 #include "base/err.h"
 #include "samples.h"
