@@ -6,7 +6,7 @@
 
 #include "base/utf8.h"
 
-static ssize_t put_plain(const void *text, size_t size)
+ssize_t last_words_put_plain(const void *text, size_t size)
 {
     return write(STDERR_FILENO, text, size);
 }
@@ -14,7 +14,7 @@ static ssize_t put_plain(const void *text, size_t size)
 static struct {
     bool journal, json;
     last_words_put *put;
-} state = {.put = put_plain};
+} state = {.put = last_words_put_plain};
 
 void last_words_init(bool journal, bool json, last_words_put *put)
 {

@@ -9,6 +9,9 @@
 /* Writes to stderr. How many bytes; -1: none. */
 typedef ssize_t last_words_put(const void *text, size_t size);
 
+/* Waits, unless stderr is a file that this process opened itself. */
+last_words_put last_words_put_plain;
+
 /* As the log is configured. Before that the line is plain text, and waits until it is read. */
 void last_words_init(bool journal, bool json, last_words_put *put);
 

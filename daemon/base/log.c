@@ -27,14 +27,12 @@
  * the parts of a line that are not fields. */
 enum { LINE_MAX_SIZE = PIPE_BUF, LINE_RESERVE = 64 };
 
-static last_words_put put_plain;
-
 static struct {
     enum log_level level;
     enum log_format format;
     bool journal;
     last_words_put *put;
-} log_state = {.level = LOG_INFO, .put = put_plain};
+} log_state = {.level = LOG_INFO, .put = last_words_put_plain};
 
 static struct {
     pthread_mutex_t mutex; /* no other thread may fill the pipe between poll() and write() */
@@ -64,12 +62,6 @@ static bool stderr_is_journal(void)
 }
 
 /* ---- Ways out: bytes written, -1: none ---- */
-
-/* Waits, unless stderr is a file that this process opened itself. */
-static ssize_t put_plain(const void *text, size_t size)
-{
-    return write(STDERR_FILENO, text, size);
-}
 
 static ssize_t put_socket(const void *text, size_t size)
 {
@@ -104,7 +96,7 @@ static void find_way_out(void)
     if (own >= 0) {
         (void)dup2(own, STDERR_FILENO);
         (void)close(own);
-        log_state.put = put_plain;
+        log_state.put = last_words_put_plain;
     } else {
         log_state.put = S_ISSOCK(st.st_mode) ? put_socket : put_when_ready;
     }
@@ -208,74 +200,58 @@ static void put_field_json(struct jw *j, const struct log_field *f)
     }
 }
 
-static bool is_too_long(const struct buf *line)
+/* `json` is NULL for a line of text. */
+static void put_field(struct buf *line, struct jw *json, const struct log_field *f)
 {
-    return line->size > LINE_MAX_SIZE - LINE_RESERVE;
+    if (json) {
+        put_field_json(json, f);
+    } else {
+        put_field_text(line, f);
+    }
 }
 
-static void format_json(struct buf *line, enum log_level level, const char *room,
-                        const char *message, va_list args)
+static void put_fields(struct buf *line, struct jw *json, va_list args)
 {
-    struct jw j = jw_begin(line);
     uint64_t left_out = 0;
-    char when[64];
 
-    time_text(when, sizeof when);
-    jw_object(&j, NULL);
-    jw_str(&j, "time", when);
-    jw_str(&j, "level", levels[level].name);
-    jw_str(&j, "room", room);
-    jw_str(&j, "message", message);
     for (struct log_field f = va_arg(args, struct log_field); f.kind != LOG_KIND_END;
          f = va_arg(args, struct log_field)) {
         size_t before = line->size;
-        put_field_json(&j, &f);
-        if (is_too_long(line)) {
+        put_field(line, json, &f);
+        if (line->size > LINE_MAX_SIZE - LINE_RESERVE) {
             line->size = before;
             left_out++;
         }
     }
     if (left_out) {
-        jw_u64(&j, "left_out", left_out);
-    }
-    jw_object_end(&j);
-}
-
-static void format_text(struct buf *line, enum log_level level, const char *room,
-                        const char *message, va_list args)
-{
-    uint64_t left_out = 0;
-    char when[64];
-
-    if (!log_state.journal) {
-        time_text(when, sizeof when);
-        buf_printf(line, "%s %-7s ", when, levels[level].name);
-    }
-    buf_printf(line, "%s: %s", room, message);
-    for (struct log_field f = va_arg(args, struct log_field); f.kind != LOG_KIND_END;
-         f = va_arg(args, struct log_field)) {
-        size_t before = line->size;
-        put_field_text(line, &f);
-        if (is_too_long(line)) {
-            line->size = before;
-            left_out++;
-        }
-    }
-    if (left_out) {
-        put_field_text(line, &LOG_U64("left_out", left_out));
+        put_field(line, json, &LOG_U64("left_out", left_out));
     }
 }
 
 static void format_line(struct buf *line, enum log_level level, const char *room,
                         const char *message, va_list args)
 {
+    struct jw j = jw_begin(line);
+    char when[64];
+
+    time_text(when, sizeof when);
     if (log_state.journal) {
         buf_printf(line, "<%d>", levels[level].priority);
     }
     if (log_state.format == LOG_FORMAT_JSON) {
-        format_json(line, level, room, message, args);
+        jw_object(&j, NULL);
+        jw_str(&j, "time", when);
+        jw_str(&j, "level", levels[level].name);
+        jw_str(&j, "room", room);
+        jw_str(&j, "message", message);
+        put_fields(line, &j, args);
+        jw_object_end(&j);
     } else {
-        format_text(line, level, room, message, args);
+        if (!log_state.journal) {
+            buf_printf(line, "%s %-7s ", when, levels[level].name);
+        }
+        buf_printf(line, "%s: %s", room, message);
+        put_fields(line, NULL, args);
     }
     buf_put_u8(line, '\n');
 }

@@ -1,9 +1,6 @@
 #include "base/utf8.h"
 
-#include <stdint.h>
-
-/* Length of the well-formed sequence at p; 0 if there is none. */
-static size_t utf8_sequence(const uint8_t *p, size_t left)
+size_t utf8_sequence(const uint8_t *p, size_t left)
 {
     static const struct {
         uint8_t mask, lead;
@@ -47,4 +44,16 @@ bool utf8_is_valid(const void *data, size_t size)
         size -= n;
     }
     return true;
+}
+
+void utf8_make_printable(void *text, size_t size)
+{
+    bool utf8 = utf8_is_valid(text, size);
+    uint8_t *p = text;
+
+    for (size_t i = 0; i < size; i++) {
+        if (p[i] < 0x20 || p[i] == 0x7f || (p[i] >= 0x80 && !utf8)) {
+            p[i] = '?';
+        }
+    }
 }

@@ -4,8 +4,16 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /* Is this well-formed UTF-8 (RFC 3629: no surrogates, no overlong forms)? */
 bool utf8_is_valid(const void *data, size_t size);
+
+/* Length of the well-formed sequence at p; 0 if there is none. `left` is at least 1. */
+size_t utf8_sequence(const uint8_t *p, size_t left);
+
+/* Replaces control characters, and all bytes above 127 if the text is not UTF-8, by '?'. A message
+ * may quote an argument or a file, which can hold any bytes. */
+void utf8_make_printable(void *text, size_t size);
 
 #endif

@@ -10,18 +10,6 @@
 #include "base/typed.h"
 #include "base/utf8.h"
 
-/* Messages quote the file, which may be damaged: make each one a printable line. */
-static void make_printable(uint8_t *text, size_t size)
-{
-    bool utf8 = utf8_is_valid(text, size);
-
-    for (size_t i = 0; i < size; i++) {
-        if (text[i] < 0x20 || text[i] == 0x7f || (text[i] >= 0x80 && !utf8)) {
-            text[i] = '?';
-        }
-    }
-}
-
 static void put_place(const struct load *l, struct place place, struct buf *out)
 {
     if (place.text) {
@@ -40,7 +28,7 @@ void load_error(struct load *l, struct place place, const char *format, ...)
     va_start(args, format);
     buf_vprintf(l->errors, format, args);
     va_end(args);
-    make_printable(l->errors->data + start, l->errors->size - start);
+    utf8_make_printable(l->errors->data + start, l->errors->size - start);
     buf_put_u8(l->errors, '\n');
     l->errors_count++;
 }
@@ -55,7 +43,7 @@ void load_warning(struct load *l, const struct option *o, struct place place, co
     put_place(l, place, l->warnings);
     buf_printf(l->warnings, "warning: %s.%s: ", o->section, o->key);
     buf_put(l->warnings, why->data, why->size);
-    make_printable(l->warnings->data + start, l->warnings->size - start);
+    utf8_make_printable(l->warnings->data + start, l->warnings->size - start);
     buf_put_u8(l->warnings, '\n');
 }
 

@@ -8,20 +8,6 @@
 #include "base/buf.h"
 #include "base/utf8.h"
 
-/* What a message quotes (an argument, a file name) may be any bytes: keep terminals and JSON safe.
- */
-void ctl_make_printable(char *text)
-{
-    bool utf8 = utf8_is_valid(text, strlen(text));
-
-    for (char *p = text; *p; p++) {
-        unsigned char c = (unsigned char)*p;
-        if (c < 0x20 || c == 0x7f || (c >= 0x80 && !utf8)) {
-            *p = '?';
-        }
-    }
-}
-
 int ctl_fail(struct ctl_error *e, int code, const char *format, ...)
 {
     va_list args;
@@ -33,7 +19,7 @@ int ctl_fail(struct ctl_error *e, int code, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(e->message, sizeof e->message, format, args);
     va_end(args);
-    ctl_make_printable(e->message);
+    utf8_make_printable(e->message, strlen(e->message));
     return code;
 }
 

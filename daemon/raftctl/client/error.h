@@ -28,10 +28,6 @@ int ctl_fail(struct ctl_error *e, int code, const char *format, ...)
  * and share a name with another one. Their exit statuses, 2 and 3, tell them apart. */
 const char *ctl_code_name(int code);
 
-/* Replace control characters, and all bytes above 127 if the text is not UTF-8, by '?'. A message
- * may quote an argument or a file name, which can hold any bytes. */
-void ctl_make_printable(char *text);
-
 /* Is raftd only stopping, starting, hanging, or without a leader? */
 bool ctl_may_pass(int code);
 

@@ -1,10 +1,12 @@
 #include "raftctl/client/output.h"
+#include "base/utf8.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 static int put_piece(const char *piece, size_t size, void *out)
@@ -64,8 +66,8 @@ __attribute__((format(printf, 2, 0))) static void put_line(struct buf *text, con
                                                            va_list args)
 {
     buf_vprintf(text, format, args);
-    buf_put_u8(text, 0);
-    ctl_make_printable((char *)text->data);
+    size_t size = strlen(buf_str(text));
+    utf8_make_printable(text->data, size);
     (void)fprintf(stderr, "%s\n", (const char *)text->data);
     buf_done(text);
 }

@@ -12,17 +12,6 @@
 
 /* ---- Characters ---- */
 
-/* The number of bytes in the UTF-8 sequence at p; 0: there is none. */
-static size_t utf8_size(const uint8_t *p, size_t left)
-{
-    for (size_t n = 1; n <= 4 && n <= left; n++) {
-        if (utf8_is_valid(p, n)) {
-            return n;
-        }
-    }
-    return 0;
-}
-
 /* The character in a valid sequence. */
 static wchar_t utf8_decode(const uint8_t *p, size_t size)
 {
@@ -45,7 +34,7 @@ static bool is_control(wchar_t c)
 static wchar_t take_char(const char **text)
 {
     const uint8_t *p = (const uint8_t *)*text;
-    size_t size = *p < 0x80 ? 1 : utf8_size(p, strnlen(*text, 4));
+    size_t size = *p < 0x80 ? 1 : utf8_sequence(p, strnlen(*text, 4));
 
     *text += size ? size : 1;
     return size ? utf8_decode(p, size) : 0x7f;
@@ -126,7 +115,7 @@ void terminal_escaped(struct buf *out, const void *data, size_t size)
     const uint8_t *p = data;
 
     while (size) {
-        size_t n = utf8_size(p, size);
+        size_t n = utf8_sequence(p, size);
         if (*p == '\n' || *p == '\t' || *p == '\\') {
             buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : '\\');
         } else if (n == 0 || (is_control(utf8_decode(p, n)) && (n == 1 || isatty(STDOUT_FILENO)))) {

@@ -8,6 +8,7 @@
 
 #include "base/mono.h"
 #include "base/units.h"
+#include "base/utf8.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
@@ -68,7 +69,7 @@ static enum deadline_verdict take_claim(struct holder *h, const json_t *claim)
     (void)snprintf(h->where, sizeof h->where, "%.100s holds %.*s with fence %" PRIu64,
                    value && value[0] ? value : "another client", (int)h->lock.name->size,
                    (const char *)h->lock.name->data, answer_number(claim, "fence", 0));
-    ctl_make_printable(h->where);
+    utf8_make_printable(h->where, strlen(h->where));
     return verdict;
 }
 
