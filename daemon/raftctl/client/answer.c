@@ -6,6 +6,11 @@
 #include "base/base64.h"
 #include "base/human.h"
 
+json_t *answer_parse(const struct buf *text)
+{
+    return json_loadb((const char *)text->data, text->size, JSON_ALLOW_NUL, NULL);
+}
+
 bool answer_bytes(const json_t *object, const char *key, struct buf *out)
 {
     char key_base64[32];

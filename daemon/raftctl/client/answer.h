@@ -9,6 +9,9 @@
 #include "base/buf.h"
 #include "raftctl/client/terminal.h"
 
+/* The object in a JSON text, owned by the caller. NULL: it is not JSON. */
+json_t *answer_parse(const struct buf *text);
+
 /* The text of a field. NULL: there is none. */
 const char *answer_text(const json_t *object, const char *key);
 

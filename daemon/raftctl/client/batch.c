@@ -194,14 +194,13 @@ struct batch {
 static int execute(struct batch *b, const struct invocation *inv, struct buf *out,
                    struct ctl_error *e)
 {
-    int status;
     bool connected = b->ctl->client != NULL;
-    int code = command_call(b->ctl, inv, out, &status, e);
+    int code = command_call(b->ctl, inv, out, e);
 
     if (code == -RD_EDAEMON || (connected && !b->ctl->client)) {
         b->lost = true;
     }
-    return code;
+    return code < 0 ? code : 0;
 }
 
 /* Print the answer, or `why` if the command failed. */

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/mono.h"
+#include "raftctl/client/answer.h"
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
@@ -210,20 +211,28 @@ int command_ask(struct ctl *ctl, const struct command *command, struct admin_req
     return await(ctl, command, req->id, deadline, out, e);
 }
 
-static int judge(const struct ctl *ctl, const struct invocation *inv, const struct buf *answer,
-                 int *status, struct ctl_error *e)
+json_t *command_ask_json(struct ctl *ctl, const struct command *command, struct admin_request *req,
+                         struct ctl_error *e)
 {
-    json_t *json = json_loadb((const char *)answer->data, answer->size, JSON_ALLOW_NUL, NULL);
+    struct buf text = BUF_INIT;
+    int code = command_ask(ctl, command, req, &text, e);
+    json_t *answer = code ? NULL : answer_parse(&text);
 
-    if (!json) {
-        return command_unreadable(ctl, e);
+    if (code == 0 && !answer) {
+        (void)command_unreadable(ctl, e);
     }
-    int code = inv->command->judge(json, e);
+    buf_done(&text);
+    return answer;
+}
+
+/* Exit status, or a negative code. */
+static int judge(const struct ctl *ctl, const struct invocation *inv, const struct buf *answer,
+                 struct ctl_error *e)
+{
+    json_t *json = answer_parse(answer);
+    int code = json ? inv->command->judge(json, e) : command_unreadable(ctl, e);
+
     json_decref(json);
-    if (code >= 0) {
-        *status = code;
-        return 0;
-    }
     return code;
 }
 
@@ -240,29 +249,20 @@ static int ask_once(struct ctl *ctl, const struct invocation *inv, struct buf *o
     return code;
 }
 
-int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out, int *status,
+int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                  struct ctl_error *e)
 {
-    struct buf answer = BUF_INIT;
     call_fn *call = inv->set[OPT_PREFIX] ? inv->command->call_prefix : inv->command->call;
-    int code = (call ? call : ask_once)(ctl, inv, &answer, e);
+    int code = (call ? call : ask_once)(ctl, inv, out, e);
 
-    *status = 0;
-    if (code == 0 && inv->command->judge) {
-        code = judge(ctl, inv, &answer, status, e);
-    }
-    if (code == 0) {
-        buf_put(out, answer.data, answer.size);
-    }
-    buf_done(&answer);
-    return code;
+    return code == 0 && inv->command->judge ? judge(ctl, inv, out, e) : code;
 }
 
 static int print_text(const struct ctl *ctl, const struct invocation *inv, const struct buf *answer,
                       struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    json_t *json = json_loadb((const char *)answer->data, answer->size, JSON_ALLOW_NUL, NULL);
+    json_t *json = answer_parse(answer);
 
     if (!json) {
         return command_unreadable(ctl, e);
@@ -278,12 +278,12 @@ int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
 {
     struct buf answer = BUF_INIT;
     run_fn *run = inv->set[OPT_WATCH] ? inv->command->run_watch : inv->command->run;
-    int status = 0;
 
     if (run) {
         return run(ctl, inv, e);
     }
-    int code = command_call(ctl, inv, &answer, &status, e);
+    int status = command_call(ctl, inv, &answer, e);
+    int code = status < 0 ? status : 0;
     if (code == 0) {
         code = ctl->json ? ctl_write_line(&answer, e) : print_text(ctl, inv, &answer, e);
     }

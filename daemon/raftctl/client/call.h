@@ -9,15 +9,19 @@
 int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e);
 
 /* Send the request of a command and wait for the answer. ctl->client is connected if it is not. The
- * JSON text of the answer is appended to `out`, and *status is its exit status. 0, or a negative
- * code. */
-int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out, int *status,
+ * JSON text of the answer is written to the empty `out`. Exit status, or a negative code: then
+ * `out` may hold anything. */
+int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                  struct ctl_error *e);
 
 /* Send a request and wait for its last reply. Its id and command are set here. The JSON text of the
  * reply is appended to `out`. 0, or a negative code. */
 int command_ask(struct ctl *ctl, const struct command *command, struct admin_request *req,
                 struct buf *out, struct ctl_error *e);
+
+/* The same. Returns the reply as JSON, owned by the caller. NULL: see the error. */
+json_t *command_ask_json(struct ctl *ctl, const struct command *command, struct admin_request *req,
+                         struct ctl_error *e);
 
 /* ---- For commands that send and receive by themselves ---- */
 

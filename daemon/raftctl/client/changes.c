@@ -247,10 +247,8 @@ static bool is_silent(struct ctl *ctl, uint64_t id)
 {
     struct admin_request req = {.timeout_ms = SILENT_ASK_MS};
     struct ctl_error ignored = {0};
-    struct buf answer = BUF_INIT;
     bool silent = false;
-    int code = command_ask(ctl, command_find(ctl->commands, "members"), &req, &answer, &ignored);
-    json_t *json = code ? NULL : json_loads(buf_str(&answer), 0, NULL);
+    json_t *json = command_ask_json(ctl, command_find(ctl->commands, "members"), &req, &ignored);
     const json_t *members = json_object_get(json, "members");
 
     for (size_t i = 0; i < json_array_size(members); i++) {
@@ -260,14 +258,12 @@ static bool is_silent(struct ctl *ctl, uint64_t id)
         }
     }
     json_decref(json);
-    buf_done(&answer);
-    admin_request_done(&req);
     return silent;
 }
 
 void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const struct buf *answer)
 {
-    json_t *json = json_loadb((const char *)answer->data, answer->size, 0, NULL);
+    json_t *json = answer_parse(answer);
     uint64_t id = answer_number(json, "id", NONE);
     bool silent = !inv->set[OPT_NO_WAIT] && is_silent(ctl, id);
 

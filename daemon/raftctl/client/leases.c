@@ -37,13 +37,12 @@ int fill_lease(const struct ctl *ctl, const struct invocation *inv, struct admin
 static int take_page(struct ctl *ctl, const struct command *command, struct admin_request *req,
                      json_t *all, struct ctl_error *e)
 {
-    struct buf text = BUF_INIT;
-    int code = command_ask(ctl, command, req, &text, e);
-    json_t *page = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
+    json_t *page = command_ask_json(ctl, command, req, e);
     const char *last = answer_text(page, "more_after");
+    int code = page ? 0 : e->code;
 
-    if (code == 0 && (req->lease ? json_array_append(all, page)
-                                 : json_array_extend(all, json_object_get(page, "leases")))) {
+    if (page && (req->lease ? json_array_append(all, page)
+                            : json_array_extend(all, json_object_get(page, "leases")))) {
         code = command_unreadable(ctl, e);
     }
     req->after_set = last != NULL;
@@ -51,7 +50,6 @@ static int take_page(struct ctl *ctl, const struct command *command, struct admi
         code = lease_id_read(last, &req->after, e);
     }
     json_decref(page);
-    buf_done(&text);
     return code;
 }
 

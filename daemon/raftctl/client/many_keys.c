@@ -42,22 +42,20 @@ static void pages_done(struct pages *p)
 }
 
 /* Ask for the next part. With large values the limit is lowered until the answer fits. */
-static int ask(struct pages *p, struct buf *answer, struct ctl_error *e)
+static json_t *ask(struct pages *p, struct ctl_error *e)
 {
-    int code;
-
-    do {
+    for (;;) {
         struct admin_request req = {.timeout_ms = (uint32_t)p->ctl->timeout_ms,
-                                    .key = blob_ref(p->prefix),
-                                    .from = blob_ref(p->from),
+                                    .key = p->prefix,
+                                    .from = p->from,
                                     .limit = p->limit,
                                     .keys_only = p->keys_only};
-        answer->size = 0;
-        code = command_ask(p->ctl, command_find(p->ctl->commands, "list"), &req, answer, e);
-        admin_request_done(&req);
-        p->limit = code == -RD_ETOO_LARGE ? p->limit / 4 : p->limit;
-    } while (code == -RD_ETOO_LARGE && p->limit);
-    return code;
+        json_t *answer = command_ask_json(p->ctl, command_find(p->ctl->commands, "list"), &req, e);
+        if (answer || e->code != -RD_ETOO_LARGE || p->limit < 4) {
+            return answer;
+        }
+        p->limit /= 4;
+    }
 }
 
 /* Remember where the next part begins. */
@@ -79,16 +77,8 @@ static int go_on(struct pages *p, const json_t *answer, struct ctl_error *e)
 /* The next answer of `list`, owned by the caller. NULL: an error. */
 static json_t *pages_next(struct pages *p, struct ctl_error *e)
 {
-    struct buf text = BUF_INIT;
-    json_t *answer = NULL;
+    json_t *answer = ask(p, e);
 
-    if (ask(p, &text, e) == 0) {
-        answer = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
-        if (!answer) {
-            (void)command_unreadable(p->ctl, e);
-        }
-    }
-    buf_done(&text);
     if (answer && go_on(p, answer, e)) {
         json_decref(answer);
         answer = NULL;
@@ -162,7 +152,7 @@ struct tally {
 static int take_answer(void *arg, int failed, struct buf *text, struct ctl_error *e)
 {
     struct tally *t = arg;
-    json_t *answer = json_loadb((const char *)text->data, text->size, JSON_ALLOW_NUL, NULL);
+    json_t *answer = answer_parse(text);
     int code = 0;
 
     if (failed) {

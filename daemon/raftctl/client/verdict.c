@@ -204,16 +204,14 @@ static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, 
 
 int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     struct ctl_error why = {0};
-    struct invocation ask = *inv;
     struct buf answer = BUF_INIT;
-    int status = 0;
 
-    ask.command = command_find(ctl->commands, "status");
-    if (command_call(ctl, &ask, &answer, &status, &why)) {
+    if (command_ask(ctl, command_find(ctl->commands, "status"), &req, &answer, &why)) {
         return print_unanswered(ctl, &why, e);
     }
-    json_t *json = json_loadb((const char *)answer.data, answer.size, JSON_ALLOW_NUL, NULL);
+    json_t *json = answer_parse(&answer);
     int code = json ? print(ctl, inv, json, e) : command_unreadable(ctl, e);
     json_decref(json);
     buf_done(&answer);

@@ -16,17 +16,8 @@
 static json_t *ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct admin_request req = {.command = "overview", .timeout_ms = command_timeout(ctl, inv)};
-    struct buf text = BUF_INIT;
-    json_t *overview = NULL;
 
-    if (command_ask(ctl, inv->command, &req, &text, e) == 0) {
-        overview = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
-        if (!overview) {
-            (void)command_unreadable(ctl, e);
-        }
-    }
-    buf_done(&text);
-    return overview;
+    return command_ask_json(ctl, inv->command, &req, e);
 }
 
 /* ---- top ---- */
