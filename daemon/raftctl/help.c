@@ -178,21 +178,25 @@ void help_command(const struct command *command, struct buf *out)
     put_globals(out);
 }
 
-int help_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+int help_print(const struct command *table, const struct command *command, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
+
+    if (command) {
+        help_command(command, &out);
+    } else {
+        help_all(table, &out);
+    }
+    return ctl_print(&out, e);
+}
+
+int help_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
     const struct command *command =
         inv->args_count ? command_find(ctl->commands, inv->args[0]) : NULL;
 
     if (inv->args_count && !command) {
         return ctl_fail(e, -RD_EUSAGE, "there is no command '%s'", inv->args[0]);
     }
-    if (command) {
-        help_command(command, &out);
-    } else {
-        help_all(ctl->commands, &out);
-    }
-    int code = ctl_write(&out, e);
-    buf_done(&out);
-    return code;
+    return help_print(ctl->commands, command, e);
 }

@@ -15,36 +15,6 @@
 #include "raftctl/commands.h"
 #include "raftctl/help.h"
 
-static int print(struct buf *text)
-{
-    struct ctl ctl = {0};
-    struct ctl_error e;
-    int status = ctl_write(text, &e) ? ctl_report(&ctl, NULL, &e) : 0;
-
-    buf_done(text);
-    return status;
-}
-
-static int print_help(const struct command *command)
-{
-    struct buf out = BUF_INIT;
-
-    if (command) {
-        help_command(command, &out);
-    } else {
-        help_all(command_table, &out);
-    }
-    return print(&out);
-}
-
-static int print_version(void)
-{
-    struct buf out = BUF_INIT;
-
-    buf_put_str(&out, "raftctl " RAFTD_VERSION "\n");
-    return print(&out);
-}
-
 static const char *socket_path(const struct invocation *inv)
 {
     const char *from_env = getenv("RAFTCTL_SOCKET"); /* NOLINT(concurrency-mt-unsafe): one thread */
@@ -107,11 +77,10 @@ int main(int argc, char **argv)
     if (code) {
         return fail(&ctl, inv.command, &e);
     }
-    if (inv.set[OPT_VERSION]) {
-        return print_version();
-    }
-    if (inv.set[OPT_HELP]) {
-        return print_help(inv.command);
+    if (inv.set[OPT_VERSION] || inv.set[OPT_HELP]) {
+        code = inv.set[OPT_VERSION] ? ctl_printf(&e, "raftctl " RAFTD_VERSION "\n")
+                                    : help_print(command_table, inv.command, &e);
+        return code ? ctl_report(&(struct ctl){0}, NULL, &e) : 0;
     }
     int status = command_run(&ctl, &inv, &e);
     client_close(&ctl.client);

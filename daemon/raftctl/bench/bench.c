@@ -115,6 +115,7 @@ static void put_json(const struct bench *b, struct buf *out)
                                   number(s->codes[i].count));
     }
     ctl_put_json(all, out);
+    buf_put_u8(out, '\n');
     json_decref(all);
 }
 
@@ -142,17 +143,9 @@ static void put_text(const struct bench *b, struct buf *out)
 static int report(const struct bench *b, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
-    int code;
 
-    if (b->ctl->json) {
-        put_json(b, &out);
-        code = ctl_write_line(&out, e);
-    } else {
-        put_text(b, &out);
-        code = ctl_write(&out, e);
-    }
-    buf_done(&out);
-    return code;
+    (b->ctl->json ? put_json : put_text)(b, &out);
+    return ctl_print(&out, e);
 }
 
 /* ---- The run ---- */

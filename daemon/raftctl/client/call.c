@@ -269,9 +269,7 @@ static int print_text(const struct ctl *ctl, const struct invocation *inv, const
     }
     inv->command->render(&(struct result){ctl, inv, json}, &text);
     json_decref(json);
-    int code = ctl_write(&text, e);
-    buf_done(&text);
-    return code;
+    return ctl_print(&text, e);
 }
 
 int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)

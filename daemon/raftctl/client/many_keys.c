@@ -114,31 +114,26 @@ static int print_pairs(const struct ctl *ctl, const json_t *pairs, struct ctl_er
             put_pair(pair, &out);
         }
     }
-    int code = ctl_write(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_print(&out, e);
 }
 
 int export_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct pages pages = pages_of(ctl, inv->args_count ? inv->args[0] : NULL, false);
-    struct buf head = BUF_INIT;
     int code = 0;
 
     while (code == 0 && !pages.ended) {
         const bool is_first = !pages.from;
         json_t *answer = pages_next(&pages, e);
-        if (answer && is_first &&
-            !ctl->json) { /* an error of raftd leaves no file with only comments */
-            buf_put_str(&head, key_text_head);
-            code = ctl_write(&head, e);
+        /* An error of raftd leaves no file with only comments. */
+        if (answer && is_first && !ctl->json) {
+            code = ctl_printf(e, "%s", key_text_head);
         }
         if (code == 0) {
             code = answer ? print_pairs(ctl, json_object_get(answer, "kvs"), e) : e->code;
         }
         json_decref(answer);
     }
-    buf_done(&head);
     pages_done(&pages);
     return code;
 }
@@ -311,15 +306,10 @@ static int write_all(struct ctl *ctl, struct import *i, const struct buf *in, st
 
 static int print_imported(const struct ctl *ctl, const struct tally *t, struct ctl_error *e)
 {
-    struct buf out = BUF_INIT;
-
-    buf_printf(&out,
-               ctl->json ? "{\"imported\":%" PRIu64 ",\"revision\":%" PRIu64 "}"
-                         : "imported %" PRIu64 ", revision %" PRIu64,
-               t->count, t->revision);
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_printf(e,
+                      ctl->json ? "{\"imported\":%" PRIu64 ",\"revision\":%" PRIu64 "}\n"
+                                : "imported %" PRIu64 ", revision %" PRIu64 "\n",
+                      t->count, t->revision);
 }
 
 int import_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)

@@ -128,3 +128,22 @@ int ctl_write_line(struct buf *out, struct ctl_error *e)
     buf_put_u8(out, '\n');
     return ctl_write(out, e);
 }
+
+int ctl_print(struct buf *out, struct ctl_error *e)
+{
+    int code = ctl_write(out, e);
+
+    buf_done(out);
+    return code;
+}
+
+int ctl_printf(struct ctl_error *e, const char *format, ...)
+{
+    struct buf out = BUF_INIT;
+    va_list args;
+
+    va_start(args, format);
+    buf_vprintf(&out, format, args);
+    va_end(args);
+    return ctl_print(&out, e);
+}

@@ -14,6 +14,12 @@ int ctl_write(const struct buf *out, struct ctl_error *e);
 /* The same with a newline after it. */
 int ctl_write_line(struct buf *out, struct ctl_error *e);
 
+/* Write `out` as ctl_write() does, and free it. */
+int ctl_print(struct buf *out, struct ctl_error *e);
+
+/* Write a formatted text as ctl_write() does. */
+int ctl_printf(struct ctl_error *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
 /* Append a value as compact JSON. */
 void ctl_put_json(const json_t *value, struct buf *out);
 

@@ -131,11 +131,12 @@ void verdict_put(const struct health *h, const char *line, struct buf *out)
 
 /* ---- health ---- */
 
+/* Frees `out`. */
 static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
 {
     buf_put_u8(out, '\n');
     terminal_wrap(out, 0, 2, ctl->json ? 0 : terminal_columns());
-    return ctl_write(out, e);
+    return ctl_print(out, e);
 }
 
 /* With --tolerates N a degraded cluster is good enough if it tolerates N failures. */
@@ -147,20 +148,14 @@ static bool is_good(const struct invocation *inv, const struct health *h)
     return h->status <= HEALTH_DEGRADED && h->tolerates >= inv->number[OPT_TOLERATES];
 }
 
-static void put_json(const json_t *status, const struct health *h, const char *line,
-                     struct buf *out)
+/* A verdict that raftctl has made, in the form of raftd's. */
+static void put_own_json(const char *name, const char *summary, uint64_t tolerates, struct buf *out)
 {
-    json_t *told = json_object_get(status, "health");
+    json_t *own = json_pack("{s:s, s:s, s:I, s:n, s:n}", "status", name, "summary", summary,
+                            "tolerates", (json_int_t)tolerates, "told_by", "age_ms");
 
-    if (json_is_object(told)) {
-        ctl_put_json(told, out);
-        return;
-    }
-    json_t *judged =
-        json_pack("{s:s, s:s, s:I, s:n, s:n}", "status", health_status_name(h->status), "summary",
-                  line, "tolerates", (json_int_t)h->tolerates, "told_by", "age_ms");
-    ctl_put_json(judged, out);
-    json_decref(judged);
+    ctl_put_json(own, out);
+    json_decref(own);
 }
 
 static int print(const struct ctl *ctl, const struct invocation *inv, const json_t *status,
@@ -169,15 +164,17 @@ static int print(const struct ctl *ctl, const struct invocation *inv, const json
     struct buf line = BUF_INIT;
     struct buf out = BUF_INIT;
     struct health h = verdict_of(status, &line);
+    const json_t *told = json_object_get(status, "health");
 
-    if (ctl->json) {
-        put_json(status, &h, buf_str(&line), &out);
+    if (ctl->json && json_is_object(told)) {
+        ctl_put_json(told, &out);
+    } else if (ctl->json) {
+        put_own_json(health_status_name(h.status), buf_str(&line), h.tolerates, &out);
     } else {
         verdict_put(&h, buf_str(&line), &out);
     }
     int code = write_wrapped(ctl, &out, e);
     buf_done(&line);
-    buf_done(&out);
     return code ? code : !is_good(inv, &h);
 }
 
@@ -188,17 +185,13 @@ static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, 
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        json_t *told = json_pack("{s:s, s:s, s:i, s:n, s:n}", "status", name, "summary",
-                                 why->message, "tolerates", 0, "told_by", "age_ms");
-        ctl_put_json(told, &out);
-        json_decref(told);
+        put_own_json(name, why->message, 0, &out);
     } else {
         put_coloured(red, name, &out);
         buf_put_str(&out, ": ");
         terminal_safe(&out, why->message);
     }
     int code = write_wrapped(ctl, &out, e);
-    buf_done(&out);
     return code ? code : 1;
 }
 

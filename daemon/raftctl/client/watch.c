@@ -51,20 +51,17 @@ static void put_time_of_day(struct buf *out)
 static int print_change(const struct ctl *ctl, const struct admin_reply *reply, struct ctl_error *e)
 {
     struct buf line = BUF_INIT;
-    int code;
 
-    if (ctl->json && reply->json) {
+    if (ctl->json) {
         buf_put(&line, reply->json->data, reply->json->size);
-        code = ctl_write_line(&line, e);
+        buf_put_u8(&line, '\n');
     } else {
         json_t *change = client_json(reply);
         put_time_of_day(&line);
         render_watch(change, &line);
         json_decref(change);
-        code = ctl_write(&line, e);
     }
-    buf_done(&line);
-    return code;
+    return ctl_print(&line, e);
 }
 
 int watch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
@@ -335,18 +332,13 @@ static int give_up(struct wait *w, struct ctl_error *e)
 
 static int print_waited(const struct wait *w, struct ctl_error *e)
 {
-    struct buf out = BUF_INIT;
     uint64_t waited_ms = mono_now_ms() - w->started;
 
     if (w->ctl->json) {
-        buf_printf(&out, "{\"waited_ms\":%" PRIu64 "}", waited_ms);
-    } else {
-        buf_printf(&out, "%s after %s", option_table[OPT_FOR].choices[w->what],
-                   human_duration_text(waited_ms).text);
+        return ctl_printf(e, "{\"waited_ms\":%" PRIu64 "}\n", waited_ms);
     }
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_printf(e, "%s after %s\n", option_table[OPT_FOR].choices[w->what],
+                      human_duration_text(waited_ms).text);
 }
 
 int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
