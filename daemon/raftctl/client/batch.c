@@ -1,9 +1,7 @@
 #include "raftctl/client/batch.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
@@ -17,7 +15,6 @@
 enum {
     /* A value of 1 MiB with a backslash before each byte, and the rest of the command. */
     LINE_SIZE_MAX = 2 * STATE_VALUE_MAX + 64 * 1024,
-    READ_SIZE = 64 * 1024,
 };
 
 /* ---- Lines ---- */
@@ -46,21 +43,10 @@ static int lines_fill(struct lines *l, struct ctl_error *e)
         l->too_long = true;
         l->in.size = l->scanned = 0;
     }
-    for (;;) {
-        buf_reserve(&l->in, READ_SIZE);
-        ssize_t n = read(STDIN_FILENO, l->in.data + l->in.size, READ_SIZE);
-        if (n > 0) {
-            l->in.size += (size_t)n;
-            return 0;
-        }
-        if (n == 0) {
-            l->ended = true;
-            return 0;
-        }
-        if (errno != EINTR) {
-            return ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(-errno));
-        }
-    }
+    int code = ctl_read(&l->in, l->in.size + 1);
+    l->ended = code == 0;
+    return code < 0 ? ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(code))
+                    : 0;
 }
 
 static struct line lines_take(struct lines *l, size_t end)
@@ -74,20 +60,18 @@ static struct line lines_take(struct lines *l, size_t end)
     return line;
 }
 
-/* Is a whole line in the buffer? */
-static bool lines_has(const struct lines *l)
+/* The end of the next line. NULL: no whole line is in the buffer. */
+static const uint8_t *lines_find_end(const struct lines *l)
 {
-    return l->in.size > l->scanned &&
-           memchr(l->in.data + l->scanned, '\n', l->in.size - l->scanned) != NULL;
+    return l->in.size > l->scanned ? memchr(l->in.data + l->scanned, '\n', l->in.size - l->scanned)
+                                   : NULL;
 }
 
 /* 1: a line; 0: no more; negative: error. */
 static int lines_next(struct lines *l, struct line *out, struct ctl_error *e)
 {
     for (;;) {
-        const uint8_t *newline =
-            l->in.size > l->scanned ? memchr(l->in.data + l->scanned, '\n', l->in.size - l->scanned)
-                                    : NULL;
+        const uint8_t *newline = lines_find_end(l);
         if (newline) {
             *out = lines_take(l, (size_t)(newline - l->in.data));
             return 1;
@@ -191,29 +175,42 @@ struct batch {
     bool failed; /* one or more lines failed */
 };
 
-static int execute(struct batch *b, const struct invocation *inv, struct buf *out,
-                   struct ctl_error *e)
+/* Print an answer. It is also the callback of the pipeline. */
+static int print(void *arg, int code, struct buf *text, struct ctl_error *e)
 {
-    bool connected = b->ctl->client != NULL;
-    int code = command_call(b->ctl, inv, out, e);
+    struct batch *b = arg;
 
-    if (code == -RD_EDAEMON || (connected && !b->ctl->client)) {
-        b->lost = true;
-    }
-    return code < 0 ? code : 0;
+    b->failed = b->failed || code;
+    return ctl_write_line(text, e);
 }
 
-/* Print the answer, or `why` if the command failed. */
-static int answer(struct batch *b, uint64_t number, int failed, struct ctl_error *why,
-                  struct buf *out, struct ctl_error *e)
+/* Print the error of a line, after the answers to all earlier lines. */
+static int refuse(struct batch *b, uint64_t number, struct ctl_error *why, struct ctl_error *e)
 {
-    if (failed) {
-        b->failed = true;
-        why->line = number;
-        out->size = 0;
-        ctl_error_json(why, out);
+    struct buf out = BUF_INIT;
+    int code = pipeline_drain(b->pipeline, e);
+
+    why->line = number;
+    ctl_error_json(why, &out);
+    code = code ? code : print(b, why->code, &out, e);
+    buf_done(&out);
+    return code;
+}
+
+static int execute(struct batch *b, const struct invocation *inv, uint64_t number,
+                   struct ctl_error *e)
+{
+    struct ctl_error why = {0};
+    struct buf out = BUF_INIT;
+    bool connected = b->ctl->client != NULL;
+    int status = command_call(b->ctl, inv, &out, &why);
+    int code = status < 0 ? refuse(b, number, &why, e) : print(b, 0, &out, e);
+
+    if (status == -RD_EDAEMON || (connected && !b->ctl->client)) {
+        b->lost = true;
     }
-    return ctl_write_line(out, e);
+    buf_done(&out);
+    return code;
 }
 
 /* Run one command. 0; or a negative code: standard output cannot be written. */
@@ -222,56 +219,35 @@ static int run_words(struct batch *b, const struct words *words, uint64_t number
 {
     struct invocation inv;
     struct ctl_error why = {0};
-    struct buf out = BUF_INIT;
-    int failed = parse(b->ctl->commands, words, &inv, &why);
 
-    if (!failed && pipeline_takes(&inv)) {
+    if (parse(b->ctl->commands, words, &inv, &why)) {
+        return refuse(b, number, &why, e);
+    }
+    if (pipeline_takes(&inv)) {
         return pipeline_send(b->pipeline, &inv, number, e);
     }
     int code = pipeline_drain(b->pipeline, e);
-    if (code == 0) {
-        failed = failed ? failed : execute(b, &inv, &out, &why);
-        code = answer(b, number, failed, &why, &out, e);
-    }
-    buf_done(&out);
-    return code;
+    return code ? code : execute(b, &inv, number, e);
 }
 
 static int run_line(struct batch *b, const struct line *line, uint64_t number, struct ctl_error *e)
 {
     struct words words = {0};
     struct ctl_error why = {0};
-    struct buf out = BUF_INIT;
     const char *split_why = NULL;
-    int failed = 0;
 
     if (line->too_long) {
-        failed = ctl_fail(&why, -RD_ETOO_LARGE, "the line is longer than the limit, %d bytes",
-                          LINE_SIZE_MAX);
-    } else if (words_split(line->text,
-                           size_without_comment(b->ctl->commands, line->text, line->size), &words,
-                           &split_why)) {
-        failed = ctl_fail(&why, -RD_EINVALID, "%s", split_why);
+        (void)ctl_fail(&why, -RD_ETOO_LARGE, "the line is longer than the limit, %d bytes",
+                       LINE_SIZE_MAX);
+        return refuse(b, number, &why, e);
     }
-    int code = failed ? pipeline_drain(b->pipeline, e) : 0;
-    if (code == 0 && failed) {
-        code = answer(b, number, failed, &why, &out, e);
-    } else if (code == 0 && words.count > 0) { /* else the line is blank or a comment */
-        code = run_words(b, &words, number, e);
+    size_t size = size_without_comment(b->ctl->commands, line->text, line->size);
+    if (words_split(line->text, size, &words, &split_why)) {
+        (void)ctl_fail(&why, -RD_EINVALID, "%s", split_why);
+        return refuse(b, number, &why, e);
     }
-    buf_done(&out);
+    int code = words.count ? run_words(b, &words, number, e) : 0; /* 0: blank, or a comment */
     words_done(&words);
-    return code;
-}
-
-static int refuse_utf16(struct batch *b, struct ctl_error *e)
-{
-    struct ctl_error why = {0};
-    struct buf out = BUF_INIT;
-    int failed = ctl_fail(&why, -RD_EINVALID, "the input is UTF-16; save it as UTF-8");
-    int code = answer(b, 1, failed, &why, &out, e);
-
-    buf_done(&out);
     return code;
 }
 
@@ -280,13 +256,15 @@ static int run_all(struct batch *b, struct lines *lines, struct ctl_error *e)
     for (;;) {
         struct line line = {0};
         /* A program may write the next line only after it has read the answer to this one. */
-        int code = lines_has(lines) ? 0 : pipeline_drain(b->pipeline, e);
+        int code = lines_find_end(lines) ? 0 : pipeline_drain(b->pipeline, e);
         int found = code ? code : lines_next(lines, &line, e);
         if (found <= 0) {
             return found ? found : pipeline_drain(b->pipeline, e);
         }
         if (lines->number == 1 && !line.too_long && lines_are_utf16(lines)) {
-            return refuse_utf16(b, e);
+            struct ctl_error why;
+            (void)ctl_fail(&why, -RD_EINVALID, "the input is UTF-16; save it as UTF-8");
+            return refuse(b, 1, &why, e);
         }
         code = run_line(b, &line, lines->number, e);
         if (code) {
@@ -295,25 +273,17 @@ static int run_all(struct batch *b, struct lines *lines, struct ctl_error *e)
     }
 }
 
-static int print(void *arg, int code, struct buf *text, struct ctl_error *e)
-{
-    (void)arg;
-    (void)code;
-    return ctl_write_line(text, e);
-}
-
 int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct lines lines = {0};
-    struct batch b = {.ctl = ctl, .pipeline = pipeline_new(ctl, print, NULL)};
+    struct batch b = {.ctl = ctl, .pipeline = pipeline_new(ctl, print, &b)};
 
     (void)inv;
     ctl->batch = true;
     int code = client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
     code = code ? code : run_all(&b, &lines, e);
     bool lost = b.lost || pipeline_lost(b.pipeline);
-    bool failed = b.failed || pipeline_failed(b.pipeline);
     pipeline_free(b.pipeline);
     buf_done(&lines.in);
-    return code ? code : lost ? err_exit_ctl(-RD_EDAEMON) : failed;
+    return code ? code : lost ? err_exit_ctl(-RD_EDAEMON) : b.failed;
 }

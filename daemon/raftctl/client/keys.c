@@ -1,6 +1,5 @@
 #include "raftctl/client/keys.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,25 +35,23 @@ static int fill_key(const char *key, struct admin_request *req, struct ctl_error
     return 0;
 }
 
-static int read_stdin(struct buf *out, struct ctl_error *e)
+static int read_value(struct admin_request *req, struct ctl_error *e)
 {
-    enum { READ_SIZE = 64 * 1024 };
+    struct buf in = BUF_INIT;
+    int code = ctl_read(&in, STATE_VALUE_MAX + 1);
 
-    while (out->size <= STATE_VALUE_MAX) {
-        buf_reserve(out, READ_SIZE);
-        ssize_t n = read(STDIN_FILENO, out->data + out->size, READ_SIZE);
-        if (n == 0) {
-            return 0;
-        }
-        if (n < 0 && errno != EINTR) {
-            return ctl_fail(e, -RD_EINVALID, "cannot read the value from standard input: %s",
-                            err_text(-errno));
-        }
-        out->size += n > 0 ? (size_t)n : 0;
+    if (code < 0) {
+        code = ctl_fail(e, -RD_EINVALID, "cannot read the value from standard input: %s",
+                        err_text(code));
+    } else if (code) {
+        code = ctl_fail(e, -RD_ETOO_LARGE,
+                        "the value on standard input has more than %d bytes, the limit",
+                        STATE_VALUE_MAX);
+    } else {
+        req->value = blob_copy(in.data, in.size);
     }
-    return ctl_fail(e, -RD_ETOO_LARGE,
-                    "the value on standard input has more than %d bytes, the limit",
-                    STATE_VALUE_MAX);
+    buf_done(&in);
+    return code;
 }
 
 static int fill_value(const struct ctl *ctl, const char *value, struct admin_request *req,
@@ -67,13 +64,7 @@ static int fill_value(const struct ctl *ctl, const char *value, struct admin_req
             return ctl_fail(e, -RD_EINVALID,
                             "the value - means standard input, which holds the batch itself");
         }
-        struct buf in = BUF_INIT;
-        int code = read_stdin(&in, e);
-        if (code == 0) {
-            req->value = blob_copy(in.data, in.size);
-        }
-        buf_done(&in);
-        return code;
+        return read_value(req, e);
     }
     if (size > STATE_VALUE_MAX) {
         return ctl_fail(e, -RD_ETOO_LARGE, "the value has %zu bytes, the limit is %d", size,

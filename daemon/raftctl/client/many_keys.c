@@ -1,9 +1,7 @@
 #include "raftctl/client/many_keys.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "raftctl/client/answer.h"
@@ -213,23 +211,6 @@ int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, 
 
 /* ---- import ---- */
 
-static int read_input(struct buf *out, struct ctl_error *e)
-{
-    enum { READ_SIZE = 64 * 1024 };
-
-    for (;;) {
-        buf_reserve(out, READ_SIZE);
-        ssize_t n = read(STDIN_FILENO, out->data + out->size, READ_SIZE);
-        if (n == 0) {
-            return 0;
-        }
-        if (n < 0 && errno != EINTR) {
-            return ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(-errno));
-        }
-        out->size += n > 0 ? (size_t)n : 0;
-    }
-}
-
 struct import {
     struct buf key, value;
     struct pipeline *pipeline; /* NULL: only check that all lines can be read */
@@ -319,8 +300,10 @@ int import_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     struct buf in = BUF_INIT;
 
     (void)inv;
-    int code = read_input(&in, e);
-    if (code == 0 && memchr(buf_str(&in), 0, in.size)) {
+    int code = ctl_read(&in, SIZE_MAX);
+    if (code) {
+        code = ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(code));
+    } else if (memchr(buf_str(&in), 0, in.size)) {
         code = ctl_fail(e, -RD_EINVALID, "standard input holds a NUL byte: save the file as UTF-8");
     }
     code = code ? code : import_lines(&import, &in, e);

@@ -147,3 +147,18 @@ int ctl_printf(struct ctl_error *e, const char *format, ...)
     va_end(args);
     return ctl_print(&out, e);
 }
+
+int ctl_read(struct buf *in, size_t size)
+{
+    enum { READ_SIZE = 64 * 1024 };
+
+    while (in->size < size) {
+        buf_reserve(in, READ_SIZE);
+        ssize_t n = read(STDIN_FILENO, in->data + in->size, READ_SIZE);
+        if (n == 0 || (n < 0 && errno != EINTR)) {
+            return n ? -errno : 0;
+        }
+        in->size += n > 0 ? (size_t)n : 0;
+    }
+    return 1;
+}

@@ -1,4 +1,4 @@
-/* output.h - what raftctl prints: results on stdout, notes and errors on stderr. Threads: one. */
+/* output.h - stdin, results on stdout, and notes and errors on stderr. Threads: one. */
 #ifndef RAFTD_RAFTCTL_CLIENT_OUTPUT_H
 #define RAFTD_RAFTCTL_CLIENT_OUTPUT_H
 
@@ -19,6 +19,9 @@ int ctl_print(struct buf *out, struct ctl_error *e);
 
 /* Write a formatted text as ctl_write() does. */
 int ctl_printf(struct ctl_error *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Append stdin to `in` until it has `size` bytes or more. 1; 0: stdin has ended before; -errno. */
+int ctl_read(struct buf *in, size_t size);
 
 /* Append a value as compact JSON. */
 void ctl_put_json(const json_t *value, struct buf *out);

@@ -32,7 +32,7 @@ struct pipeline {
     size_t bytes; /* of all values in `sent` */
     pipeline_answer *answer;
     void *arg;
-    bool failed, lost;
+    bool lost;
 };
 
 struct pipeline *pipeline_new(struct ctl *ctl, pipeline_answer *answer, void *arg)
@@ -65,11 +65,6 @@ void pipeline_free(struct pipeline *p)
     mem_free(p);
 }
 
-bool pipeline_failed(const struct pipeline *p)
-{
-    return p->failed;
-}
-
 bool pipeline_lost(const struct pipeline *p)
 {
     return p->lost;
@@ -85,14 +80,13 @@ bool pipeline_takes(const struct invocation *inv)
 
 /* ---- Answers ---- */
 
-static void fail(struct pipeline *p, struct sent *s, struct ctl_error *why)
+static void fail(struct sent *s, struct ctl_error *why)
 {
     why->line = s->line;
     s->answer.size = 0;
     ctl_error_json(why, &s->answer);
     s->is_answered = true;
     s->code = why->code;
-    p->failed = true;
 }
 
 /* The connection is lost, and with it all answers that have not come yet. `code`: why it ended; 0:
@@ -108,7 +102,7 @@ static void fail_all(struct pipeline *p, int code, const struct ctl_error *cause
         if (code) {
             (void)command_unanswered(p->ctl, s->command, code, &why);
         }
-        fail(p, s, &why);
+        fail(s, &why);
     }
     p->lost = true;
 }
@@ -132,7 +126,7 @@ static void take(struct pipeline *p, const struct admin_reply *reply)
         }
         s->is_answered = true;
         if (command_reply(p->ctl, s->command, reply, &s->answer, &why)) {
-            fail(p, s, &why);
+            fail(s, &why);
         }
         return;
     }
@@ -150,7 +144,7 @@ static void receive(struct pipeline *p)
         admin_reply_done(&reply);
     } else if (code == -RD_ETIMEOUT) {
         (void)command_unanswered(p->ctl, first->command, code, &why);
-        fail(p, first, &why);
+        fail(first, &why);
     } else {
         fail_all(p, code, &why);
     }
@@ -197,7 +191,7 @@ static bool is_on_its_way(struct pipeline *p, const struct blob *key)
  * more. Earlier requests may have been executed. */
 static void break_off(struct pipeline *p, int code, struct sent *last, struct ctl_error *why)
 {
-    fail(p, last, why);
+    fail(last, why);
     client_close(&p->ctl->client);
     fail_all(p, code, why);
 }
@@ -212,7 +206,7 @@ static void hand_over(struct pipeline *p, struct admin_request *req, struct sent
 
     if (code) {
         p->lost = p->lost || code == -RD_EDAEMON;
-        fail(p, s, &why);
+        fail(s, &why);
         return;
     }
     req->timeout_ms = (uint32_t)ctl->timeout_ms;
@@ -250,7 +244,7 @@ static int take_on(struct pipeline *p, const struct command *command, struct adm
     p->bytes += s->size;
     command_name_request(command, req);
     if (refused) {
-        fail(p, s, refused);
+        fail(s, refused);
     } else {
         hand_over(p, req, s);
     }

@@ -35,7 +35,6 @@ int pipeline_write(struct pipeline *p, struct blob *key, struct blob *value, uin
 /* Wait for all answers. Returns as pipeline_send(). */
 int pipeline_drain(struct pipeline *p, struct ctl_error *e);
 
-bool pipeline_failed(const struct pipeline *p); /* a write failed */
-bool pipeline_lost(const struct pipeline *p);   /* the connection to raftd was lost */
+bool pipeline_lost(const struct pipeline *p); /* the connection to raftd was lost */
 
 #endif
