@@ -71,19 +71,15 @@ static uint32_t keys_for(size_t value_size)
 
 /* ---- What people see ---- */
 
-struct progress {
-    uint64_t ops_before;
-};
-
 static void show_progress(void *arg, const struct load_stats *stats, uint64_t elapsed_us)
 {
-    struct progress *p = arg;
+    uint64_t *ops_before = arg;
 
     (void)fprintf(stderr,
                   "%4" PRIu64 "s  %8" PRIu64 " op/s  p99 %" PRIu64 " us  errors %" PRIu64 "\n",
-                  elapsed_us / 1000000, stats->ops - p->ops_before,
+                  elapsed_us / 1000000, stats->ops - *ops_before,
                   histogram_at(&stats->latency_us, 990), stats->errors);
-    p->ops_before = stats->ops;
+    *ops_before = stats->ops;
 }
 
 static double ops_per_s(const struct load_stats *s)
@@ -155,8 +151,7 @@ static int go_through(const struct bench *b, struct load *load, enum load_op op,
                       struct ctl_error *e)
 {
     struct load_stats *s = mem_zalloc(sizeof *s);
-    struct load_phase phase = {
-        .op = op, .clients = KEY_CLIENTS, .only_touched = op == LOAD_DEL, .stop_at_error = true};
+    struct load_phase phase = {.op = op, .clients = KEY_CLIENTS};
     int code = load_run(load, &phase, s, e);
 
     if (code == 0 && s->errors) {
@@ -173,14 +168,14 @@ static int go_through(const struct bench *b, struct load *load, enum load_op op,
 
 static int measure(const struct bench *b, struct load *load, struct ctl_error *e)
 {
-    struct progress progress = {0};
+    uint64_t ops_before = 0;
     struct load_phase phase = {
         .op = b->op,
         .clients = b->clients,
         .duration_ms = b->duration_ms,
         .stop = &interrupted,
         .progress = !b->ctl->quiet && isatty(STDERR_FILENO) ? show_progress : NULL,
-        .progress_arg = &progress,
+        .progress_arg = &ops_before,
     };
     /* The first ^C ends the load, the second one ends raftctl. */
     struct sigaction action = {.sa_handler = on_interrupt, .sa_flags = (int)SA_RESETHAND};

@@ -122,9 +122,6 @@ int load_open(const struct load_config *config, struct load **out, struct ctl_er
 
 void load_close(struct load *l)
 {
-    if (!l) {
-        return;
-    }
     for (uint32_t i = 0; i < l->config.connections; i++) {
         if (l->conns[i].fd >= 0) {
             (void)close(l->conns[i].fd);
@@ -150,10 +147,11 @@ void load_close(struct load *l)
 
 static bool phase_over(const struct load *l, uint64_t now_us)
 {
-    if ((l->phase->stop && *l->phase->stop) || (l->phase->stop_at_error && l->stats->errors)) {
+    if (l->phase->stop && *l->phase->stop) {
         return true;
     }
-    return l->phase->duration_ms ? now_us >= l->end_us : l->next_key == l->config.keys;
+    return l->phase->duration_ms ? now_us >= l->end_us
+                                 : l->stats->errors || l->next_key == l->config.keys;
 }
 
 /* false: this phase has no key left. */
@@ -165,7 +163,7 @@ static bool next_key(struct load *l, uint32_t *key)
     }
     while (l->next_key < l->config.keys) {
         uint32_t k = l->next_key++;
-        if (!l->phase->only_touched || l->touched[k]) {
+        if (l->phase->op != LOAD_DEL || l->touched[k]) {
             *key = k;
             return true;
         }

@@ -44,10 +44,10 @@ struct load_config {
 
 struct load_phase {
     enum load_op op;
-    uint32_t clients;     /* <= clients_max */
-    uint64_t duration_ms; /* how long to use random keys; 0: use each wanted key once, in order */
-    bool only_touched;    /* only keys that an earlier phase has put, or may have put */
-    bool stop_at_error;   /* a refusal ends the phase */
+    uint32_t clients; /* <= clients_max */
+    /* How long to use random keys. 0: use each key once, in order, until the first refusal. LOAD_DEL
+     * then skips keys that no earlier phase may have put. */
+    uint64_t duration_ms;
     const volatile sig_atomic_t *stop; /* ends the phase early; may be NULL */
     void (*progress)(void *arg, const struct load_stats *stats,
                      uint64_t elapsed_us); /* each second;
@@ -59,7 +59,7 @@ struct load;
 
 /* 0, or the error of client_connect(). */
 int load_open(const struct load_config *config, struct load **out, struct ctl_error *e);
-void load_close(struct load *l); /* NULL is fine */
+void load_close(struct load *l);
 
 /* Run a phase until all its requests are answered. `stats` has to be zeroed. 0; -RD_EDAEMON: raftd
  * closed a connection; -RD_ETIMEOUT: requests stayed unanswered. After an error only load_close()

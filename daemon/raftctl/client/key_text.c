@@ -1,6 +1,7 @@
 #include "raftctl/client/key_text.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/err.h"
@@ -68,14 +69,6 @@ static struct piece trim(const char *at, const char *end)
     return (struct piece){at, end};
 }
 
-static int hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *hit = c ? strchr(digits, tolower((unsigned char)c)) : NULL;
-
-    return hit ? (int)(hit - digits) : -1;
-}
-
 /* Read what follows a backslash. Returns the bytes read, 0 if it has no meaning. */
 static size_t read_escape(const char *at, size_t left, struct buf *out)
 {
@@ -87,12 +80,11 @@ static size_t read_escape(const char *at, size_t left, struct buf *out)
             return 1;
         }
     }
-    const int high = left >= 3 && *at == 'x' ? hex_digit(at[1]) : -1;
-    const int low = high >= 0 ? hex_digit(at[2]) : -1;
-    if (low < 0) {
+    if (left < 3 || *at != 'x' || !isxdigit((unsigned char)at[1]) ||
+        !isxdigit((unsigned char)at[2])) {
         return 0;
     }
-    buf_put_u8(out, (uint8_t)(high * 16 + low));
+    buf_put_u8(out, (uint8_t)strtoul((const char[]){at[1], at[2], 0}, NULL, 16));
     return 3;
 }
 

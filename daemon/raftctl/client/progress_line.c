@@ -9,22 +9,6 @@
 
 /* ---- Words ---- */
 
-static void put_dialling(const json_t *progress, struct buf *out)
-{
-    uint64_t id = answer_number(progress, "id", NONE);
-
-    buf_put_str(out, "dialling");
-    if (id != NONE) {
-        buf_printf(out, " node %" PRIu64, id);
-    }
-}
-
-static void put_committing(const json_t *progress, struct buf *out)
-{
-    (void)progress;
-    buf_put_str(out, "waiting for a majority to store the change");
-}
-
 static void put_catching_up(const json_t *progress, struct buf *out)
 {
     uint64_t percent = answer_number(progress, "percent", NONE);
@@ -40,26 +24,9 @@ static void put_catching_up(const json_t *progress, struct buf *out)
     }
 }
 
-/* The receiver is not shown: if the leader is removed, `id` is the leader itself. */
-static void put_handing_over(const json_t *progress, struct buf *out)
-{
-    (void)progress;
-    buf_put_str(out, "handing over");
-}
-
-static const struct {
-    const char *name;
-    void (*put)(const json_t *progress, struct buf *out);
-} steps[] = {
-    {"dialling", put_dialling},
-    {"committing", put_committing},
-    {"catching_up", put_catching_up},
-    {"handing_over", put_handing_over},
-};
-
-/* A step that this raftctl does not know is shown by its name, which is snake_case. Each character
- * has to take one column of a terminal, or the line could not be overwritten. */
-static void put_unknown(const char *step, struct buf *out)
+/* A step without words of its own is shown by its name, which is snake_case. Each character has
+ * to take one column of a terminal, or the line could not be overwritten. */
+static void put_name(const char *step, struct buf *out)
 {
     if (!step[0]) {
         buf_put_str(out, "the change is under way");
@@ -71,13 +38,17 @@ static void put_unknown(const char *step, struct buf *out)
 
 static void put_step(const char *step, const json_t *progress, struct buf *out)
 {
-    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-        if (strcmp(steps[i].name, step) == 0) {
-            steps[i].put(progress, out);
-            return;
-        }
+    uint64_t id = answer_number(progress, "id", NONE);
+
+    if (strcmp(step, "dialling") == 0 && id != NONE) {
+        buf_printf(out, "dialling node %" PRIu64, id);
+    } else if (strcmp(step, "committing") == 0) {
+        buf_put_str(out, "waiting for a majority to store the change");
+    } else if (strcmp(step, "catching_up") == 0) {
+        put_catching_up(progress, out);
+    } else { /* also handing_over: if the leader is removed, `id` is not the receiver */
+        put_name(step, out);
     }
-    put_unknown(step, out);
 }
 
 static void describe(struct progress *p, const void *json, size_t json_size)
@@ -140,13 +111,6 @@ uint64_t progress_due(const struct progress *p)
     return due;
 }
 
-static void put_blanks(struct buf *out, size_t count)
-{
-    while (count--) {
-        buf_put_u8(out, ' ');
-    }
-}
-
 static void tell(struct progress *p, struct buf *out)
 {
     size_t before = p->told.size, size = p->text.size;
@@ -158,7 +122,7 @@ static void tell(struct progress *p, struct buf *out)
     if (p->style == PROGRESS_LINES) {
         buf_put_u8(out, '\n');
     } else if (before > size) {
-        put_blanks(out, before - size);
+        terminal_fill(out, ' ', before - size);
     }
 }
 
@@ -179,7 +143,7 @@ void progress_end(struct progress *p, struct buf *out)
 {
     if (p->style == PROGRESS_TERMINAL && p->told.size) {
         buf_put_u8(out, '\r');
-        put_blanks(out, p->told.size);
+        terminal_fill(out, ' ', p->told.size);
         buf_put_u8(out, '\r');
     }
     buf_done(&p->text);

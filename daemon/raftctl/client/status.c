@@ -30,14 +30,6 @@ static bool leads_itself(const json_t *status, const json_t *leader)
            answer_number(leader, "id", 0);
 }
 
-static void put_reason(struct buf *out, const char *before, const char *reason)
-{
-    if (reason && reason[0]) {
-        buf_put_str(out, before);
-        terminal_safe(out, reason);
-    }
-}
-
 static bool is_outside(const char *state)
 {
     return strcmp(state, "unconfigured") == 0 || strcmp(state, "forming") == 0 ||
@@ -266,18 +258,13 @@ static void put_http(const json_t *status, struct buf *out)
 static void answers_cell(struct table *t, const json_t *member)
 {
     const json_t *answers = json_object_get(member, "answers");
-    struct buf text = BUF_INIT;
 
-    if (!json_is_boolean(answers)) {
-        buf_put_u8(&text, '-');
-    } else if (json_is_true(answers)) {
-        buf_put_str(&text, "yes");
+    if (json_is_false(answers)) {
+        table_cell(t, "NO, for %s",
+                   human_duration_text(answer_number(member, "silent_ms", 0)).text);
     } else {
-        buf_put_str(&text, "NO, for ");
-        human_duration(&text, answer_number(member, "silent_ms", 0));
+        table_cell(t, json_is_true(answers) ? "yes" : "-");
     }
-    table_cell(t, "%s", buf_str(&text));
-    buf_done(&text);
 }
 
 /* "learner (joins)" gets a vote when it has caught up. Other learners stay learners. */
@@ -287,11 +274,6 @@ static const char *role_of(const json_t *member)
     bool joins = json_is_true(json_object_get(member, "auto_promote"));
 
     return joins && strcmp(role, "learner") == 0 ? "learner (joins)" : role;
-}
-
-static const char *standing_of(const json_t *member, uint64_t leader)
-{
-    return answer_number(member, "id", 0) == leader ? "leader" : role_of(member);
 }
 
 /* The version of a member. The protocol is added if the member speaks an older one than this node,
@@ -323,7 +305,7 @@ void status_members(const json_t *status, const json_t *members, struct table *t
         table_cell(t, "%s", is_self ? "*" : "");
         answer_number_cell(t, m, "id");
         table_cell(t, "%s", answer_or_dash(m, "name"));
-        table_cell(t, "%s", standing_of(m, leader));
+        table_cell(t, "%s", answer_number(m, "id", 0) == leader ? "leader" : role_of(m));
         table_cell(t, "%s", answer_or_dash(m, "address"));
         answer_number_cell(t, m, "lag");
         answer_duration_cell(t, m, "contact_ms");
@@ -468,10 +450,13 @@ void render_where(const json_t *answer, struct buf *out)
     if (json_is_object(leader)) {
         buf_printf(out, "node %" PRIu64 " leads", answer_number(leader, "id", 0));
     } else {
+        const char *reason = answer_text(answer, "reason");
+
         buf_put_str(out, "no leader is known");
-        if (is_outside(answer_or_dash(
-                answer, "state"))) { /* other reasons contain times, which are out of date here */
-            put_reason(out, ": ", answer_text(answer, "reason"));
+        /* Other reasons contain times, which are out of date here. */
+        if (reason && reason[0] && is_outside(answer_or_dash(answer, "state"))) {
+            buf_put_str(out, ": ");
+            terminal_safe(out, reason);
         }
     }
 }

@@ -47,8 +47,8 @@ struct holder { /* the caller sets the first five fields */
 int holder_open(struct holder *h, struct ctl_error *e); /* returns as client_open() */
 
 /* Call it when ctl->client is readable, and at deadline_due(). It takes all replies, and sends
- * the next question if it is due. *out is not DEADLINE_NONE if there was
- * an answer that matters, even after an error. 0, or why the connection ended or was refused. */
+ * the next question if it is due. *out is not DEADLINE_NONE if there was an answer that matters,
+ * even after an error. 0, or why the connection ended or was refused. */
 int holder_turn(struct holder *h, enum deadline_verdict *out, struct ctl_error *e);
 
 /* Tell raftd that the program has stopped, or will not start. Closes the connection. */
