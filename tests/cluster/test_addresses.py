@@ -126,7 +126,6 @@ def test_an_address_by_hand(trio):
     trio.settled()
 
 
-@pytest.mark.no_sanitizer("raftd does not free a DNS request that is open when it ends")
 def test_a_name_that_is_bound_to_loopback(make_cluster):
     """On Debian the installer maps the host's name to 127.0.1.1, which no other host reaches."""
     node = with_debians_hosts(make_cluster(1, founding=False)[1])
