@@ -16,7 +16,6 @@ import pytest
 from harness import RAFTCTL, SLOWDOWN, as_nobody, Node, process_state, wait_until
 
 
-
 def numbers_now():
     """The revision and the term that restore and recover take from the clock."""
     ms = time.time_ns() // 1_000_000

@@ -2,7 +2,6 @@
 import re
 import time
 
-import pytest
 from harness import CALM, ELECTION_TIMEOUT_S, wait_until
 from key_watches import KeyWatch
 

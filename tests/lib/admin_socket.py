@@ -19,8 +19,8 @@ ERRORS = {int(number): name
 
 
 def frame(number: int, command: str, fields: dict[str, Any]) -> bytes:
-    named = {"id": number, "command": command, "has_value": "value" in fields, **fields}
-    data = {name: each.encode() if isinstance(each, str) else each for name, each in named.items()}
+    named: dict[str, Any] = {"id": number, "command": command, "has_value": "value" in fields, **fields}
+    data: dict[str, Any] = {name: each.encode() if isinstance(each, str) else each for name, each in named.items()}
     payload = data.pop("value", b"")
     return raw_frame(message([(FIELDS[name], each) for name, each in data.items()]), payload)
 

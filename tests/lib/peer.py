@@ -1,6 +1,7 @@
 """The peer protocol, for tests that speak it themselves (proto/PROTOCOL.md, proto/peer.proto)."""
 import socket
 import struct
+import typing
 import time
 
 from harness import SLOWDOWN
@@ -65,7 +66,7 @@ def closed_at_once(s, data):
         assert time.monotonic() - began < HELLO_S / 2 * SLOWDOWN, data[:20]
 
 
-def varint(n):
+def varint(n: int) -> bytes:
     out = bytearray()
     while n > 127:
         out.append(n & 127 | 128)
@@ -73,7 +74,7 @@ def varint(n):
     return bytes(out) + bytes([n])
 
 
-def message(fields):
+def message(fields: list[tuple[int, int | bytes]]) -> bytes:
     """A protobuf message. The fields are pairs of a number and an int or bytes, as in the .proto."""
     out = b""
     for number, value in fields:
@@ -84,12 +85,12 @@ def message(fields):
     return out
 
 
-def frame_head(length, header=0, version=1, flags=0):
+def frame_head(length: int, header: int = 0, version: int = 1, flags: int = 0) -> bytes:
     """The first eight bytes of a frame."""
     return struct.pack("<IBBH", length, version, flags, header)
 
 
-def raw_frame(envelope, payload=b""):
+def raw_frame(envelope: bytes, payload: bytes = b"") -> bytes:
     """A frame without a checksum."""
     return frame_head(4 + len(envelope) + len(payload), len(envelope)) + envelope + payload
 
@@ -118,11 +119,11 @@ def hello(node_id, store=b"\xab" * 16, cluster=b"", incarnation=1, empty=True, b
     return frame(HELLO, fields + [(BINDINGS, message([(1, i), (2, s), *more])) for i, s, *more in bindings])
 
 
-def parse(data):
+def parse(data: bytes) -> dict[int, list[typing.Any]]:
     """A protobuf message as a dict: number -> list of values."""
     fields, at = {}, 0
 
-    def number():
+    def number() -> int:
         nonlocal at
         value, shift = 0, 0
         while True:
