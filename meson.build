@@ -21,6 +21,9 @@ endif
 if get_option('b_sanitize').contains('undefined')
   add_project_arguments('-fno-sanitize-recover=undefined', language: 'c')
 endif
+if get_option('b_sanitize').contains('address')
+  add_project_arguments('-DMEM_CACHE_BLOCKS=0', language: 'c')
+endif
 add_project_arguments('-D_GNU_SOURCE', '-DRAFTD_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 add_project_arguments(hardening, language: 'c')
 # Static libraries are built with -fPIC, for which gcc would inline no public function.

@@ -10,6 +10,10 @@
 #include "base/last_words.h"
 #include "base/log.h"
 
+#ifndef MEM_CACHE_BLOCKS /* 0 with AddressSanitizer, which has to see each free() */
+#define MEM_CACHE_BLOCKS 1024
+#endif
+
 static void *mem_checked(void *p, size_t size)
 {
     if (!p) {
@@ -63,6 +67,35 @@ void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size
 void mem_free(void *p)
 {
     free(p);
+}
+
+/* A kept block begins with the address of the next one. */
+void *mem_cache_take(struct mem_cache *c, size_t size)
+{
+    void **block = c->first;
+
+    if (!block) {
+        return mem_alloc(size);
+    }
+    *c = (struct mem_cache){*block, c->count - 1};
+    return block;
+}
+
+void mem_cache_give(struct mem_cache *c, void *block)
+{
+    if (c->count == MEM_CACHE_BLOCKS) {
+        mem_free(block);
+        return;
+    }
+    *(void **)block = c->first;
+    *c = (struct mem_cache){block, c->count + 1};
+}
+
+void mem_cache_done(struct mem_cache *c)
+{
+    while (c->first) {
+        mem_free(mem_cache_take(c, sizeof c->first));
+    }
 }
 
 struct blob *blob_new(size_t size)

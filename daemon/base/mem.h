@@ -20,6 +20,15 @@ char *mem_strdup(const char *s);
 void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size);
 void mem_free(void *p); /* NULL is allowed */
 
+/* Keeps up to 1,024 freed blocks of one size, for code that needs one for each request. One thread. */
+struct mem_cache { /* all zeros: empty */
+    void *first;
+    uint32_t count;
+};
+void *mem_cache_take(struct mem_cache *c, size_t size); /* uninitialised */
+void mem_cache_give(struct mem_cache *c, void *block);
+void mem_cache_done(struct mem_cache *c);
+
 /* Immutable bytes with a reference count. */
 struct blob {
     uint32_t refs;

@@ -1,7 +1,14 @@
 #include "call/call.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "base/err.h"
+
+struct block {
+    struct call call;
+    max_align_t own[CALL_OWN_MAX / sizeof(max_align_t)];
+};
 
 const char call_too_many_watches[] =
     "10000 watches of keys are open on this node, the limit: watch "
@@ -97,7 +104,7 @@ struct call *call_new(struct entrance *entrance, const struct method *method,
                       const struct sink *sink, void *client)
 {
     struct calls *calls = entrance->calls;
-    struct call *call = mem_alloc(sizeof *call);
+    struct call *call = mem_cache_take(&calls->blocks, sizeof(struct block));
     uint32_t number = calls->first_free;
 
     if (number == calls->slots_count) {
@@ -133,7 +140,6 @@ static void free_parts(struct call *call)
     while (call->inputs_count > 0) {
         call_drop_request(call);
     }
-    mem_free(call->own);
     mem_free(call->contestant);
     mem_free(call->watches);
     mem_free(call->times);
@@ -152,7 +158,7 @@ static void call_free(struct call *call)
     calls->running = calls->running == call ? NULL : calls->running;
     call->entrance->held -= call->is_held;
     free_parts(call);
-    mem_free(call);
+    mem_cache_give(&calls->blocks, call);
 }
 
 static void finish(struct call *call)
@@ -224,9 +230,9 @@ bool call_failed(struct call *call)
 
 void *call_own(struct call *call, size_t size, call_step *done)
 {
-    rd_assert(!call->own);
+    rd_assert(!call->own && size <= CALL_OWN_MAX);
     call->own_done = done;
-    return call->own = mem_zalloc(size);
+    return call->own = memset(((struct block *)(void *)call)->own, 0, size);
 }
 
 const struct state *call_state(const struct call *call)

@@ -20,6 +20,7 @@ enum {
     CALL_LEADERLESS_T = 4,   /* election timeouts without a leader, until calls fail at once */
     CALL_ISOLATED_T = 10,    /* the same, until held calls are cut */
     CALL_RETRY_MS = 1000,
+    CALL_OWN_MAX = 640,       /* bytes */
     CALL_STEP_CHANGES = 4096, /* of the history, that a stream examines in one step */
 };
 #define CALL_TOKEN (UINT64_C(1) << 31U) /* the call's number is above it, a watch's place below */
@@ -186,7 +187,8 @@ struct calls {
         uint32_t next_free;
     } *slots; /* by the numbers of the calls */
     uint32_t slots_count, slots_capacity;
-    uint32_t first_free; /* slots_count: none */
+    uint32_t first_free;     /* slots_count: none */
+    struct mem_cache blocks; /* of calls */
     struct call *running;
     struct call_queue asking, blocked;
     struct pool scratch; /* for the message that is being built */

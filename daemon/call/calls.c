@@ -90,6 +90,7 @@ void calls_done(struct calls *calls)
 {
     each_call(calls, cut_at_stop);
     mem_free(calls->slots);
+    mem_cache_done(&calls->blocks);
     buf_done(&calls->text);
 }
 

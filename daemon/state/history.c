@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/mem.h"
 
+enum { PREFETCH_AHEAD = 4 };
+
 const struct kv_item *change_key(const struct change *change)
 {
     return change->after ? change->after : change->before;
@@ -30,6 +32,11 @@ static void drop_first(struct history *h)
 {
     const struct change *change = history_at(h, h->first);
 
+    /* The oldest values have left the processor's cache long ago. */
+    if (h->end - h->first > PREFETCH_AHEAD) {
+        kv_prefetch(history_at(h, h->first + PREFETCH_AHEAD)->before);
+        kv_prefetch(history_at(h, h->first + PREFETCH_AHEAD)->after);
+    }
     h->bytes -= change_cost(change);
     change_done(change);
     h->first++;

@@ -61,6 +61,14 @@ void kv_unref(struct kv_item *item)
     }
 }
 
+void kv_prefetch(const struct kv_item *item)
+{
+    if (item) {
+        __builtin_prefetch(item, 1);
+        __builtin_prefetch(&item->refs, 1);
+    }
+}
+
 struct state_kv kv_view(const struct kv_item *item)
 {
     return (struct state_kv){

@@ -48,6 +48,28 @@ static void copies(void **state)
     mem_free(d);
 }
 
+static void a_cache_is_bounded(void **state)
+{
+    static void *blocks[2000];
+    struct mem_cache cache = {0};
+
+    (void)state;
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; i < 2000; i++) {
+            blocks[i] = mem_cache_take(&cache, sizeof i);
+            *(size_t *)blocks[i] = i;
+        }
+        assert_int_equal(cache.count, 0);
+        for (size_t i = 0; i < 2000; i++) {
+            assert_int_equal(*(size_t *)blocks[i], i); /* no block was given out twice */
+            mem_cache_give(&cache, blocks[i]);
+        }
+        assert_in_range(cache.count, 0, 1024);
+    }
+    mem_cache_done(&cache);
+    assert_null(cache.first);
+}
+
 static void run_out(void *arg)
 {
     (void)arg;
@@ -140,6 +162,7 @@ int main(void)
         cmocka_unit_test(no_memory_ends_the_process),
         cmocka_unit_test(blobs_are_shared),
         cmocka_unit_test(blobs_may_be_empty),
+        cmocka_unit_test(a_cache_is_bounded),
         cmocka_unit_test(misuse_fails_an_assertion),
     };
 
