@@ -112,9 +112,10 @@ static int read_v2(const struct exchange *x, struct messages *out, struct buf *w
 /* The last request has the memory of all. */
 static void feed(struct call *call, const struct messages *requests)
 {
+    static const struct pool none;
+
     for (uint32_t i = 0; i < requests->count; i++) {
-        call_feed(call, requests->items[i],
-                  i + 1 < requests->count ? (struct pool){0} : requests->pool);
+        call_feed(call, requests->items[i], i + 1 < requests->count ? none : requests->pool);
     }
     call_half_close(call);
 }

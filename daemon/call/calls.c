@@ -254,7 +254,7 @@ void calls_answer(struct calls *calls, struct node_answer *answer)
 {
     struct call *call = calls->slots[answer->token >> 32U].call;
 
-    rd_assert(call && call->ask && !call->queue);
+    rd_assert(call->ask && !call->queue);
     answer_free(call->found);
     mem_free(call->times);
     call->found = answer->found;

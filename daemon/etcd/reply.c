@@ -100,8 +100,9 @@ void etcd_reply_header(struct call *call)
 struct etcd_status etcd_status_of(const struct etcd_method *method, const struct call *call,
                                   const struct call_error *error)
 {
-    struct etcd_status status = etcd_translate(
-        call && call_lacks_level(call) ? &(struct call_error){.detail = ETCD_NOT_CAPABLE} : error);
+    static const struct call_error not_capable = {.detail = ETCD_NOT_CAPABLE};
+    struct etcd_status status =
+        etcd_translate(call && call_lacks_level(call) ? &not_capable : error);
 
     status.code = call && method->flags & ETCD_CONTEST ? CODE_UNKNOWN : status.code;
     return status;
