@@ -103,16 +103,19 @@ void formation_reason(const struct node *n, char *text, size_t size)
 }
 
 /* An empty transaction of version 2 raises the level. It is stored and sent together with the
- * membership, so each leader has it, and no member has to be up later. NULL: level 1 stays. */
+ * membership, so each leader has it, and no member has to be up later. It has neither a date nor a
+ * quota, so a founder that crashed writes the same entry again. NULL: level 1 stays. */
 static struct blob *first_command(struct node *n, const struct raft_membership *founders)
 {
     if (n->config.founds_at_level_1 || !level_is_read_by_all(n, founders)) {
         return NULL;
     }
     struct blob *txn = state_txn_of(NULL, NULL);
-    struct blob *command = proposals_command(n, &(struct request_id){0}, txn);
+    n->scratch.size = 0;
+    state_command_encode(&(struct state_command){.txn = txn->data, .txn_size = txn->size},
+                         &n->scratch);
     blob_unref(txn);
-    return command;
+    return blob_copy(n->scratch.data, n->scratch.size);
 }
 
 static void found_with(struct node *n, const struct raft_member *members, uint32_t count)

@@ -56,19 +56,6 @@ static int check_space(const struct node *n, const struct blob *txn)
     return 0;
 }
 
-struct blob *proposals_command(struct node *n, const struct request_id *id, const struct blob *txn)
-{
-    struct state_command command = {.request = *id,
-                                    .time_ms = n->wall_ms,
-                                    .quota = n->config.state_bytes_max,
-                                    .txn = txn->data,
-                                    .txn_size = txn->size};
-
-    n->scratch.size = 0;
-    state_command_encode(&command, &n->scratch);
-    return blob_copy(n->scratch.data, n->scratch.size);
-}
-
 int proposals_add(struct node *n, const struct request_id *id, const struct blob *txn,
                   raft_term term)
 {
@@ -83,7 +70,14 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
     if (code) {
         return code;
     }
-    struct blob *data = proposals_command(n, id, txn);
+    struct state_command command = {.request = *id,
+                                    .time_ms = n->wall_ms,
+                                    .quota = n->config.state_bytes_max,
+                                    .txn = txn->data,
+                                    .txn_size = txn->size};
+    n->scratch.size = 0;
+    state_command_encode(&command, &n->scratch);
+    struct blob *data = blob_copy(n->scratch.data, n->scratch.size);
     /* The origin answers version 2, and node_transact() in any version, only after it has applied
      * the entry. A forward does not say which call it comes from. */
     bool is_awaited = state_level(n->state) > 1 || state_txn_version(txn->data, txn->size) == 2;

@@ -12,8 +12,6 @@ struct proposals {
     raft_term open_term;
 };
 
-/* The payload of the entry for this transaction. The caller gets a reference. */
-struct blob *proposals_command(struct node *n, const struct request_id *id, const struct blob *txn);
 /* 0: it is in the log. -RD_ENO_SPACE: see proposals_refuse(). Another code: try again later. */
 int proposals_add(struct node *n, const struct request_id *id, const struct blob *txn,
                   raft_term term);

@@ -80,6 +80,23 @@ static void the_founder_refuses_an_old_hello_at_once(void **state)
     assert_int_equal(protocol_min(g, 1), 4);
 }
 
+/* The entries have the same indexes and term as before, so nothing else may differ. */
+static void a_founder_that_crashed_writes_the_same_entries(void **state)
+{
+    struct rig *g = three_founders(state);
+
+    g->disk_held[1] = true;
+    run_until(g, rig_view(g, 1).last > 0);
+    const struct raft_view first = rig_view(g, 1);
+    struct node_config config = rig_config(1, 3);
+    config.state_bytes_max *= 2;
+    config.incarnation++;
+    rig_replace(g, 1, &config);
+    assert_int_equal(rig_view(g, 1).last, 0);
+    run_until(g, rig_view(g, 1).last > 0);
+    assert_int_equal(rig_view(g, 1).last_chain, first.last_chain);
+}
+
 /* Each node, at each moment from the first entry on a second disk until after the first commit. */
 static void the_first_lease_needs_only_a_majority(void **state)
 {
@@ -319,6 +336,7 @@ int main(void)
         rig_test(a_bootstrapped_cluster_is_at_level_2),
         rig_test(the_founder_refuses_an_old_hello_at_once),
         rig_test(the_first_lease_needs_only_a_majority),
+        rig_test(a_founder_that_crashed_writes_the_same_entries),
         rig_test(an_old_founder_keeps_level_1),
         rig_test(an_old_node_cannot_join_a_new_cluster),
         rig_test(an_upgrade_does_not_raise_the_level),
