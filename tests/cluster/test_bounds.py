@@ -455,7 +455,8 @@ def test_s5_descriptors_run_out(steady, port):
     assert soft == hard, "raftd uses the hard limit"
     with Cost([leader]):
         used = [int(n) for n in os.listdir(f"/proc/{leader.pid}/fd")]
-        resource.prlimit(leader.pid, resource.RLIMIT_NOFILE, (max(used) + 8, hard))
+        free = sorted(set(range(len(used) + 8)) - set(used))  # an earlier test may have left gaps
+        resource.prlimit(leader.pid, resource.RLIMIT_NOFILE, (free[7], hard))
         held = [dial(leader) for _ in range(40)]
         wait_until(lambda: f" {room}: cannot accept" in leader.logged_since(mark), 5, "no descriptor is left")
         stopping = threading.Event()
