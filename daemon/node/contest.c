@@ -103,89 +103,43 @@ struct blob *contest_resign(const struct contest *c)
     return delete_if(c, compare_of(&c->own, STATE_COMPARE_LEASE, c->lease));
 }
 
-/* ---- The contestants among the keys of a name ---- */
+/* ---- The line ---- */
 
 bool contest_own_key(const struct contest *c, const struct state *state, struct state_kv *out)
 {
     return state_get(state, c->own.bytes, c->own.size, out) && out->lease == c->lease;
 }
 
-struct search {
-    const struct contest *contest;
-    const struct state *state;
-    const struct state_op *range;
-    uint64_t keys;        /* examined so far */
-    struct state_kv best; /* lease 0: none yet */
-};
-
-static bool is_before(const struct state_kv *a, const struct state_kv *b)
+static int first_contestant(const struct contest *c, const struct state *state,
+                            struct state_kv *out)
 {
-    return a->create_revision != b->create_revision
-               ? a->create_revision < b->create_revision
-               : span_order(a->key, a->key_size, b->key, b->key_size) < 0;
+    size_t name_size = c->prefix_size - 1U;
+    struct state_line line;
+
+    if (!state_line_from(state, c->own.bytes, name_size, &line) ||
+        span_order(line.first.key, line.name_size, c->own.bytes, name_size) != 0) {
+        return -RD_ENOT_FOUND;
+    }
+    *out = line.first;
+    return 0;
 }
 
-static void try_lease(struct search *s, uint64_t lease)
+static int first_key(const struct contest *c, const struct state *state, uint64_t revision,
+                     struct state_kv *out)
 {
-    uint64_t latest = s->range->query.create_max;
-    bool wants_last = s->range->flags & STATE_DESCENDING;
-    struct contest rival;
-    struct state_kv kv;
-
-    contest_init(&rival, s->contest->own.bytes, s->contest->prefix_size - 1U, lease);
-    if (contest_own_key(&rival, s->state, &kv) && (!latest || kv.create_revision <= latest) &&
-        (!s->best.lease || is_before(&kv, &s->best) != wants_last)) {
-        s->best = kv;
-    }
-}
-
-static bool try_key(void *search, const struct state_kv *kv)
-{
-    struct search *s = search;
-
-    if (kv->lease) {
-        try_lease(s, kv->lease);
-    }
-    return ++s->keys <= state_leases(s->state);
-}
-
-/* Examines the keys of the name, or all leases if they are fewer. */
-static int find_contestant(const struct contest *c, const struct state *state,
-                           const struct state_op *range, struct state_kv *out)
-{
-    struct search s = {.contest = c, .state = state, .range = range};
-
-    state_each(state, c->own.bytes, c->prefix_size, NULL, 0, try_key, &s);
-    for (const struct state_lease *lease = state_lease_from(state, 0);
-         lease && s.keys > state_leases(state); lease = state_lease_from(state, lease->id + 1)) {
-        try_lease(&s, lease->id);
-    }
-    *out = s.best;
-    return s.best.lease ? 0 : -RD_ENOT_FOUND;
-}
-
-/* ---- The line ---- */
-
-/* The first key of the name in the order of their creation, or the last one. */
-static int find(const struct contest *c, const struct state *state, struct state_op range,
-                struct state_kv *out)
-{
-    if (c->only_contestants) {
-        return find_contestant(c, state, &range, out);
-    }
     uint8_t end[STATE_KEY_MAX];
     const struct span span = span_of_prefix(c->own.bytes, c->prefix_size, end);
+    const struct state_op range = {
+        .type = STATE_OP_RANGE,
+        .key = span.key,
+        .key_size = span.key_size,
+        .end = span.end,
+        .end_size = span.end_size,
+        .query = {.sort = STATE_BY_CREATE, .limit = 1, .revision = revision}};
     struct state_answer *found = mem_zalloc(sizeof *found);
+    struct blob *txn = state_txn_of(NULL, &range);
     struct state_result result;
 
-    range.type = STATE_OP_RANGE;
-    range.key = span.key;
-    range.key_size = span.key_size;
-    range.end = span.end;
-    range.end_size = span.end_size;
-    range.query.sort = STATE_BY_CREATE;
-    range.query.limit = 1;
-    struct blob *txn = state_txn_of(NULL, &range);
     state_read(state, txn->data, txn->size, &result, found);
     int code = result.code || found->keys_count ? result.code : -RD_ENOT_FOUND;
     if (code == 0) {
@@ -199,7 +153,8 @@ static int find(const struct contest *c, const struct state *state, struct state
 int contest_holder(const struct contest *c, const struct state *state, uint64_t revision,
                    struct state_kv *out)
 {
-    return find(c, state, (struct state_op){.query.revision = revision}, out);
+    return c->only_contestants ? first_contestant(c, state, out)
+                               : first_key(c, state, revision, out);
 }
 
 /* A key that was deleted and put again is at the end of the line. */
@@ -210,17 +165,13 @@ static bool is_in_line(const struct contest_key *key, const struct state *state,
            kv->create_revision == key->fence;
 }
 
-/* The last key that was created earlier. Without one, the holder: it may have the same fence. */
+/* The contestant before it, so that the key ahead changes rarely. Without one, the holder. */
 static int find_ahead(const struct contest *c, const struct state *state, struct state_kv *out)
 {
-    const struct state_op earlier = {.flags = STATE_DESCENDING,
-                                     .query.create_max = c->own.fence - 1}; /* 0 is no filter */
-    int code = c->own.fence > 1 ? find(c, state, earlier, out) : -RD_ENOT_FOUND;
-
-    return code == -RD_ENOT_FOUND ? contest_holder(c, state, 0, out) : code;
+    return state_ahead(state, c->own.bytes, c->own.size, out) ? 0
+                                                              : contest_holder(c, state, 0, out);
 }
 
-/* When a key is deleted, only the contestant behind it reads the whole line. */
 int contest_look(struct contest *c, const struct state *state)
 {
     const struct state_lease *lease = state_lease(state, c->lease);
@@ -249,9 +200,11 @@ int contest_look(struct contest *c, const struct state *state)
 struct watch *contest_watch(const struct contest *c, const struct state *state, uint64_t token)
 {
     uint8_t end[STATE_KEY_MAX];
-    const struct watch_wish wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
-                                    .no_puts = c->lease && !c->only_contestants,
-                                    .token = token};
+    struct watch_wish wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
+                              .no_puts = c->lease != 0,
+                              .is_line = c->only_contestants,
+                              .token = token};
 
+    wish.span.end_size = wish.is_line ? 0 : wish.span.end_size;
     return watch_open(state_watches(state), &wish);
 }

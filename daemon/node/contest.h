@@ -6,7 +6,8 @@
  *
  * The caller gives contest_enter() to node_transact(), and the answer to contest_entered(). Then it
  * calls contest_look(), now and whenever the watch of contest_watch() is ready. If that watch
- * is cancelled, the caller opens a new one and looks again.
+ * is cancelled, the caller opens a new one and looks again. A look takes O(log n), however many keys
+ * the name has.
  *
  * Threads: that of the state. Ownership: the caller gets one reference to each transaction. */
 #ifndef RAFTD_NODE_CONTEST_H
@@ -52,7 +53,7 @@ bool contest_own_key(const struct contest *c, const struct state *state, struct 
 
 enum { CONTEST_WAITS, CONTEST_HOLDS };
 /* CONTEST_WAITS or CONTEST_HOLDS. -RD_ENO_LEASE: its key is gone or detached, or its lease is
- * ending. -RD_ETOO_LARGE: the name has more than STATE_EXAMINED_MAX keys. */
+ * ending. */
 int contest_look(struct contest *c, const struct state *state);
 
 /* The key that holds the name at this revision (0: now). It is borrowed until the state changes.
@@ -60,8 +61,8 @@ int contest_look(struct contest *c, const struct state *state);
 int contest_holder(const struct contest *c, const struct state *state, uint64_t revision,
                    struct state_kv *out);
 
-/* Watches the keys of the name from the next revision on; for a contestant, only their deletion.
- * With only_contestants puts count, too, because a put can take the lease from a key.
+/* Watches the keys that count, from the next revision on; for a contestant, only those that leave
+ * the line. With only_contestants, a put that takes the lease from a key does that, too.
  * NULL: too many watches are open. */
 struct watch *contest_watch(const struct contest *c, const struct state *state, uint64_t token);
 

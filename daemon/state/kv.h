@@ -1,16 +1,16 @@
 /* kv.h - the ordered map behind the state: keys in byte order, with their values and revisions.
  *
- * It is a red-black tree: a write takes O(log n), and to list k keys takes O(log n + k). A second
- * tree finds the keys of a lease. Each write also updates two sums: the size of the map, which the
- * quota limits, and the digest of all keys. Only for this directory.
+ * It is a red-black tree: a write takes O(log n), and to list k keys takes O(log n + k). To count
+ * the keys of a span, or to find its oldest, takes O(log n). A second tree finds the keys of a lease,
+ * and line.h the contestants of a name. Each write also updates two sums: the size of the map, which
+ * the quota limits, and the digest of all keys. Only for this directory.
  *
  * Threads: one map, one thread. Ownership: an item is one version of a key, and never changes. The
  * map, the history and answers share it by counting references. */
 #ifndef RAFTD_STATE_KV_H
 #define RAFTD_STATE_KV_H
 
-#include "state/state.h"
-#include "state/tree.h"
+#include "state/line.h"
 
 struct kv_item {
     RB_ENTRY(kv_item) lease_link;
@@ -19,6 +19,8 @@ struct kv_item {
     uint64_t lease;         /* 0: none */
     uint64_t hash;          /* its part of the digest */
     RB_ENTRY(kv_item) link; /* close to the key, because a search reads both */
+    uint64_t tree_oldest;   /* of the subtree that begins here: the lowest create revision, */
+    uint32_t tree_count;    /* and the number of keys */
     uint32_t refs;
     uint32_t value_size;
     uint16_t key_size;
@@ -39,6 +41,7 @@ RB_HEAD(kv_leased, kv_item);
 struct kv_map {
     struct kv_tree tree;
     struct kv_leased leased; /* keys that have a lease: by lease, then by key */
+    struct line_set lines;
     uint64_t count;
     uint64_t bytes;  /* keys and values, and STATE_KEY_COST for each key */
     uint64_t digest; /* sum of the items' hashes, so their order does not matter */
@@ -57,6 +60,12 @@ struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span);
 struct kv_item *kv_next_in(struct kv_item *item, const struct span *span);
 struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease);
 struct kv_item *kv_next_leased(struct kv_item *item);
+/* The items of a span, backwards. */
+struct kv_item *kv_last_in(const struct kv_map *m, const struct span *span);
+struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span);
+/* The item of a span that was created first. Among those of one revision, it has the lowest key. */
+struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span);
+uint64_t kv_count_in(const struct kv_map *m, const struct span *span);
 
 /* Replaces one version of a key by another. `old` is NULL for a new key, and `item` is NULL for a
  * deletion. The map takes the caller's reference to `item`, and gives the caller its reference to

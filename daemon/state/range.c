@@ -1,7 +1,11 @@
 /* Reads a span of keys, with filters, an order and a limit.
  *
  * The keys at revision R are the versions that were written up to R and are still in the map, and
- * those that were written up to R and that a later change replaced. */
+ * those that were written up to R and that a later change replaced.
+ *
+ * The map counts the keys of a span without a visit, so a range visits only those that it may return.
+ * An entry still counts all of them as examined: every version of raftd has to refuse the same
+ * entries. */
 #include "state/internal.h"
 
 /* ---- Order ---- */
@@ -63,30 +67,32 @@ static bool is_within(uint64_t value, uint64_t min, uint64_t max)
     return value >= min && (max == 0 || value <= max);
 }
 
-static int consider(struct run *r, const struct state_op *op, struct kv_item *item,
-                    struct answer_step *step)
+static int consider(struct run *r, const struct state_op *op, struct kv_item *item, uint64_t cost)
 {
     const struct state_query *q = &op->query;
     uint32_t sorted_bytes = q->sort == STATE_BY_VALUE ? item->value_size : 0;
 
-    if (is_within(item->mod_revision, 0, q->revision)) {
-        step->count++;
-        if (!(op->flags & STATE_COUNT_ONLY) &&
-            is_within(item->mod_revision, q->mod_min, q->mod_max) &&
-            is_within(item->create_revision, q->create_min, q->create_max)) {
-            answer_add_key(r->answer, item);
-        }
+    if (!(op->flags & STATE_COUNT_ONLY) && is_within(item->mod_revision, 0, q->revision) &&
+        is_within(item->mod_revision, q->mod_min, q->mod_max) &&
+        is_within(item->create_revision, q->create_min, q->create_max)) {
+        answer_add_key(r->answer, item);
     }
-    return run_examine(r, 1 + sorted_bytes / STATE_EXAMINED_BYTES);
+    return run_examine(r, cost + sorted_bytes / STATE_EXAMINED_BYTES);
 }
 
-static int consider_replaced(struct run *r, const struct state_op *op, struct kv_item *item,
+/* Also takes the change out of the count. */
+static int consider_replaced(struct run *r, const struct state_op *op, const struct change *change,
                              struct answer_step *step)
 {
-    bool existed = item && item->mod_revision <= op->query.revision &&
-                   span_has(&SPAN_OF(op), item->key, item->key_size);
+    const struct kv_item *item = change_key(change);
 
-    return existed ? consider(r, op, item, step) : 0;
+    if (!span_has(&SPAN_OF(op), item->key, item->key_size)) {
+        return 0;
+    }
+    step->count = step->count + (change->before != NULL) - (change->after != NULL);
+    bool existed = change->before && change->before->mod_revision <= op->query.revision;
+
+    return existed ? consider(r, op, change->before, 1) : 0;
 }
 
 /* Later changes are in the history, or this transaction has made them. */
@@ -106,32 +112,69 @@ static int find_replaced(struct run *r, const struct state_op *op, struct answer
     int code = run_examine(r, (h->end - later + r->changes_count) / STATE_EXAMINED_CHANGES);
 
     for (uint64_t i = later; code == 0 && i < h->end; i++) {
-        code = consider_replaced(r, op, history_at(h, i)->before, step);
+        code = consider_replaced(r, op, history_at(h, i), step);
     }
     for (uint32_t i = 0; code == 0 && i < r->changes_count; i++) {
-        code = consider_replaced(r, op, r->changes[i].before, step);
+        code = consider_replaced(r, op, &r->changes[i], step);
+    }
+    return code;
+}
+
+static uint32_t keys_found(const struct run *r)
+{
+    return r->answer ? r->answer->keys_count : 0;
+}
+
+static bool wants_only_oldest(const struct state_op *op)
+{
+    const struct state_query *q = &op->query;
+
+    return q->sort == STATE_BY_CREATE && !(op->flags & STATE_DESCENDING) && q->limit == 1 &&
+           !(q->mod_min | q->mod_max | q->create_min | q->create_max);
+}
+
+/* In the order of keys, one key beyond the limit shows that there are more. */
+static int find_present(struct run *r, const struct state_op *op)
+{
+    const struct span span = SPAN_OF(op);
+    const struct kv_map *map = &r->state->map;
+    bool is_by_key = op->query.sort == STATE_BY_KEY;
+    bool is_backwards = is_by_key && op->flags & STATE_DESCENDING;
+    uint32_t first = keys_found(r);
+    int code = 0;
+
+    if (op->query.sort != STATE_BY_VALUE && (!r->answer || op->flags & STATE_COUNT_ONLY)) {
+        return 0;
+    }
+    if (wants_only_oldest(op)) { /* if it has changed since, find_replaced() has found it */
+        struct kv_item *oldest = kv_oldest_in(map, &span);
+
+        return oldest ? consider(r, op, oldest, !r->is_entry) : 0;
+    }
+    for (struct kv_item *item = (is_backwards ? kv_last_in : kv_first_in)(map, &span);
+         item && code == 0 && (!is_by_key || is_within(keys_found(r) - first, 0, op->query.limit));
+         item = (is_backwards ? kv_previous_in : kv_next_in)(item, &span)) {
+        code = consider(r, op, item, !r->is_entry);
     }
     return code;
 }
 
 int range_run(struct run *r, const struct state_op *op, struct answer_step *step)
 {
-    const struct span span = SPAN_OF(op);
-    uint32_t first = r->answer ? r->answer->keys_count : 0;
+    uint64_t present = step->count = kv_count_in(&r->state->map, &SPAN_OF(op));
+    uint32_t first = keys_found(r);
     int code = op->query.revision ? find_replaced(r, op, step) : 0;
-    bool is_sorted =
-        step->count == 0 && op->query.sort == STATE_BY_KEY && !(op->flags & STATE_DESCENDING);
+    bool is_sorted = keys_found(r) == first && op->query.sort == STATE_BY_KEY;
 
-    for (struct kv_item *item = kv_first_in(&r->state->map, &span); item && code == 0;
-         item = kv_next_in(item, &span)) {
-        code = consider(r, op, item, step);
-    }
-    if (code || !r->answer || r->answer->keys_count == first) {
+    code = code ? code : run_examine(r, r->is_entry ? present : 0);
+    code = code ? code : find_present(r, op);
+    if (code || keys_found(r) == first) {
         return code;
     }
-    uint32_t count = r->answer->keys_count - first;
-    step->more = !is_within(count, 0, op->query.limit);
-    uint32_t wanted = step->more ? (uint32_t)op->query.limit : count;
+    uint32_t count = keys_found(r) - first;
+    uint32_t wanted = is_within(count, 0, op->query.limit) ? count : (uint32_t)op->query.limit;
+
+    step->more = wanted < (wants_only_oldest(op) ? step->count : count);
     if (!is_sorted) {
         sort_first(op, r->answer->keys + first, count, wanted);
     }

@@ -307,6 +307,35 @@ uint64_t state_leases(const struct state *s)
     return s->leases.count;
 }
 
+bool state_line_from(const struct state *s, const void *name, size_t name_size,
+                     struct state_line *out)
+{
+    const struct line_head head = line_from(&s->map.lines, name, name_size);
+
+    if (head.first) {
+        *out = (struct state_line){.first = kv_view(head.first),
+                                   .name_size = (uint16_t)(line_prefix_size(head.first) - 1),
+                                   .length = head.length};
+    }
+    return head.first != NULL;
+}
+
+bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+{
+    const struct kv_item *item = kv_find(&s->map, key, key_size);
+    const struct kv_item *ahead = line_prefix_size(item) ? line_ahead(&s->map.lines, item) : NULL;
+
+    if (ahead) {
+        *out = kv_view(ahead);
+    }
+    return ahead != NULL;
+}
+
+uint64_t state_lines(const struct state *s)
+{
+    return s->map.lines.count;
+}
+
 struct state_history state_history(const struct state *s)
 {
     const struct history *h = s->history;

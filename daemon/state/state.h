@@ -138,6 +138,22 @@ const struct state_lease *state_lease_from(const struct state *s, uint64_t id);
 void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg);
 uint64_t state_leases(const struct state *s);
 
+/* The contestants of a name are its keys NAME/LEASE that have this lease, whose id is in hex. They
+ * stand in line in the order of their creation, and those of one revision in the order of their
+ * keys. Each of these functions takes O(log n). */
+struct state_line {
+    struct state_kv first; /* its key begins with the name */
+    uint16_t name_size;
+    uint64_t length;
+};
+
+/* The first line with this name or a higher one. False: there is none. */
+bool state_line_from(const struct state *s, const void *name, size_t name_size,
+                     struct state_line *out);
+/* The contestant right before the one with this key. False: none is, or the key is no contestant. */
+bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
+uint64_t state_lines(const struct state *s);
+
 struct state_history {
     uint64_t oldest; /* the first revision that can be watched or read; 0 at level 1 */
     uint64_t changes, bytes;

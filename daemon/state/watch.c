@@ -16,6 +16,7 @@ struct group {                      /* the watches with equal spans */
     uint64_t last_put, last_delete; /* revisions */
     struct watch_queue idle;
     uint32_t count;
+    bool is_line;
     uint8_t bytes[]; /* key and end */
 };
 
@@ -32,7 +33,7 @@ struct watch {
 
 struct watch_set {
     const struct history *history;
-    struct span_index groups;
+    struct span_index groups[2]; /* by is_line */
     struct watch_queue ready, all;
     uint32_t count;
 };
@@ -53,14 +54,27 @@ static bool is_idle(const struct watch *w)
     return w->queue == &w->group->idle;
 }
 
+static bool is_put(const struct group *g, const struct change *change)
+{
+    return g->is_line ? line_prefix_size(change->after) > 0 : change->after != NULL;
+}
+
+/* The size of NAME/ if the key is a contestant before the change or after it; else 0. */
+static uint16_t line_of(const struct change *change)
+{
+    uint16_t size = line_prefix_size(change->before);
+
+    return size ? size : line_prefix_size(change->after);
+}
+
 static bool passes_filters(const struct watch *w, const struct change *change)
 {
-    return change->revision >= w->next && !(change->after ? w->no_puts : w->no_deletes);
+    return change->revision >= w->next && !(is_put(w->group, change) ? w->no_puts : w->no_deletes);
 }
 
 /* ---- Opening and closing ---- */
 
-static struct group *group_new(struct watch_set *set, const struct span *span)
+static struct group *group_new(struct watch_set *set, const struct span *span, bool is_line)
 {
     struct group *g = mem_zalloc(sizeof *g + span->key_size + span->end_size);
 
@@ -71,7 +85,8 @@ static struct group *group_new(struct watch_set *set, const struct span *span)
     g->span = (struct span){g->bytes, g->bytes + span->key_size, span->key_size, span->end_size};
     g->quiet = set->history->end;
     TAILQ_INIT(&g->idle);
-    span_index_add(&set->groups, &g->span);
+    g->is_line = is_line;
+    span_index_add(&set->groups[is_line], &g->span);
     return g;
 }
 
@@ -88,11 +103,11 @@ struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
     if (set->count == WATCHES_MAX) {
         return NULL;
     }
-    struct group *g = (void *)span_index_find(&set->groups, wish->span);
+    struct group *g = (void *)span_index_find(&set->groups[wish->is_line], wish->span);
     struct watch *w = mem_alloc(sizeof *w);
 
     *w = (struct watch){.set = set,
-                        .group = g ? g : group_new(set, &wish->span),
+                        .group = g ? g : group_new(set, &wish->span, wish->is_line),
                         .token = wish->token,
                         .no_puts = wish->no_puts,
                         .no_deletes = wish->no_deletes};
@@ -112,7 +127,7 @@ void watch_close(struct watch *w)
     TAILQ_REMOVE(&w->set->all, w, all_link);
     w->set->count--;
     if (--w->group->count == 0) {
-        span_index_remove(&w->set->groups, &w->group->span);
+        span_index_remove(&w->set->groups[w->group->is_line], &w->group->span);
         mem_free(w->group);
     }
     mem_free(w);
@@ -165,8 +180,9 @@ static void advance(struct watch *w)
 static bool is_wanted(const struct watch *w, const struct change *change)
 {
     const struct kv_item *item = change_key(change);
+    uint16_t size = w->group->is_line ? line_of(change) : item->key_size;
 
-    return passes_filters(w, change) && span_has(&w->group->span, item->key, item->key_size);
+    return passes_filters(w, change) && span_has(&w->group->span, item->key, size);
 }
 
 void watch_skip(struct watch *w, uint64_t revision)
@@ -226,7 +242,8 @@ void watch_set_free(struct watch_set *set)
         next = TAILQ_NEXT(w, all_link);
         watch_close(w);
     }
-    span_index_done(&set->groups);
+    span_index_done(&set->groups[false]);
+    span_index_done(&set->groups[true]);
     mem_free(set);
 }
 
@@ -235,7 +252,7 @@ static void wake(void *arg, struct span *span)
     struct watch_set *set = arg;
     struct group *g = (void *)span;
     const struct change *change = history_at(set->history, set->history->end - 1);
-    uint64_t *last = change->after ? &g->last_put : &g->last_delete;
+    uint64_t *last = is_put(g, change) ? &g->last_put : &g->last_delete;
 
     g->quiet = set->history->end;
     if (*last == change->revision) {
@@ -254,9 +271,14 @@ static void wake(void *arg, struct span *span)
 
 void watch_set_notify(struct watch_set *set)
 {
-    const struct kv_item *item = change_key(history_at(set->history, set->history->end - 1));
+    const struct change *change = history_at(set->history, set->history->end - 1);
+    const struct kv_item *item = change_key(change);
+    uint16_t line = line_of(change);
 
-    span_index_each(&set->groups, item->key, item->key_size, wake, set);
+    span_index_each(&set->groups[false], item->key, item->key_size, wake, set);
+    if (line) {
+        span_index_each(&set->groups[true], item->key, line, wake, set);
+    }
 }
 
 void watch_set_move(struct watch_set *set, const struct history *history)

@@ -22,6 +22,10 @@ struct watch_wish {
     struct span span; /* is copied */
     uint64_t start;   /* the first revision, which may be in the future; 0: the next one */
     bool no_puts, no_deletes;
+    /* The span is the one key NAME/, and stands for the contestants of NAME (state_line). For the
+     * filters, a put that takes a key out of the line is a delete. Such a watch is for waking
+     * up: after a snapshot it is ready, but its events may lack a key that has left the line. */
+    bool is_line;
     uint64_t token; /* the owner's */
 };
 

@@ -145,9 +145,8 @@ function drawMembers({status: {members, leader, health, membership}}) {
   ]);
 }
 
-function locksNote({locks, locks_count, locks_partial}) {
+function locksNote({locks, locks_count}) {
   if (!locks) return "Hidden by show_locks in [http]";
-  if (locks_partial) return `${locks.length} shown; there are too many leases or keys to find all`;
   if (locks.length < locks_count) return `The first ${locks.length} of ${number(locks_count)}`;
   return locks_count ? plural(locks_count, "lock") : "No lock is held";
 }

@@ -1,7 +1,6 @@
 /* lock_list.h - the locks (native/lock.h) and key leases of the overview, as JSON.
  *
- * The state has no index of locks, so they are found through their leases. The work is limited,
- * and the result says what it has left out. Threads: that of the state. */
+ * The lists have a limited length, and the counts say what they leave out. Threads: that of the state. */
 #ifndef RAFTD_RAFTD_SHOW_LOCK_LIST_H
 #define RAFTD_RAFTD_SHOW_LOCK_LIST_H
 
@@ -11,9 +10,8 @@ enum {
     LOCK_LIST_ROWS_MAX = 100,       /* of each list */
     LOCK_LIST_BYTES_MAX = 24 << 10, /* no lock is added to a longer list */
     LOCK_LIST_VALUE_MAX = 100,      /* bytes; a longer value is cut */
-    /* leases and keys visited: to find locks, to find their holders, and to count leases' keys */
-    LOCK_LIST_STEPS_MAX = 8000,
-    LOCK_LIST_KEYS_MAX = 2000, /* the part of them for one lock or lease */
+    LOCK_LIST_STEPS_MAX = 8000,     /* after so many leases and keys, no keys are counted */
+    LOCK_LIST_KEYS_MAX = 2000,      /* of one lease; above it, their number is unknown */
 };
 
 enum lock_list_access {

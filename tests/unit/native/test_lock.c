@@ -156,7 +156,6 @@ static void write_later(struct client *c)
 
 /* ---- The run ---- */
 
-/* With more keys under the name than leases, the search examines the leases. */
 static void begin(unsigned other_keys)
 {
     char key[32];
@@ -174,7 +173,6 @@ static void begin(unsigned other_keys)
         clients[i] = (struct client){0};
         contest_init(&clients[i].contest, name->data, name->size,
                      i ? 7ULL * i : STATE_LEASE_ID_MAX);
-        clients[i].contest.only_contestants = true;
         clients[i].contest.only_contestants = i < NATIVE;
         run(STATE_OP_GRANT, NULL, 0, clients[i].contest.lease);
     }

@@ -226,6 +226,41 @@ static void a_put_can_end_the_wait_for_a_lock(void **state)
     assert_int_equal(look(g, &c), CONTEST_HOLDS);
 }
 
+static void only_contestants_of_its_name_wake_a_lock(void **state)
+{
+    struct rig *g = begin(state);
+    struct contest observer = contest_of("m", 0), c = enter(g, "m", 1, "");
+
+    observer.only_contestants = c.only_contestants = true;
+    struct watch *all = contest_watch(&observer, state_at(g, 1), 1);
+    struct watch *leaving = contest_watch(&c, state_at(g, 1), 2);
+    succeeds(g, transact(g, 1, put_of("m/data", 3)));
+    succeeds(g, transact(g, 1, put_of("m/2", 3)));
+    enter(g, "m/inner", 3, "");
+    succeeds(g, transact(g, 1, revocation_of(3)));
+    assert_false(watch_any_ready(state_watches(state_at(g, 1))));
+    enter(g, "m", 2, "");
+    succeeds(g, transact(g, 1, put_of("m/data", 2)));
+    succeeds(g, transact(g, 1, revocation_of(2)));
+    assert_int_equal(events_of(all), 2);
+    assert_int_equal(events_of(leaving), 1);
+}
+
+static void an_election_waits_for_every_older_key(void **state)
+{
+    struct rig *g = begin(state);
+    struct state_kv kv;
+
+    succeeds(g, transact(g, 1, put_of("m/data", 3)));
+    struct contest first = enter(g, "m", 1, ""), lock = contest_of("l", 0);
+    assert_int_equal(look(g, &first), CONTEST_WAITS);
+    assert_true(state_examined(state_at(g, 1)) <= 1);
+    succeeds(g, transact(g, 1, revocation_of(3)));
+    assert_int_equal(look(g, &first), CONTEST_HOLDS);
+    lock.only_contestants = true;
+    assert_int_equal(contest_holder(&lock, state_at(g, 1), 0, &kv), -RD_ENOT_FOUND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +276,8 @@ int main(void)
         rig_test(a_partly_revoked_lease_does_not_win),
         rig_test(only_an_observer_watches_puts),
         rig_test(a_put_can_end_the_wait_for_a_lock),
+        rig_test(only_contestants_of_its_name_wake_a_lock),
+        rig_test(an_election_waits_for_every_older_key),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -69,7 +69,7 @@ static const char *lock_list(enum lock_list_access access)
 {
     json.size = 0;
     assert_true(lock_list_put(&json, s, access) <=
-                3 * (LOCK_LIST_STEPS_MAX + 2 * LOCK_LIST_ROWS_MAX));
+                LOCK_LIST_STEPS_MAX + LOCK_LIST_KEYS_MAX + 2 * LOCK_LIST_ROWS_MAX);
     for (size_t i = 0; i < json.size; i++) {
         json.data[i] = json.data[i] == '"' ? '\'' : json.data[i];
     }
@@ -135,11 +135,27 @@ static void test_100000_leases(void **state)
         (void)snprintf(name, sizeof name, "%u/", lease % 2 * lease);
         put(name, lease, "v");
     }
-    assert_non_null(strstr(lock_list(LOCK_LIST_ALL), "'locks_partial':true"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_ALL), "'locks_count':50001,'locks_partial':false"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
-                           "[{'name':'0','value':null,'fence':null,"
-                           "'ttl_ms':null,'waiting':null},{'name':'1','value':'v'"));
+                           "[{'name':'0','value':'v','fence':3,"
+                           "'ttl_ms':9000,'waiting':49999},{'name':'1','value':'v'"));
     assert_true(json.size < LOCK_LIST_BYTES_MAX);
+}
+
+static void test_no_lock_is_lost_among_100000_leases(void **state)
+{
+    char name[32];
+
+    (void)state;
+    for (unsigned lease = 1; lease <= 100000; lease++) {
+        (void)snprintf(name, sizeof name, "jobs/n%u", lease);
+        put(name, lease, "v");
+    }
+    put("jobs/", 100002, "first");
+    put("jobs/", 100001, "second");
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
+                           "[{'name':'jobs','value':'first','fence':100002,'ttl_ms':9000,"
+                           "'waiting':1}],'locks_count':1,'locks_partial':false"));
 }
 
 static void test_one_lease_with_many_long_names(void **state)
@@ -154,7 +170,7 @@ static void test_one_lease_with_many_long_names(void **state)
     put("db/", 2, "v");
     assert_non_null(
         strstr(lock_list(LOCK_LIST_ALL),
-               "'locks_partial':true,'leases':[{'lease':'1','ttl_ms':9000,'keys':null}"));
+               "'locks_partial':false,'leases':[{'lease':'1','ttl_ms':9000,'keys':null}"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "[{'name':'db','value':'v'"));
     assert_true(json.size < LOCK_LIST_BYTES_MAX + 1000);
 }
@@ -166,6 +182,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_other_keys_are_never_shown, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_value_is_cut_between_characters, setup, teardown),
         cmocka_unit_test_setup_teardown(test_100000_leases, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_no_lock_is_lost_among_100000_leases, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_lease_with_many_long_names, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -213,10 +213,97 @@ static void many_keys_stay_in_order(void **unused)
     assert_int_equal(m.count, 0);
 }
 
+/* ---- What the map derives from its keys, compared with a walk over all of them ---- */
+
+static void check_span(const struct kv_map *m, const struct span *span)
+{
+    struct kv_item *oldest = NULL, *last = NULL;
+    uint64_t count = 0;
+
+    for (struct kv_item *item = kv_first_in(m, span); item; item = kv_next_in(item, span)) {
+        assert_ptr_equal(kv_previous_in(item, span), last);
+        oldest = oldest && oldest->create_revision <= item->create_revision ? oldest : item;
+        last = item;
+        count++;
+    }
+    assert_int_equal(kv_count_in(m, span), count);
+    assert_ptr_equal(kv_oldest_in(m, span), oldest);
+    assert_ptr_equal(kv_last_in(m, span), last);
+}
+
+static bool is_in_line(const struct kv_item *item, const char *name)
+{
+    char key[32];
+    int size = snprintf(key, sizeof key, "%s/%x", name, (unsigned)item->lease);
+
+    return item->lease && span_order(key, (size_t)size, item->key, item->key_size) == 0;
+}
+
+/* False: the name has no contestant. */
+static bool check_line(const struct kv_map *m, const char *name, uint64_t revisions)
+{
+    const struct line_head head = line_from(&m->lines, name, strlen(name));
+    const struct kv_item *ahead = NULL;
+    uint64_t length = 0;
+
+    for (uint64_t revision = 1; revision <= revisions; revision++) {
+        for (struct kv_item *item = kv_lower_bound(m, NULL, 0); item; item = kv_next(item)) {
+            if (item->create_revision == revision && is_in_line(item, name)) {
+                assert_ptr_equal(line_ahead(&m->lines, item), ahead);
+                assert_true(ahead || item == head.first);
+                ahead = item;
+                length++;
+            }
+        }
+    }
+    assert_true(length == 0 || length == head.length);
+    return length > 0;
+}
+
+static void sums_and_lines_follow_the_keys(void **unused)
+{
+    enum { NAMES = 5, LEASES = 40, REVISIONS = 30 };
+    static const char *const names[NAMES] = {"", "m", "m/1", "m.", "mm"};
+    char key[32], end[32];
+    struct kv_map m;
+    struct prng p;
+
+    (void)unused;
+    kv_map_init(&m);
+    prng_seed(&p, 1);
+    for (unsigned step = 0; step < 6000; step++) {
+        unsigned lease = (unsigned)prng_range(&p, 0, LEASES), lines = 0;
+        int size = snprintf(key, sizeof key, "%s/%x", names[prng_range(&p, 0, NAMES)], lease);
+        struct kv_item *old = kv_find(&m, key, (size_t)size);
+        const struct state_kv kv = {
+            .key = (uint8_t *)key,
+            .key_size = (uint16_t)size,
+            .create_revision = old ? old->create_revision : prng_range(&p, 1, REVISIONS),
+            .lease = prng_range(&p, 0, 4) ? lease : prng_range(&p, 0, LEASES)};
+        bool is_shrinking = step / 1500 % 2; /* so that lines also become empty */
+
+        if (!is_shrinking && (!old || step % 2)) {
+            kv_replace(&m, old, kv_item_new(&kv));
+        } else if (old) {
+            kv_replace(&m, old, NULL);
+        }
+        kv_unref(old);
+        size = snprintf(end, sizeof end, "%s/%x", names[prng_range(&p, 0, NAMES)], step % 17);
+        check_span(&m, &(struct span){kv.key, (uint8_t *)end, kv.key_size, (uint16_t)size});
+        check_span(&m, &(struct span){kv.key, (const uint8_t *)"", kv.key_size, step % 2});
+        for (unsigned i = 0; step % 16 == 0 && i < NAMES; i++) {
+            lines += check_line(&m, names[i], REVISIONS);
+        }
+        assert_true(step % 16 || lines == m.lines.count);
+    }
+    kv_map_done(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(put_keeps_revisions_and_version),
+        cmocka_unit_test(sums_and_lines_follow_the_keys),
         cmocka_unit_test(count_bytes_and_digest_return_to_zero),
         cmocka_unit_test(digest_sees_every_field),
         cmocka_unit_test(digest_is_stable),

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "build.h"
+#include "state/answer.h"
 #include "state/walk.h"
 #include "state/watch.h"
 
@@ -95,11 +96,13 @@ static struct state_op nest(struct buf *bytes)
 static struct state_result read_with(struct state_op op)
 {
     struct buf bytes = BUF_INIT;
+    struct state_answer *answer = mem_zalloc(sizeof *answer);
     struct state_result r;
 
     txn_then(request, op);
     nest(&bytes);
-    state_read(world.state, bytes.data, bytes.size, &r, NULL);
+    state_read(world.state, bytes.data, bytes.size, &r, answer);
+    answer_free(answer);
     buf_done(&bytes);
     return r;
 }
@@ -259,6 +262,32 @@ static void a_transaction_examines_100000_keys(void **unused)
     }
     txn_else(request, op_put("a", ""));
     assert_too_large(apply(op_put("b", "")), 100000);
+}
+
+/* An entry counts the whole span all the same, because raftd 0.2.0 does. */
+static void a_read_examines_only_what_it_may_return(void **unused)
+{
+    static const struct state_op ranges[] = {
+        {.flags = STATE_COUNT_ONLY},
+        {.query.limit = 1},
+        {.query.limit = 1, .flags = STATE_DESCENDING},
+        {.query = {.limit = 1, .sort = STATE_BY_CREATE}},
+    };
+
+    (void)unused;
+    fill(1000);
+    for (size_t i = 0; i < 2 * sizeof ranges / sizeof *ranges; i++) {
+        struct state_op op = with(op_from(STATE_OP_RANGE, "k"), ranges[i / 2].flags);
+
+        op.query = ranges[i / 2].query;
+        op.query.revision = i % 2 * state_revision(world.state);
+        assert_int_equal(read_with(op).code, 0);
+        assert_true(state_examined(world.state) <= 2);
+        repeat(op, 99);
+        assert_int_equal(apply(op).code, 0);
+        repeat(op, 100);
+        assert_too_large(apply(op), 100000);
+    }
 }
 
 static void undone_changes_count_as_examined(void **unused)
@@ -537,6 +566,7 @@ int main(void)
         TEST(an_operation_deletes_10000_keys),
         TEST(an_operation_in_parts_must_be_the_only_one),
         TEST(a_transaction_examines_100000_keys),
+        TEST(a_read_examines_only_what_it_may_return),
         TEST(undone_changes_count_as_examined),
         TEST(stored_values_count_as_examined),
         TEST(ids_and_ttls_are_bounded),

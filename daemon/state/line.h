@@ -1,0 +1,40 @@
+/* line.h - the index of contestants: for each name, its keys NAME/LEASE in the order of their
+ * creation. It is derived from the keys, so it is neither stored nor part of the digest. Other keys
+ * take no memory in it. Only for this directory.
+ *
+ * Threads: one set, one thread. Ownership: the set borrows the items of a map (kv.h). */
+#ifndef RAFTD_STATE_LINE_H
+#define RAFTD_STATE_LINE_H
+
+#include "state/state.h"
+#include "state/tree.h"
+
+struct kv_item;
+
+RB_HEAD(line_tree, line);
+
+struct line_set { /* all zeros: empty */
+    struct line_tree tree;
+    uint64_t count;
+};
+
+struct line_head { /* all zeros: there is no such line */
+    const struct kv_item *first;
+    uint64_t length;
+};
+
+/* The size of NAME/ if the key is NAME/LEASE, with the id of its own lease in hex. Else, or for
+ * NULL, 0. */
+uint16_t line_prefix_size(const struct kv_item *item);
+
+void line_set_done(struct line_set *set);
+/* Both ignore NULL, and a key that is no contestant. */
+void line_add(struct line_set *set, const struct kv_item *item);
+void line_remove(struct line_set *set, const struct kv_item *item);
+
+/* The line with this name or, if there is none, with the next higher one. */
+struct line_head line_from(const struct line_set *set, const void *name, size_t name_size);
+/* The contestant right before this one, which is in the set. NULL: it is the first. */
+const struct kv_item *line_ahead(const struct line_set *set, const struct kv_item *item);
+
+#endif
