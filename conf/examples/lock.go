@@ -23,6 +23,7 @@ const ttl, margin, timeout = 10 * time.Second, 2 * time.Second, 2 * time.Second
 var deadline atomic.Int64 // on the clock of now()
 
 type answer struct {
+	Name  string
 	Lease string
 	Fence int64
 	Keys  []any
@@ -71,12 +72,16 @@ func acquire(name string) answer {
 	}
 }
 
-func renew(lease string) {
+func renew(lock answer) {
 	sent := now() // the lease counts from here, not from the answer
-	status, a := call("POST", "leases/"+lease, "", timeout)
-	if status == 200 && len(a.Keys) > 0 {
-		deadline.Store(sent + int64(ttl-margin))
-	} else if status == 200 || status == 404 { // a lease without keys holds no lock
+	status, a := call("POST", "leases/"+lock.Lease, "", timeout)
+	for _, key := range a.Keys {
+		if key == lock.Name+"/"+lock.Lease {
+			deadline.Store(sent + int64(ttl-margin))
+			return
+		}
+	}
+	if status == 200 || status == 404 { // the lease may outlive the key of the lock
 		deadline.Store(0)
 	}
 }
@@ -110,11 +115,11 @@ func main() {
 	lock := acquire(os.Args[1])
 	wanted, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	renew(lock.Lease) // the age of the answer is not known
+	renew(lock) // the age of the answer is not known
 	exitIfLost()
 
 	working, done := context.WithCancel(context.Background())
-	go every(working, time.Second, func() { renew(lock.Lease) })
+	go every(working, time.Second, func() { renew(lock) })
 	go func() {
 		work(wanted, os.Args[1], lock.Fence)
 		done()

@@ -43,14 +43,18 @@ class Lock:
             print(f"waiting for {name}: {answer}", file=sys.stderr)
             time.sleep(1)
         self.lease, self.fence, self.deadline = answer["lease"], answer["fence"], 0.0
+        self.key = f"{answer['name']}/{self.lease}"
+
+    def begin(self) -> None:
         self.renew()  # the age of the answer is not known
+        self.exit_if_lost()
         threading.Thread(target=self.keep, daemon=True).start()
 
     def renew(self) -> None:
         sent = now()  # the lease counts from here, not from the answer
         status, answer = call("POST", f"leases/{self.lease}")
-        if status in (200, 404):  # a lease without keys holds no lock
-            self.deadline = sent + TTL_S - MARGIN_S if answer.get("keys") else 0
+        if status in (200, 404):  # the lease may outlive the key of the lock
+            self.deadline = sent + TTL_S - MARGIN_S if self.key in answer.get("keys", []) else 0
 
     def keep(self) -> None:
         while True:
@@ -73,7 +77,7 @@ def main(name: str) -> None:
     lock, stop = Lock(name), threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())
-    lock.exit_if_lost()
+    lock.begin()
     worker = ThreadPoolExecutor().submit(work, name, lock.fence, stop)
     while not wait([worker], 0.1).done:  # this loop makes no request, so it cannot hang
         lock.exit_if_lost()

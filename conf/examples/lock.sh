@@ -17,8 +17,8 @@ step() { # SECONDS: replace this with your work. It has to end in that time, and
 renew() {
     sent=$(now) # the lease counts from here, not from the answer
     case $(curl -sS -m 2 -X POST "$url/leases/$lease") in
-    *'"keys":[]'* | *'"lease_not_found"'*) deadline=0 ;;
-    *'"ttl_ms"'*) deadline=$((sent + TTL - MARGIN)) ;;
+    *"\"$name/$lease\""*) deadline=$((sent + TTL - MARGIN)) ;;
+    *'"keys":'* | *'"lease_not_found"'*) deadline=0 ;; # the lease may outlive the key of the lock
     esac
 }
 

@@ -1,9 +1,15 @@
 """The commands of docs/locks.md and the examples that it names. Only the address of the port is replaced."""
 import contextlib
+import http.server
+import json
 import os
+import queue
 import re
 import signal
 import subprocess
+import threading
+import types
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import BUILD, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, wait_until
@@ -50,6 +56,12 @@ def until_leases(node, count):
     wait_until(lambda: len(node.ok("leases")["leases"]) == count, 30, f"{count} clients hold or wait", 0.1)
 
 
+def built_examples(shell, node):
+    builds, _, commands = zip(*(text.rpartition(" && ") for text in EXAMPLES.splitlines()))
+    output(shell(node, "\n".join(builds)))
+    return commands
+
+
 def test_commands(api_trio, shell):
     one, two, three = api_trio
     first = shell(one, "exec " + LOCK)
@@ -84,8 +96,7 @@ def test_examples_through_a_fail_over(api_trio, shell):
             process.terminate()
         return statuses(processes)
 
-    builds, _, commands = zip(*(text.rpartition(" && ") for text in EXAMPLES.splitlines()))
-    output(shell(api_trio[1], "\n".join(builds)))
+    commands = built_examples(shell, api_trio[1])
     hanging = api_trio.leader()
     asked, other = api_trio.others(hanging)
     first = start(hanging)
@@ -105,5 +116,68 @@ def test_examples_through_a_fail_over(api_trio, shell):
         robbed = start(other)
         until_working(robbed)
         for name in robbed:
-            asked.ok(*remove(name, asked.ok("holder", name)["lease"]))
+            lease = asked.ok("holder", name)["lease"]
+            asked.ok("put", f"other/{name}/{lease}", "v", "--lease", lease)  # it is not the key of the lock
+            asked.ok(*remove(name, lease))
         assert statuses(robbed) == {75}
+
+
+class Asked(http.server.BaseHTTPRequestHandler):
+    """In place of raftd: the test sees each request, and chooses its answer."""
+
+    def answer(self):
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.requests.put(f"{self.command} {self.path}")
+        status, body = self.server.answer(self.command, self.path)
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(json.dumps(body, separators=(",", ":")).encode())
+
+    do_POST = do_PUT = do_DELETE = answer
+
+
+@contextlib.contextmanager
+def stand_in(name, renew):
+    """Grants the lock with lease 4d and fence 7. `renew` returns the status of a renewal."""
+    def answer(verb, path):
+        if (verb, path) == ("POST", "/v1/leases/4d"):
+            return (200, {"ttl_ms": 10000, "keys": [f"{name}/4d"]}) if renew() == 200 else (503, {"error": {}})
+        return 200, {"name": name, "lease": "4d", "fence": 7}
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Asked) as server:
+        server.requests, server.answer = queue.Queue(), answer
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        try:
+            yield types.SimpleNamespace(sock="", api=f"127.0.0.1:{server.server_port}", requests=server.requests)
+        finally:
+            server.shutdown()
+
+
+def test_the_order_of_the_requests_of_the_examples(shell):
+    """Rules 2, 3, 5 and 6. The test above has rule 4, and the end of the lease."""
+    def writes_until_sigterm(command, renew, is_time, terminated):
+        with stand_in(command.split()[-1], renew) as node:
+            process, seen = shell(node, "exec " + command), []
+            while not is_time(seen):
+                seen.append(node.requests.get(timeout=30 * SLOWDOWN))
+            process.terminate()
+            terminated.set()
+            assert process.wait(30 * SLOWDOWN) == 0
+        seen += node.requests.queue
+        assert seen[1] == renewal and not writes(seen[seen.index("DELETE /v1/leases/4d"):])
+        return writes(seen)
+
+    def writes(seen):
+        return {request for request in seen if request.startswith("PUT")}
+
+    def check(command):
+        name, answers, terminated = command.split()[-1], iter([200, 503]), threading.Event()
+        writes_until_sigterm(command, lambda: terminated.wait(30 * SLOWDOWN) and 200, lambda seen: renewal in seen,
+                             terminated)
+        assert writes_until_sigterm(command, lambda: next(answers, 200),
+                                    lambda seen: seen.count(renewal) > 2 and writes(seen),
+                                    terminated) == {f"PUT /v1/keys/{name}/worker?lock={name}&fence=7"}
+
+    renewal = "POST /v1/leases/4d"
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(check, built_examples(shell, types.SimpleNamespace(sock="", api=""))))
