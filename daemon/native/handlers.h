@@ -12,7 +12,8 @@ struct native { /* the `own` of each call */
     struct native_options options;
     native_objection *objects;
     call_step *write;
-    uint64_t *page;  /* the ids of a list of leases */
+    uint64_t previous_lease; /* that a put takes from its key, as far as this node knows */
+    uint64_t *page;          /* the ids of a list of leases */
     uint64_t told;   /* the revision that the client of a stream knows, or its lock_mark() */
     mono_ms beat_at; /* the next heartbeat */
 };

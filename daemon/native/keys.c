@@ -102,10 +102,14 @@ static void written(struct call *call)
     if (call_failed(call)) {
         return;
     }
+    uint64_t previous = native_of(call)->previous_lease;
     if (native_request(call)->lease) {
-        native_report_put_leased(call_text(call), call_state(call), call->lease, &call->result);
+        native_report_put_leased(call_text(call), call_state(call), call->lease, previous,
+                                 &call->result);
+    } else if (is_put(call)) {
+        native_report_put(call_text(call), previous, &call->result);
     } else {
-        (is_put(call) ? native_report_put : native_report_del)(call_text(call), &call->result);
+        native_report_del(call_text(call), &call->result);
     }
     native_reply(call);
 }
@@ -114,7 +118,11 @@ static void write_now(struct call *call)
 {
     struct admin_request *r = native_request(call);
     struct buf *txn = call_text(call);
+    struct state_kv kv;
 
+    if (state_get(call_state(call), r->key->data, r->key->size, &kv) && kv.lease != r->lease) {
+        native_of(call)->previous_lease = kv.lease;
+    }
     rd_assert(native_txn(r, is_put(call) ? STATE_OP_PUT : STATE_OP_DELETE, call_state(call), txn) ==
               0);
     blob_unref(blob_take(&r->value));

@@ -103,7 +103,7 @@ void native_unlock(struct call *call)
 static void entered(struct call *call)
 {
     if (!call_failed(call)) {
-        native_report_put(call_text(call), &call->result);
+        native_report_put(call_text(call), 0, &call->result);
         native_reply(call);
     }
 }

@@ -22,7 +22,7 @@ void native_report_lease_id(struct jw *j, const char *field, uint64_t lease)
 
 /* ---- Writes ---- */
 
-static struct jw begin_put(struct buf *out, const struct state_result *r)
+static struct jw begin_put(struct buf *out, uint64_t previous_lease, const struct state_result *r)
 {
     struct jw j = jw_begin(out);
 
@@ -30,12 +30,15 @@ static struct jw begin_put(struct buf *out, const struct state_result *r)
     jw_u64(&j, "revision", r->revision);
     jw_u64(&j, "index", r->index);
     jw_u64(&j, "term", r->term);
+    if (previous_lease) {
+        native_report_lease_id(&j, "previous_lease", previous_lease);
+    }
     return j;
 }
 
-void native_report_put(struct buf *out, const struct state_result *r)
+void native_report_put(struct buf *out, uint64_t previous_lease, const struct state_result *r)
 {
-    struct jw j = begin_put(out, r);
+    struct jw j = begin_put(out, previous_lease, r);
 
     jw_object_end(&j);
 }
@@ -47,10 +50,10 @@ void native_report_del(struct buf *out, const struct state_result *r)
 }
 
 void native_report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
-                              const struct state_result *r)
+                              uint64_t previous_lease, const struct state_result *r)
 {
     const struct state_lease *found = state_lease(state, lease); /* it may have ended since */
-    struct jw j = begin_put(out, r);
+    struct jw j = begin_put(out, previous_lease, r);
 
     native_report_lease_id(&j, "lease", lease);
     jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);

@@ -14,7 +14,8 @@ enum { NATIVE_JSON_MAX = ADMIN_JSON_MAX }; /* of one result; a longer one is ref
 
 void native_report_lease_id(struct jw *j, const char *field, uint64_t lease); /* 0 is null */
 
-void native_report_put(struct buf *out, const struct state_result *r);
+/* `previous_lease`: the put has taken this lease from the key; 0: none. */
+void native_report_put(struct buf *out, uint64_t previous_lease, const struct state_result *r);
 void native_report_del(struct buf *out, const struct state_result *r);
 void native_report_get(struct buf *out, const struct state_kv *kv);
 
@@ -22,7 +23,7 @@ void native_report_get(struct buf *out, const struct state_kv *kv);
 int native_report_list(struct buf *out, const struct state *state, const struct admin_request *r);
 
 void native_report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
-                              const struct state_result *r);
+                              uint64_t previous_lease, const struct state_result *r);
 void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);
 /* The leader's times, and the keys that this node's state has. */
 void native_report_lease(struct buf *out, const struct state *state,

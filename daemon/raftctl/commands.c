@@ -5,6 +5,7 @@
 #include "raftctl/client/changes.h"
 #include "raftctl/client/error.h"
 #include "raftctl/client/holders.h"
+#include "raftctl/client/import.h"
 #include "raftctl/client/keys.h"
 #include "raftctl/client/leases.h"
 #include "raftctl/client/many_keys.h"
@@ -377,14 +378,14 @@ const struct command command_table[] = {
      .group = GROUP_KEYS,
      .args = "[PREFIX]",
      .args_max = 1,
-     .options = OPTIONS(OPT_END),
+     .options = OPTIONS(OPT_LEASED, OPT_END),
      .needs = NEEDS_OPERATOR,
      .help = "keys and values as text to edit; see import",
      .details =
          "One line for each key: the key, a tab, the value. \\n, \\t, \\\\ and \\xHH stand for "
          "bytes, and \"\" for an empty value, so any value can be imported again. The keys are "
-         "read in parts and may change meanwhile. The text has no leases, so import makes each key "
-         "permanent. Use backup for a consistent copy.",
+         "read in parts and may change meanwhile. Keys with a lease, such as those of locks, are "
+         "left out, and a note says how many. Use backup for a consistent copy with leases.",
      .examples = "  raftctl export app/ > keys.txt\n"
                  "  raftctl import < keys.txt\n",
      .run = export_run},
@@ -395,7 +396,9 @@ const struct command command_table[] = {
      .unanswered = REPEAT_IT,
      .help = "store the keys of such a text, from standard input",
      .details =
-         "Keys that are not in the text stay as they are. These are ignored: blanks and one pair "
+         "Keys that are not in the text stay as they are, and so do keys that have a lease. Other "
+         "keys of export --leased become permanent, but those of locks are skipped. "
+         "These are ignored: blanks and one pair "
          "of quotes around keys and values, empty lines, and lines that begin with #. If a line "
          "cannot be read, the error has its number, and nothing is imported.",
      .run = import_run},

@@ -1,5 +1,11 @@
 """Commands about many keys: export, import, del --prefix."""
 import json
+import select
+import socket
+import subprocess
+
+from gateway import Client
+from harness import RAFTCTL, SLOWDOWN
 
 VALUE_MAX = 1024 * 1024
 
@@ -64,3 +70,55 @@ def test_del_prefix(single):
     assert [kv["key"] for kv in answers[6]["kvs"]] == ["b"]
     assert node.run("del", "b", "--prefix").stdout == b"deleted 1, revision 7\n"
     assert node.run("del", "b", "--prefix", "--if-revision", "3").returncode == 2
+
+
+def test_export_and_import_leave_leases_alone(api_node):
+    node = api_node
+    with Client(node.api) as client:
+        holder = client.ok("/v1/locks/app/mail?ttl=1h")
+    lease = node.ok("put", "app/ttl", "1", "--ttl", "1h")["lease"]
+    node.ok("put", "app/t", "2")
+    leased = [kv for kv in node.ok("list")["kvs"] if "lease" in kv]
+    plain, whole = node.run("export", "app/"), node.run("export", "app/", "--leased")
+    assert plain.stdout.splitlines()[2:] == [b"app/t\t2"] and b"left out 2 keys with a lease" in plain.stderr
+    assert len(node.run("export", "--json").stdout.splitlines()) == 1 and not whole.stderr
+    as_of_release_0_2 = b"".join(x for x in whole.stdout.splitlines(True) if not x.startswith(b"# lease"))
+    for text in (whole.stdout, as_of_release_0_2):
+        done = node.run("import", stdin=text)
+        assert done.stdout.startswith(b"imported 1, ") and b"skipped 2 keys" in done.stderr, done
+        assert [kv for kv in node.ok("list")["kvs"] if "lease" in kv] == leased
+
+    for ended in (holder["lease"], lease):
+        node.ok("remove-lease", ended)
+    assert node.ok("import", stdin=whole.stdout)["skipped"] == 1
+    assert node.run("list").stdout == b"app/t\t2\napp/ttl\t1\n", "no key blocks an election"
+
+
+def test_a_key_that_gets_a_lease_during_an_import_keeps_it(single, tmp_path):
+    """The connection of import passes through this test, which writes between its reads and its puts."""
+    node, path = single[1], tmp_path / "s"
+    (tmp_path / "text").write_text("leased\tnew\nchanged\tnew\n")
+    with socket.create_server(str(path), family=socket.AF_UNIX) as listener, (tmp_path / "text").open() as text, \
+            socket.socket(socket.AF_UNIX) as raftd, \
+            subprocess.Popen([RAFTCTL, "-s", path, "--json", "import"], stdin=text, stdout=subprocess.PIPE) as process:
+        listener.settimeout(30 * SLOWDOWN)
+        raftd.connect(str(node.sock))
+        lease = None
+        with listener.accept()[0] as client:
+            while data := (sender := select.select([client, raftd], [], [], 30 * SLOWDOWN)[0][0]).recv(65536):
+                if sender is client and b"put" in data and not lease:
+                    lease = node.ok("put", "leased", "old", "--ttl", "1h")["lease"]
+                    node.ok("put", "changed", "old")
+                (raftd if sender is client else client).sendall(data)
+        assert json.load(process.stdout) == {"imported": 1, "skipped": 1, "revision": node.ok("list")["revision"]}
+    assert [(kv["value"], kv.get("lease")) for kv in node.ok("list")["kvs"]] == [("new", None), ("old", lease)]
+
+
+def test_a_put_says_that_it_takes_a_lease(single):
+    node = single[1]
+    lease = node.ok("add-lease", "--ttl", "1h")["lease"]
+    for key, note in (("k", "is permanent now"), (f"mail/{lease}", "no longer holds")):
+        assert [node.run("put", key, "v", "--lease", lease).stderr for _ in range(2)] == [b"", b""]
+        assert note in node.run("put", key, "v", text=True).stderr
+    node.ok("put", "k", "v", "--lease", lease)
+    assert json.loads(node.run("batch", stdin=b"put k 1\n").stdout)["previous_lease"] == lease

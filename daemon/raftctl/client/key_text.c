@@ -11,6 +11,8 @@ const char key_text_head[] =
     "# KEY, a tab, VALUE. \\n is a newline, \\t a tab, \\\\ a backslash, \\xHH any byte.\n"
     "# Quotes around a text are removed; \"\" is an empty one. For `raftctl import`.\n";
 
+static const char lease_comment[] = "# lease ";
+
 /* ---- Writing ---- */
 
 static void put_byte(uint8_t byte, struct buf *out)
@@ -50,6 +52,13 @@ void key_text_put(const struct buf *key, const struct buf *value, struct buf *ou
         buf_put_str(out, "\"\"");
     }
     buf_put_u8(out, '\n');
+}
+
+void key_text_put_lease(const char *lease, struct buf *out)
+{
+    if (lease) {
+        buf_printf(out, "%s%s\n", lease_comment, lease);
+    }
 }
 
 /* ---- Reading ---- */
@@ -148,4 +157,15 @@ int key_text_read(const char *line, size_t size, struct buf *key, struct buf *va
         return -RD_EINVALID;
     }
     return 1;
+}
+
+void key_text_read_lease(const char *line, size_t size, struct buf *lease)
+{
+    const struct piece all = trim(line, line + size);
+    const size_t head = sizeof lease_comment - 1, left = (size_t)(all.end - all.at);
+
+    if (left > head && memcmp(all.at, lease_comment, head) == 0) {
+        lease->size = 0;
+        buf_put(lease, all.at + head, left - head);
+    }
 }

@@ -163,11 +163,28 @@ int fill_list(const struct ctl *ctl, const struct invocation *inv, struct admin_
 
 /* ---- Answers ---- */
 
+static void note_previous_lease(const struct result *r)
+{
+    const char *key = r->inv->args[0], *previous = answer_text(r->answer, "previous_lease");
+
+    if (previous && lease_is_contestant(key, strlen(key), previous)) {
+        ctl_note(r->ctl,
+                 "the key has lost lease %s, so its client no longer holds or awaits the lock. "
+                 "Delete the key, or it blocks clients of etcd. put --lease keeps a lease",
+                 previous);
+    } else if (previous && !answer_text(r->answer, "lease")) {
+        ctl_note(r->ctl,
+                 "the key has lost lease %s, and is permanent now. put --lease keeps a lease",
+                 previous);
+    }
+}
+
 void render_put(const struct result *r, struct buf *out)
 {
     const char *lease = answer_text(r->answer, "lease");
 
     lease_note_ttl(r->ctl, r->inv, r->answer);
+    note_previous_lease(r);
     buf_printf(out, "revision %" PRIu64 "%s%s\n", answer_number(r->answer, "revision", 0),
                lease ? ", lease " : "", lease ? lease : "");
 }

@@ -1,5 +1,7 @@
 #include "raftctl/client/leases.h"
 
+#include <string.h>
+
 #include "base/human.h"
 #include "base/typed.h"
 #include "base/units.h"
@@ -142,4 +144,13 @@ void render_leases(const struct result *r, struct buf *out)
         put_keys(lease, r->inv->args_count ? SIZE_MAX : KEYS_SHOWN, out);
         buf_put_str(out, out->size == before ? "-\n" : "\n");
     }
+}
+
+bool lease_is_contestant(const void *key, size_t key_size, const char *lease)
+{
+    const char *text = key;
+    size_t size = strlen(lease);
+
+    return size > 0 && key_size > size && text[key_size - size - 1] == '/' &&
+           memcmp(text + key_size - size, lease, size) == 0;
 }

@@ -11,7 +11,6 @@
 #include "raftctl/client/key_text.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/pipeline.h"
-#include "state/command.h"
 
 /* ---- Reading all keys, a part at a time ---- */
 
@@ -91,6 +90,7 @@ static void put_pair(const json_t *pair, struct buf *out)
     struct buf key = BUF_INIT;
     struct buf value = BUF_INIT;
 
+    key_text_put_lease(answer_text(pair, "lease"), out);
     (void)answer_bytes(pair, "key", &key);
     (void)answer_bytes(pair, "value", &value);
     key_text_put(&key, &value, out);
@@ -98,14 +98,18 @@ static void put_pair(const json_t *pair, struct buf *out)
     buf_done(&value);
 }
 
-/* With --json each key is an object on its own line. */
-static int print_pairs(const struct ctl *ctl, const json_t *pairs, struct ctl_error *e)
+/* With --json each key is an object on its own line. `left_out` counts the keys with a lease; NULL:
+ * they are printed, too. */
+static int print_pairs(const struct ctl *ctl, const json_t *pairs, uint64_t *left_out,
+                       struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
     for (size_t i = 0; i < json_array_size(pairs); i++) {
         const json_t *pair = json_array_get(pairs, i);
-        if (ctl->json) {
+        if (left_out && answer_text(pair, "lease")) {
+            ++*left_out;
+        } else if (ctl->json) {
             ctl_put_json(pair, &out);
             buf_put_u8(&out, '\n');
         } else {
@@ -118,6 +122,7 @@ static int print_pairs(const struct ctl *ctl, const json_t *pairs, struct ctl_er
 int export_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct pages pages = pages_of(ctl, inv->args_count ? inv->args[0] : NULL, false);
+    uint64_t left_out = 0;
     int code = 0;
 
     while (code == 0 && !pages.ended) {
@@ -128,15 +133,21 @@ int export_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
             code = ctl_printf(e, "%s", key_text_head);
         }
         if (code == 0) {
-            code = answer ? print_pairs(ctl, json_object_get(answer, "kvs"), e) : e->code;
+            code = answer ? print_pairs(ctl, json_object_get(answer, "kvs"),
+                                        inv->set[OPT_LEASED] ? NULL : &left_out, e)
+                          : e->code;
         }
         json_decref(answer);
+    }
+    if (code == 0 && left_out) {
+        ctl_note(ctl, "left out %" PRIu64 " key%s with a lease; --leased includes such keys",
+                 left_out, left_out == 1 ? "" : "s");
     }
     pages_done(&pages);
     return code;
 }
 
-/* ---- Writing many keys ---- */
+/* ---- del --prefix ---- */
 
 struct tally {
     uint64_t count, revision;
@@ -145,24 +156,18 @@ struct tally {
 static int take_answer(void *arg, int failed, struct buf *text, struct ctl_error *e)
 {
     struct tally *t = arg;
-    json_t *answer = answer_parse(text);
-    int code = 0;
 
     if (failed) {
-        const json_t *error = json_object_get(answer, "error");
-        const char *message = answer_text(error, "message");
-        code = ctl_fail(e, failed, "%s", message ? message : err_text(failed));
-        e->line = answer_number(error, "line", 0);
-    } else {
-        uint64_t revision = answer_number(answer, "revision", 0);
-        t->count += answer_number(answer, "deleted", 1);
-        t->revision = revision > t->revision ? revision : t->revision;
+        return pipeline_error(failed, text, e);
     }
-    json_decref(answer);
-    return code;
-}
+    json_t *answer = answer_parse(text);
+    uint64_t revision = answer_number(answer, "revision", 0);
 
-/* ---- del --prefix ---- */
+    t->count += answer_number(answer, "deleted", 0);
+    t->revision = revision > t->revision ? revision : t->revision;
+    json_decref(answer);
+    return 0;
+}
 
 static int delete_pairs(struct pipeline *p, const json_t *pairs, struct ctl_error *e)
 {
@@ -172,7 +177,8 @@ static int delete_pairs(struct pipeline *p, const json_t *pairs, struct ctl_erro
     for (size_t i = 0; code == 0 && i < json_array_size(pairs); i++) {
         key.size = 0;
         (void)answer_bytes(json_array_get(pairs, i), "key", &key);
-        code = pipeline_write(p, blob_copy(key.data, key.size), NULL, 0, e);
+        struct admin_request req = {.key = blob_copy(key.data, key.size)};
+        code = pipeline_ask(p, "del", &req, 0, e);
     }
     buf_done(&key);
     return code ? code : pipeline_drain(p, e);
@@ -207,109 +213,4 @@ int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, 
     buf_printf(out, "{\"deleted\":%" PRIu64 ",\"revision\":%" PRIu64 "}", tally.count,
                tally.revision);
     return code;
-}
-
-/* ---- import ---- */
-
-struct import {
-    struct buf key, value;
-    struct pipeline *pipeline; /* NULL: only check that all lines can be read */
-};
-
-static int bad_line(uint64_t line, int code, const char *why, struct ctl_error *e)
-{
-    (void)ctl_fail(e, code, "line %" PRIu64 ": %s; nothing was imported", line, why);
-    e->line = line;
-    return code;
-}
-
-static int import_line(struct import *i, const char *text, size_t size, uint64_t line,
-                       struct ctl_error *e)
-{
-    const char *why = NULL;
-    int found = key_text_read(text, size, &i->key, &i->value, &why);
-
-    if (found < 0) {
-        return bad_line(line, found, why, e);
-    }
-    if (found == 0) {
-        return 0;
-    }
-    if (i->key.size == 0 || i->key.size > STATE_KEY_MAX) {
-        return bad_line(line, -RD_EINVALID, "a key has 1 to 480 bytes", e);
-    }
-    if (i->value.size > STATE_VALUE_MAX) {
-        return bad_line(line, -RD_ETOO_LARGE, "a value has at most 1 MiB", e);
-    }
-    return i->pipeline ? pipeline_write(i->pipeline, blob_copy(i->key.data, i->key.size),
-                                        blob_copy(i->value.data, i->value.size), line, e)
-                       : 0;
-}
-
-static int import_lines(struct import *i, const struct buf *in, struct ctl_error *e)
-{
-    const char *at = (const char *)in->data;
-    const char *end = at + in->size;
-    const char end_of_line = /* '\r': files of old Macs */
-        in->size && !memchr(in->data, '\n', in->size) ? '\r' : '\n';
-    uint64_t line = 0;
-    int code = 0;
-
-    if (in->size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
-        at += 3; /* the byte order mark of some editors */
-    }
-    while (code == 0 && at < end) {
-        const char *newline = memchr(at, end_of_line, (size_t)(end - at));
-        const char *stop = newline ? newline : end;
-        code = import_line(i, at, (size_t)(stop - at), ++line, e);
-        at = stop + 1;
-    }
-    return code;
-}
-
-static int write_all(struct ctl *ctl, struct import *i, const struct buf *in, struct tally *tally,
-                     struct ctl_error *e)
-{
-    i->pipeline = pipeline_new(ctl, take_answer, tally);
-    int code = import_lines(i, in, e);
-    code = code ? code : pipeline_drain(i->pipeline, e);
-    pipeline_free(i->pipeline);
-    if (code) {
-        struct ctl_error cause = *e;
-        (void)ctl_fail(e, code,
-                       "line %" PRIu64 ": %s. Keys of other lines may have been imported: correct "
-                       "this and repeat the command",
-                       cause.line, cause.message);
-        e->line = cause.line;
-    }
-    return code;
-}
-
-static int print_imported(const struct ctl *ctl, const struct tally *t, struct ctl_error *e)
-{
-    return ctl_printf(e,
-                      ctl->json ? "{\"imported\":%" PRIu64 ",\"revision\":%" PRIu64 "}\n"
-                                : "imported %" PRIu64 ", revision %" PRIu64 "\n",
-                      t->count, t->revision);
-}
-
-int import_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
-{
-    struct import import = {0};
-    struct tally tally = {0};
-    struct buf in = BUF_INIT;
-
-    (void)inv;
-    int code = ctl_read(&in, SIZE_MAX);
-    if (code) {
-        code = ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(code));
-    } else if (memchr(buf_str(&in), 0, in.size)) {
-        code = ctl_fail(e, -RD_EINVALID, "standard input holds a NUL byte: save the file as UTF-8");
-    }
-    code = code ? code : import_lines(&import, &in, e);
-    code = code ? code : write_all(ctl, &import, &in, &tally, e);
-    buf_done(&in);
-    buf_done(&import.key);
-    buf_done(&import.value);
-    return code ? code : print_imported(ctl, &tally, e);
 }

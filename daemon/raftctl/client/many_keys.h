@@ -1,4 +1,4 @@
-/* many_keys.h - the commands about many keys: export, import, del --prefix.
+/* many_keys.h - the commands about many keys: export, del --prefix.
  *
  * They send many requests. Other clients may write between them. Threads: one. */
 #ifndef RAFTD_RAFTCTL_CLIENT_MANY_KEYS_H
@@ -6,7 +6,7 @@
 
 #include "raftctl/client/command.h"
 
-run_fn export_run, import_run;
+run_fn export_run;
 
 /* Delete all keys that begin with the argument. Appends an answer like that of `del` to `out`. 0,
  * or a negative code. */

@@ -50,6 +50,7 @@ const struct option option_table[OPT_COUNT] = {
                  "a new lease, which expires D after its last renewal, as in 30s"},
     [OPT_LEASE] = {"lease", 0, OPTION_TEXT, "LEASE", 0, 0, NULL,
                    "the key is deleted when this lease ends"},
+    [OPT_LEASED] = {"leased", 0, OPTION_FLAG, NULL, 0, 0, NULL, "also the keys that have a lease"},
     [OPT_AFTER] = {"after", 0, OPTION_NUMBER, "REVISION", 0, INT64_MAX, NULL,
                    "begin with the changes after this revision (default: the current one)"},
     [OPT_FOR] = {"for", 0, OPTION_CHOICE, "has-leader|leader|voter|caught-up", 0, 0, wait_choices,

@@ -30,6 +30,7 @@ enum option_id {
     OPT_PREFIX,
     OPT_TTL,
     OPT_LEASE,
+    OPT_LEASED,
     OPT_AFTER,
     OPT_FOR,
     OPT_CLIENTS,

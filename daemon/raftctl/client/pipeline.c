@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
@@ -87,6 +88,18 @@ static void fail(struct sent *s, struct ctl_error *why)
     ctl_error_json(why, &s->answer);
     s->is_answered = true;
     s->code = why->code;
+}
+
+int pipeline_error(int code, const struct buf *answer, struct ctl_error *e)
+{
+    json_t *json = answer_parse(answer);
+    const json_t *error = json_object_get(json, "error");
+    const char *message = answer_text(error, "message");
+
+    (void)ctl_fail(e, code, "%s", message ? message : err_text(code));
+    e->line = answer_number(error, "line", 0);
+    json_decref(json);
+    return code;
 }
 
 /* The connection is lost, and with it all answers that have not come yet. `code`: why it ended; 0:
@@ -263,13 +276,11 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
     return code;
 }
 
-int pipeline_write(struct pipeline *p, struct blob *key, struct blob *value, uint64_t line,
-                   struct ctl_error *e)
+int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req, uint64_t line,
+                 struct ctl_error *e)
 {
-    struct admin_request req = {.key = key, .value = value};
-    int code =
-        take_on(p, command_find(p->ctl->commands, value ? "put" : "del"), &req, line, NULL, e);
+    int code = take_on(p, command_find(p->ctl->commands, command), req, line, NULL, e);
 
-    admin_request_done(&req);
+    admin_request_done(req);
     return code;
 }

@@ -16,6 +16,9 @@ struct pipeline;
  * an error: stop. */
 typedef int pipeline_answer(void *arg, int code, struct buf *answer, struct ctl_error *e);
 
+/* Fills `e` from an answer whose code is not 0, and returns that code. */
+int pipeline_error(int code, const struct buf *answer, struct ctl_error *e);
+
 struct pipeline *pipeline_new(struct ctl *ctl, pipeline_answer *answer, void *arg);
 void pipeline_free(struct pipeline *p); /* NULL is fine */
 
@@ -27,10 +30,9 @@ bool pipeline_takes(const struct invocation *inv);
 int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t line,
                   struct ctl_error *e);
 
-/* Put one key, or delete it if `value` is NULL. Both blobs belong to the pipeline afterwards.
- * Returns as pipeline_send(). */
-int pipeline_write(struct pipeline *p, struct blob *key, struct blob *value, uint64_t line,
-                   struct ctl_error *e);
+/* The same for a request of the command with this name. Frees what the request owns. */
+int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req, uint64_t line,
+                 struct ctl_error *e);
 
 /* Wait for all answers. Returns as pipeline_send(). */
 int pipeline_drain(struct pipeline *p, struct ctl_error *e);

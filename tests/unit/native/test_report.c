@@ -162,7 +162,7 @@ static void test_results_of_writes(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    native_report_put(&out, &r);
+    native_report_put(&out, 0, &r);
     expect(&out, "{\"revision\":12,\"index\":40,\"term\":7}");
     native_report_del(&out, &r);
     expect(&out, "{\"deleted\":1,\"revision\":12,\"index\":40}");
