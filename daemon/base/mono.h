@@ -16,6 +16,17 @@ static inline mono_ms mono_earlier(mono_ms a, mono_ms b)
 {
     return a < b ? a : b;
 }
+/* The clock is rounded down: the true time is up to 1 ms after `now`. Use these two for each
+ * duration that another process relies on. The first time at which `ms` have surely passed: */
+static inline mono_ms mono_after(mono_ms now, mono_ms ms)
+{
+    return now + ms + 1;
+}
+/* The time that surely remains until the clock shows `until`. */
+static inline mono_ms mono_left(mono_ms now, mono_ms until)
+{
+    return until > now ? until - now - 1 : 0;
+}
 uint64_t mono_now_us(void);  /* microseconds since boot */
 uint64_t mono_wall_ms(void); /* milliseconds since 1970; for information, never for Raft */
 /* The time in `ms` milliseconds by CLOCK_MONOTONIC, for waits of pthreads, which do not support

@@ -33,11 +33,10 @@ void leases_begin(struct node *n, mono_ms gap)
     }
 }
 
-/* One more millisecond, because the clock is rounded down. A lease that is partly revoked is due at
- * once. */
+/* A lease that is partly revoked is due at once. */
 static mono_ms expiry_from(const struct state_lease *lease, mono_ms start)
 {
-    return lease->ended ? 0 : start + lease->ttl_s * 1000 + 1;
+    return lease->ended ? 0 : mono_after(start, lease->ttl_s * 1000);
 }
 
 static mono_ms expiry_of(const struct node *n, const struct state_lease *lease)
@@ -226,8 +225,7 @@ static void answer_item(struct node *n, struct peer_lease *item)
     if (item->keep) {
         timers_set(&n->leases.timers, lease->id, expiry_from(lease, now));
     }
-    mono_ms at = expiry_of(n, lease);
-    item->remaining_ms = at > now ? at - now - 1 : 0;
+    item->remaining_ms = mono_left(now, expiry_of(n, lease));
 }
 
 /* A client may send its next keepalive to another member. If that one has no leader then, it needs

@@ -398,6 +398,9 @@ static mono_ms public_deadline(const struct node *n)
     if (n->seen.is_leader) {
         return n->now + n->seen.lease_remaining_ms;
     }
+    if (raft_claim_remaining(n->raft, n->now)) { /* the last millisecond, which no client gets */
+        return n->now + 1;
+    }
     raft_view_get(n->raft, &view);
     if (view.state == RAFT_LEADER && view.claims_after > n->now) {
         return view.claims_after;

@@ -142,7 +142,7 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
     } else if (!view->leader_committed) {
         (void)snprintf(text, size,
                        "leader, not yet entitled to act: no entry of its term is committed");
-    } else if (raft_lease_remaining(n->raft, now) == 0) {
+    } else if (mono_left(now, now + raft_lease_remaining(n->raft, now)) == 0) {
         if (!answers_are_late(n, now, text, size)) {
             (void)snprintf(text, size,
                            "leader, not entitled to act: a majority has not answered lately");
@@ -203,7 +203,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
         .role = self && state != NODE_REMOVED ? self->role : 0,
         .leader = self_known_leader(n, now),
         .term = view.term,
-        .lease_remaining_ms = raft_claim_remaining(n->raft, now),
+        .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_remaining(n->raft, now)),
         .contact_ms = view.state == RAFT_LEADER ? 0
                       : led_last(n, &view)      ? now - led_last(n, &view)
                                                 : UINT64_MAX,

@@ -33,14 +33,17 @@ void raft_claim_held(struct raft *r, mono_ms until)
 
 /* How long claims may still be valid on the clock of another node: our own, and those that were
  * passed on to us. Our own are scaled by 10/8, because the other clock may run faster. Those
- * passed on to us were scaled before, and no clock in the chain is faster than that. */
+ * passed on to us were scaled before, and no clock in the chain is faster than that. Each step
+ * rounds up. The receiver only adds the result to its clock, so the result includes the rounding
+ * of that clock. */
 static uint32_t claims_left(const struct raft *r)
 {
     mono_ms youngest = later(r->claim_told, r->claim_held);
-    mono_ms ours = left_until(r, youngest) * 10 / 8 + (youngest > r->now);
+    mono_ms ours = (left_until(r, youngest) * 10 + 7) / 8;
     mono_ms handed = left_until(r, claims_after(r));
+    mono_ms longest = later(ours, handed);
 
-    return (uint32_t)later(ours, handed);
+    return longest ? (uint32_t)mono_after(0, longest) : 0;
 }
 
 uint32_t claims_live(const struct raft *r)

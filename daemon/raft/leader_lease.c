@@ -18,10 +18,13 @@ void raft_set_lease_base(struct raft *r, uint32_t election_timeout_ms)
     r->lease_base_ms = shorter ? election_timeout_ms : r->config.election_timeout_ms;
 }
 
-/* The length of a lease for this election timeout. */
+/* The length of a lease for this election timeout. The voter's clock may run 11/9 as fast as ours,
+ * and is rounded down. 0.8 T leaves room for both, unless T is below 45 ms. */
 static mono_ms lease_by(uint32_t timeout_ms)
 {
-    return (mono_ms)timeout_ms * 8 / 10;
+    mono_ms refused = mono_left(0, timeout_ms);
+
+    return mono_earlier((mono_ms)timeout_ms * 8 / 10, refused * 9 / 11);
 }
 
 uint32_t lease_ms(const struct raft *r)

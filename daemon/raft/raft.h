@@ -328,8 +328,8 @@ uint32_t raft_lease_remaining(const struct raft *r, mono_ms now);
  * own term, and the expiry of all claims of earlier leaders. Never longer than the lease. */
 uint32_t raft_claim_remaining(const struct raft *r, mono_ms now);
 
-/* A client was told that this node leads until `until`. After a hand-over the new leader waits
- * for that time. */
+/* A client was told that this node leads. That has ended when the clock shows `until`. After a
+ * hand-over the new leader waits for that time. */
 void raft_claim_told(struct raft *r, mono_ms until);
 /* The same for a client that reports when it stops acting as leader. When all such clients have,
  * the caller sends RAFT_EV_CLAIMS_RELEASED, before or after TimeoutNow. */

@@ -187,7 +187,7 @@ static mono_ms claim_ends(const struct server *s)
         return UINT64_MAX;
     }
     node_public_get(s->node, s->now, &p);
-    return p.is_leader ? s->now + p.lease_remaining_ms + 1 : UINT64_MAX;
+    return p.is_leader ? mono_after(s->now, p.lease_remaining_ms) : UINT64_MAX;
 }
 
 /* When the next turn is due, even if nothing arrives. */

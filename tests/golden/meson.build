@@ -35,6 +35,7 @@ foreach script : [
   'rule-claims-released-before-timeout-now',
   'rule-claims-released-in-an-earlier-hand-over',
   'rule-claims-told-are-not-released',
+  'rule-clocks-are-rounded-down',
   'rule-conflict-hint',
   'rule-conflict-hint-at-the-base',
   'rule-deposed-leader-is-loyal',

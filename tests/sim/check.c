@@ -242,7 +242,7 @@ static void check_state(struct sim *s, struct sim_host *h, const struct raft_vie
 
 /* ---- What users see ---- */
 
-/* The status for users has to agree with the core. */
+/* The status for users has to agree with the core, without the millisecond that has begun. */
 static void check_public(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
     struct node_public p;
@@ -250,7 +250,7 @@ static void check_public(struct sim *s, struct sim_host *h, const struct raft_vi
 
     node_public_get(h->node, host_clock(s, h), &p);
     uint32_t claim = raft_claim_remaining(node_raft(h->node), host_clock(s, h));
-    if (p.is_leader != (claim > 0) || p.lease_remaining_ms > claim) {
+    if (p.is_leader != (claim > 1) || p.lease_remaining_ms + (claim > 0) > claim) {
         sim_violation(s, h, "says is_leader %d with %u ms left, the claim is %u ms", p.is_leader,
                       p.lease_remaining_ms, claim);
     }

@@ -86,6 +86,17 @@ void claims_ask(struct sim *s, struct sim_host *h)
     host_end(s, h);
 }
 
+/* The number of leaders that may have passed a claim on to the leader of this term. */
+static uint32_t hand_overs_before(const struct sim *s, raft_term term)
+{
+    uint32_t count = 1;
+
+    while (count + 1 < term && s->handed_over[term - count - 1]) {
+        count++;
+    }
+    return count;
+}
+
 static void check_numbers(struct sim *s, struct sim_host *h, const struct raft_view *v,
                           uint32_t claim, uint32_t lease)
 {
@@ -98,9 +109,10 @@ static void check_numbers(struct sim *s, struct sim_host *h, const struct raft_v
         sim_breaks(s, h, 15, "claims to lead term %llu, commit index %llu is of term %llu",
                    (ull)v->term, (ull)v->commit, (ull)raft_term_at(node_raft(h->node), v->commit));
     }
-    /* A claim lasts 0.8 T, and 10/8 of that on a slower clock, however many leaders pass it on. */
+    /* A claim lasts 0.8 T, and 10/8 of that on a slower clock. Each leader that passes it on adds
+     * only the rounding of its successor's clock. */
     mono_ms now = host_clock(s, h);
-    if (v->claims_after > now + s->knobs.timeout_ms + 1) {
+    if (v->claims_after > now + s->knobs.timeout_ms + hand_overs_before(s, v->term)) {
         sim_violation(s, h, "trap 51: may not claim for %llu ms", (ull)(v->claims_after - now));
     }
     if (lease > 0 && h->stalled) {
@@ -127,7 +139,8 @@ void claims_check(struct sim *s, struct sim_host *h, const struct raft_view *v)
     }
     /* If leaders hand over only because their disks hang, they pass on every claim. */
     if (claim > 0 && s->knobs.bounded_clocks && !s->knobs.churn) {
-        const struct node_public p = {.fence = v->term, .lease_remaining_ms = claim};
+        const struct node_public p = {.fence = v->term,
+                                      .lease_remaining_ms = (uint32_t)mono_left(now, now + claim)};
         tell(s, h, &p);
     }
 }

@@ -343,17 +343,37 @@ static void claims_that_are_passed_on_do_not_get_longer(void **state)
     raft_id leader = 1;
 
     settle(&g, 3, 3);
-    mono_ms until = g.now + rig_public(&g, 1).lease_remaining_ms * 10 / 8 + 1;
+    mono_ms claim = raft_claim_remaining(node_raft(g.nodes[1]), g.now);
+    mono_ms until = g.now + (claim * 10 + 7) / 8;
     node_claim_told(g.nodes[1]);
     for (int i = 0; i < 20; i++) {
         raft_id next = leader % 3 + 1;
         assert_code(hand_over(&g, leader, next), 0);
         leader = next;
         assert_true(rig_view(&g, leader).claims_after <=
-                    until + 2 * (mono_ms)(i + 1)); /* time of the messages */
+                    until + 2 * (mono_ms)(i + 1)); /* time of the messages, and the rounding */
     }
     rig_run(&g, until + 100 - g.now);
     assert_true(rig_public(&g, leader).is_leader);
+    rig_done(&g);
+}
+
+/* The answer may be made at the very end of the millisecond that the clock shows. The claim still
+ * has to end with the lease, because the node may vote for another one then. */
+static void a_claim_ends_with_the_lease_in_any_phase_of_the_clock(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct node_public p;
+
+    settle(&g, 3, 3);
+    mono_ms end = g.now + raft_lease_remaining(node_raft(g.nodes[1]), g.now);
+    for (mono_ms now = g.now; now < end; now++) {
+        node_public_get(g.nodes[1], now, &p);
+        assert_int_equal(now + 1 + p.lease_remaining_ms, end);
+        assert_int_equal(p.is_leader, p.lease_remaining_ms > 0);
+        assert_int_equal(p.is_leader, p.reason[0] == 0);
+    }
     rig_done(&g);
 }
 
@@ -696,6 +716,7 @@ int main(void)
         cmocka_unit_test(a_release_after_a_restart_ends_no_wait),
         cmocka_unit_test(claims_are_passed_on),
         cmocka_unit_test(claims_that_are_passed_on_do_not_get_longer),
+        cmocka_unit_test(a_claim_ends_with_the_lease_in_any_phase_of_the_clock),
         cmocka_unit_test(a_successor_has_to_be_a_voter_that_answers),
         cmocka_unit_test(one_hand_over_at_a_time),
         cmocka_unit_test(a_membership_that_is_not_committed_comes_first),

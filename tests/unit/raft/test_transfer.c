@@ -53,7 +53,8 @@ static void the_remaining_time_of_claims_is_passed_on(void **state)
     static const struct {
         mono_ms told, later;
         uint32_t hold;
-    } table[] = {{400, 0, 501}, {400, 100, 376}, {100, 99, 2}, {100, 100, 0}, {1, 2, 0}};
+    } table[] = {{400, 0, 501}, {400, 100, 376}, {100, 94, 9},
+                 {100, 99, 3},  {100, 100, 0},   {1, 2, 0}};
 
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
         struct rig g;
