@@ -75,12 +75,13 @@ void election_on_pre_vote(struct raft *r, const struct raft_msg *m)
 {
     bool granted = m->term > r->term && is_free_to_vote(r, m) && candidate_is_up_to_date(r, m) &&
                    !goes_first(r, m);
+    bool gives_way = granted && patience_gives_way(r);
 
-    if (granted && r->state == RAFT_PRE_CANDIDATE) {
+    if (gives_way && r->state == RAFT_PRE_CANDIDATE) {
         r->votes_count = 0; /* its own round ends */
         r->asked_after = r->seq;
     }
-    if (granted && (r->state == RAFT_FOLLOWER || r->state == RAFT_PRE_CANDIDATE)) {
+    if (gives_way && (r->state == RAFT_FOLLOWER || r->state == RAFT_PRE_CANDIDATE)) {
         /* The candidate is about to ask for votes. To stand against it now would only split
          * them. */
         mono_ms wait = r->now + r->config.election_timeout_ms / 4 + patience_for_questions(r);
@@ -226,6 +227,7 @@ static void campaign(struct raft *r)
     read_fail_all(r, -RD_ENO_LEADER);
     r->state = RAFT_PRE_CANDIDATE;
     r->pre_votes++;
+    patience_round_began(r);
     r->leader = 0;
     r->votes_count = 0;
     effects_reason(r, why, r->now - last);

@@ -82,7 +82,7 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
         role_follow(r, r->term, m->from, "node # leads this term", m->from);
     }
     r->heard = r->now;
-    r->patience.had_leader = true;
+    patience_leader_heard(r);
     r->vote_until = 0;
     r->pre_votes = 0;
     r->removed = false; /* a leader contacts it, so it takes part again (trap 9) */

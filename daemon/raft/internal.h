@@ -171,14 +171,16 @@ struct claims_handed {
     mono_ms until; /* when the last of these claims expires */
 };
 
-struct patience {        /* patience.c: how long commits and answers took lately */
-    mono_ms save_began;  /* start of the last save */
-    mono_ms asked_at;    /* when the last requests for votes were sent */
-    uint32_t save_ms;    /* duration of a save */
-    uint32_t reply_ms;   /* time of an answer to a candidate */
-    uint32_t pre_ms;     /* the same for a pre-vote, which needs no disk */
-    uint32_t leaderless; /* consecutive terms without a leader, as far as known here */
-    bool had_leader;     /* this term has or had a leader */
+struct patience {         /* patience.c: how long commits and answers took lately */
+    mono_ms save_began;   /* start of the last save */
+    mono_ms asked_at;     /* when the last requests for votes were sent */
+    uint32_t save_ms;     /* duration of a save */
+    uint32_t reply_ms;    /* time of an answer to a candidate */
+    uint32_t pre_ms;      /* the same for a pre-vote, which needs no disk */
+    uint32_t leaderless;  /* consecutive terms without a leader, as far as known here */
+    bool had_leader;      /* this term has or had a leader */
+    mono_ms yields_until; /* it gives way to other pre-candidates until then; 0: it has not begun */
+    bool insists;         /* its last round of pre-votes began after that */
 };
 
 struct raft {
@@ -302,6 +304,10 @@ void patience_paused(struct raft *r);
 /* a voter answered this candidate */
 void patience_answered(struct raft *r, const struct raft_msg *m);
 void patience_term_began(struct raft *r);
+void patience_leader_heard(struct raft *r);
+void patience_round_began(struct raft *r); /* of pre-votes */
+/* This node grants a pre-vote. Does it also delay its own candidacy? */
+bool patience_gives_way(struct raft *r);
 bool patience_is_tried(const struct raft *r); /* a vote takes longer than an election timeout */
 mono_ms patience_for_answers(const struct raft *r); /* to a pre-vote */
 /* Time until a candidate that won the pre-vote asks for votes: it stores its own vote first. */

@@ -5,6 +5,7 @@
 
 /* Votes and hand-overs get no more, or one election timeout if that is longer. */
 enum { PATIENCE_MS_MAX = 30000, DOUBLED_MAX = 16 };
+enum { YIELDED_ROUNDS = 4 }; /* of pre-votes by other nodes */
 
 /* A longer time counts at once, a shorter one gradually, because one fast commit proves little. */
 uint32_t patience_learn(uint32_t known_ms, mono_ms took)
@@ -54,12 +55,25 @@ void patience_answered(struct raft *r, const struct raft_msg *m)
     }
 }
 
+static void yield_anew(struct patience *p)
+{
+    p->yields_until = 0;
+    p->insists = false;
+}
+
 void patience_term_began(struct raft *r)
 {
     struct patience *p = &r->patience;
 
     p->leaderless = p->had_leader ? 0 : p->leaderless + 1;
     p->had_leader = false;
+    yield_anew(p);
+}
+
+void patience_leader_heard(struct raft *r)
+{
+    r->patience.had_leader = true;
+    yield_anew(&r->patience);
 }
 
 static mono_ms vote_takes(const struct raft *r)
@@ -82,6 +96,29 @@ mono_ms patience_for_answers(const struct raft *r)
 mono_ms patience_for_questions(const struct raft *r)
 {
     return patience_for_answers(r) + (mono_ms)r->patience.save_ms * 3 / 2;
+}
+
+/* The other candidate may be unable to win, and ask again and again. So this node gives way only
+ * for a few rounds, and then has one whole round of its own. */
+bool patience_gives_way(struct raft *r)
+{
+    struct patience *p = &r->patience;
+
+    if (p->yields_until == 0) {
+        mono_ms round = r->config.election_timeout_ms + patience_for_questions(r);
+        p->yields_until = r->now + YIELDED_ROUNDS * round;
+    }
+    return r->now < p->yields_until;
+}
+
+void patience_round_began(struct raft *r)
+{
+    struct patience *p = &r->patience;
+
+    if (p->insists) {
+        yield_anew(p);
+    }
+    p->insists = p->yields_until && r->now >= p->yields_until;
 }
 
 mono_ms patience_for_entries(const struct raft *r)

@@ -5,6 +5,7 @@ golden = executable('golden', golden_sources,
   dependencies: [base, raft], include_directories: golden_inc, c_args: warnings)
 
 foreach script : [
+  'rule-a-candidate-that-cannot-win',
   'rule-a-closed-link-is-no-answer',
   'rule-a-commit-that-hung-is-no-slowness',
   'rule-a-demoted-voter-hears-last',
