@@ -153,7 +153,8 @@ static void check_revocation(struct sim *s, struct sim_host *h, const struct raf
     t->is_revoked = true;
 }
 
-/* `wrote`: a put that a client sent in this turn is in the log. */
+/* `wrote`: a put that a client gave to this node in this turn is in the log. Forwarded writes have
+ * the order of their arrival, and the simulated network changes that. */
 static void check_entry(struct sim *s, struct sim_host *h, const struct raft_entry *e,
                         const struct sim_members *before, bool *wrote)
 {
@@ -171,7 +172,7 @@ static void check_entry(struct sim *s, struct sim_host *h, const struct raft_ent
         return;
     }
     const struct sim_op *op = model_op(s, h, &txn, e->index);
-    if (op->sent_at != s->now || h->view.state != RAFT_LEADER) {
+    if (op->host != h->id - 1 || op->sent_at != s->now || h->view.state != RAFT_LEADER) {
         return;
     }
     if (op->kind == SIM_OP_REVOKE && *wrote) {

@@ -35,7 +35,7 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "leader do not count.",
     [20] = "Answers about key leases are true, and keys are deleted with their lease. A node sends "
            "a keepalive to each new leader until it is answered. A revocation is proposed before "
-           "the transactions of its turn.",
+           "the transactions that its node got in the same turn.",
     [21] = "A key lease that is not renewed ends. The leader proposes that one TTL after the "
            "grant, the last keepalive or the first entry of its term. Only a pause, a hand-over or "
            "a wait for the proof that it leads delays this.",

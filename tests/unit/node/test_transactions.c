@@ -73,6 +73,39 @@ static void revocations_are_first_at_a_new_leader(void **state)
     assert_revocation_is_first(g, 2);
 }
 
+/* The first forward arrives after the second. */
+static bool swap_forwards(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    static struct peer_msg first;
+
+    if (msg->type != PEER_FORWARD) {
+        return false;
+    }
+    struct peer_msg copy = *msg;
+    copy.forward.txn = blob_ref(msg->forward.txn);
+    if (g->dropped == 0) {
+        first = copy;
+        return true;
+    }
+    g->queue[g->queue_count++] = (struct rig_flight){from, to, copy};
+    g->queue[g->queue_count++] = (struct rig_flight){from, to, first};
+    g->drop = NULL;
+    return true;
+}
+
+/* The leader cannot know that two forwards are of one turn. Either order is valid. */
+static void a_put_that_overtakes_a_revocation_ends_with_the_lease(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    g->drop = swap_forwards;
+    uint64_t put = transact(g, 2, put_of("k", 1));
+    assert_int_equal(succeeds(g, transact(g, 2, revocation_of(1)))->result.deleted, 1);
+    succeeds(g, put);
+    assert_int_equal(state_keys(state_at(g, 1)), 0);
+}
+
 /* As a leader does during a hand-over. */
 static bool refuse_forwards(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
@@ -309,6 +342,7 @@ int main(void)
         rig_test(only_the_origin_gets_the_commit_index_at_once),
         rig_test(revocations_are_proposed_first),
         rig_test(revocations_are_first_at_a_new_leader),
+        rig_test(a_put_that_overtakes_a_revocation_ends_with_the_lease),
         rig_test(a_transaction_does_not_overtake_a_refused_revocation),
         rig_test(a_large_delete_has_parts_and_one_answer),
         rig_test(a_delete_continues_with_the_next_leader),
