@@ -99,9 +99,6 @@ static void message(void *exchange, const void *message)
     if (news->topic == NATIVE_NEWS_BEGUN) {
         return;
     }
-    if (!x->is_streaming) {
-        http_put_header(x->request, "X-Accel-Buffering", "no"); /* else nginx holds events back */
-    }
     writers[news->topic](x, news);
     exchange_put(x, x->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS);
 }

@@ -57,6 +57,7 @@ struct http_request {
     struct evhttp_request *req; /* NULL: libevent has freed it, the client is gone */
     struct http_conn *conn;
     void *owner;
+    bool ends_by_close; /* a stream of HTTP/1.0, which has no chunks */
 };
 
 struct http_server {

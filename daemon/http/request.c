@@ -172,7 +172,8 @@ static void put_headers(struct http_request *r, const char *type)
     }
 }
 
-/* libevent adds Content-Length to an answer with a body, but not for HEAD. */
+/* libevent adds no Content-Length for HEAD or for HTTP/1.0, which nginx speaks by default. Without
+ * it, a part of an answer would pass for the whole. */
 static void put_body(struct http_request *r, const struct buf *body)
 {
     char length[24];
@@ -180,7 +181,8 @@ static void put_body(struct http_request *r, const struct buf *body)
     if (http_wants_body(r) && body->size > 0) {
         rd_assert(evbuffer_add(evhttp_request_get_output_buffer(r->req), body->data, body->size) ==
                   0);
-    } else if (http_method(r) == HTTP_HEAD) {
+    }
+    if (http_method(r) != HTTP_OPTIONS) {
         (void)snprintf(length, sizeof length, "%zu", body->size);
         http_put_header(r, "Content-Length", length);
     }
@@ -222,9 +224,14 @@ void http_watch_end(struct http_request *r)
 
 void http_cut(struct http_request *r)
 {
+    static const struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
+
     if (r->req) {
         struct evhttp_connection *connection = evhttp_request_get_connection(r->req);
 
+        if (r->ends_by_close) { /* resets TCP, before libevent shuts it down in order */
+            (void)connect(bufferevent_getfd(r->conn->bev), &nowhere, sizeof nowhere);
+        }
         evhttp_connection_set_closecb(connection, NULL, NULL);
         evhttp_connection_free(connection); /* with its request */
     }
@@ -243,13 +250,29 @@ static void ignore_keep_alive(struct http_request *r)
     }
 }
 
+/* Without chunks, only a reset tells a stream that broke off from one that has ended. The kernel
+ * sends it even if the process is killed. */
+static void set_reset_at_close(struct http_request *r, bool resets)
+{
+    const struct linger linger = {.l_onoff = resets};
+
+    if (r->ends_by_close) {
+        (void)setsockopt(bufferevent_getfd(r->conn->bev), SOL_SOCKET, SO_LINGER, &linger,
+                         sizeof linger);
+    }
+}
+
 void http_stream_begin(struct http_request *r, const char *type)
 {
     if (r->req) {
         ignore_keep_alive(r);
         conn_streams(r->conn);
         put_headers(r, type);
+        http_put_header(r, "X-Accel-Buffering", "no"); /* or nginx holds the stream back */
         evhttp_send_reply_start(r->req, 200, "OK");
+        r->ends_by_close =
+            !evhttp_find_header(evhttp_request_get_output_headers(r->req), "Transfer-Encoding");
+        set_reset_at_close(r, true);
     }
 }
 
@@ -264,6 +287,7 @@ void http_stream_put(struct http_request *r, const struct buf *chunk)
 void http_stream_end(struct http_request *r)
 {
     if (r->req) {
+        set_reset_at_close(r, false);
         let_go(r);
         evhttp_send_reply_end(r->req);
         conn_takes(r->conn);

@@ -144,6 +144,7 @@ void http_stream_end(struct http_request *r);
 /* Makes the kernel's buffer small, so that a slow reader is noticed early. */
 void http_buffer_little(struct http_request *r);
 size_t http_unsent(const struct http_request *r);
-void http_cut(struct http_request *r); /* closes the connection, without the last chunk */
+/* Closes the connection without the last chunk. A stream of HTTP/1.0 over plain TCP is reset. */
+void http_cut(struct http_request *r);
 
 #endif

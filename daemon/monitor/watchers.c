@@ -107,7 +107,6 @@ static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monito
         return false;
     }
     http_buffer_little(call->request);
-    http_put_header(call->request, "X-Accel-Buffering", "no"); /* or nginx holds events back */
     http_stream_begin(call->request, type);
     return true;
 }
