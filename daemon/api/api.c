@@ -87,6 +87,7 @@ bool api_set_users(struct api *a, struct users *users)
     calls_replace_users(a->entrance->calls, find_same, users);
     users_free(a->gateway.users);
     a->gateway.users = users;
+    a->entrance->users = users_all(users, &a->entrance->users_count);
     return !is_same;
 }
 
@@ -116,6 +117,9 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
         (struct api){.entrance = calls_add_entrance(calls, &entrance),
                      .etcd = {.compacted = -1, .log_in = log_in, .arg = a},
                      .raise_at = config->listen.count || config->listen.fds_count ? 0 : UINT64_MAX};
+    if (config->users) {
+        a->entrance->users = users_all(config->users, &a->entrance->users_count);
+    }
     int code = gateway_open(&a->gateway, base, a->entrance, config);
     code = code ? code : check_reach(a, config);
     if (code) {

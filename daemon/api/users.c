@@ -146,6 +146,12 @@ void users_free(struct users *users)
     }
 }
 
+const struct user *users_all(const struct users *users, uint32_t *count)
+{
+    *count = users->count;
+    return users->items;
+}
+
 const struct user *users_find_same(const struct users *users, const struct user *user)
 {
     const struct user *found = find(users, user->name, strlen(user->name));

@@ -19,6 +19,7 @@ struct users;
 int users_load(const char *path, struct buf *errors, struct users **out);
 void users_free(struct users *users); /* NULL is allowed */
 bool users_equal(const struct users *a, const struct users *b);
+const struct user *users_all(const struct users *users, uint32_t *count);
 /* The user with the same line, or NULL. */
 const struct user *users_find_same(const struct users *users, const struct user *user);
 

@@ -6,13 +6,20 @@
 
 bool user_is_confined(const struct user *user); /* to a prefix */
 bool user_may_use(const struct user *user, const struct span *keys);
-/* May it use all keys of the lease? 0, -RD_EPERMISSION, or -RD_ETOO_LARGE if they are too many to
- * examine. A confined user needs a read first, because this node may not know all of them yet. */
-int user_lease_access(const struct user *user, const struct state *state, uint64_t lease);
+
+/* A confined user may use a lease if it may use all of its keys. It may use one without keys unless
+ * its id was drawn for another user. This node may not know all keys yet, so a read comes first. */
+uint64_t call_draw_lease(struct call *call);
+/* For lists. They have a lease without keys only if its id was drawn for this user. */
+bool call_sees_lease(const struct call *call, uint64_t lease);
 
 /* These end the call if they return false. */
 bool call_may_use(struct call *call, const struct span *keys);
 bool call_may_use_lease(struct call *call);
+
+/* Runs `next` if the user may use each lease to which the call's `txn` attaches a key, and ends the
+ * call otherwise. It does the read itself. */
+void call_check_leases(struct call *call, call_step *next);
 
 /* Revokes the call's lease, if its user may. */
 void call_revoke(struct call *call, call_step *next);

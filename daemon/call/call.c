@@ -264,11 +264,6 @@ mono_ms call_deadline(const struct call *call)
                             : call->calls->now + call_patience(call);
 }
 
-uint64_t call_draw_lease(struct call *call)
-{
-    return call->calls->config.draw_lease(call->calls->config.arg);
-}
-
 /* ---- Watches. Places are used again, so a stream that lives for months does not grow ---- */
 
 static uint32_t free_place(struct call *call)

@@ -93,10 +93,12 @@ struct entrance { /* what the calls of one socket or port share */
      * The answer to such a write has no `found`, and this node may not have applied it yet. */
     bool keeps_order;
     uint32_t held_max;
-    const char *too_many; /* the refusal above `held_max` */
-    void *context;        /* of a vocabulary */
-    bool is_resting;      /* in this turn, only urgent calls take steps */
-    bool is_draining;     /* calls_drain() */
+    const char *too_many;     /* the refusal above `held_max` */
+    void *context;            /* of a vocabulary */
+    const struct user *users; /* all that it accepts. Borrowed */
+    uint32_t users_count;
+    bool is_resting;  /* in this turn, only urgent calls take steps */
+    bool is_draining; /* calls_drain() */
     uint32_t held;
     uint64_t watches_cancelled;
     mono_ms resumed_at; /* when a client last had room again */
@@ -134,6 +136,7 @@ struct call {
 
     void *own; /* call_own() */
     call_step *own_done;
+    call_step *if_allowed;         /* call_check_leases() */
     struct contestant *contestant; /* contestant_begin() */
     struct call_watch *watches;
     uint32_t watches_count, watches_capacity;
@@ -225,7 +228,6 @@ bool call_lacks_level(const struct call *call); /* it needs level 2, and this no
 struct buf *call_text(struct call *call);       /* empty, and shared by all steps */
 mono_ms call_patience(const struct call *call);
 mono_ms call_deadline(const struct call *call); /* for an answer of the node */
-uint64_t call_draw_lease(struct call *call);
 
 /* The token for the next watch of this call. call_watch() takes the watch that was opened with it,
  * and returns its place. If that watch is NULL, it ends the call and returns NULL. */

@@ -162,7 +162,7 @@ static void entered(struct call *call)
 
 /* The watch comes first, so that a refusal leaves no key behind. The call leaves only after the
  * answer, because a deletion needs the fence, and a revocation may overtake the grant. */
-void contestant_enter(struct call *call, const void *value, size_t value_size)
+static void enter(struct call *call)
 {
     struct contestant *c = call->contestant;
 
@@ -170,6 +170,14 @@ void contestant_enter(struct call *call, const void *value, size_t value_size)
     if (contestant_watch(call)) {
         call->undo = c->owns_lease ? leave : NULL;
         call->needs_answer = true;
-        call_write(call, contest_enter(&c->contest, value, value_size, c->ttl_s), entered);
+        call_write(call, blob_take(&call->txn), entered);
     }
+}
+
+void contestant_enter(struct call *call, const void *value, size_t value_size)
+{
+    const struct contestant *c = call->contestant;
+
+    call->txn = contest_enter(&c->contest, value, value_size, c->ttl_s);
+    call_check_leases(call, enter);
 }

@@ -69,7 +69,7 @@ void etcd_lock(struct call *call)
 
 /* With a fence, only if the key still has it. */
 static void write_key(struct call *call, ProtobufCBinaryData key, const int64_t *fence,
-                      struct state_op op, call_step *next)
+                      struct state_op op, call_step *write)
 {
     struct span span;
     enum etcd_failure failure = compile_span(key, (ProtobufCBinaryData){0}, call->user, &span);
@@ -83,7 +83,8 @@ static void write_key(struct call *call, ProtobufCBinaryData key, const int64_t 
     if (failure) {
         etcd_fail(call, failure);
     } else {
-        call_write(call, state_txn_of(fence ? &has_fence : NULL, &op), next);
+        call->txn = state_txn_of(fence ? &has_fence : NULL, &op);
+        call_check_leases(call, write);
     }
 }
 
@@ -94,6 +95,16 @@ static void proclaimed(struct call *call)
     } else {
         etcd_reply_header(call);
     }
+}
+
+static void proclaim(struct call *call)
+{
+    call_write(call, blob_take(&call->txn), proclaimed);
+}
+
+static void release(struct call *call)
+{
+    call_write(call, blob_take(&call->txn), etcd_reply_header);
 }
 
 void etcd_proclaim(struct call *call)
@@ -112,7 +123,7 @@ void etcd_proclaim(struct call *call)
                                      .value_size = (uint32_t)request->value.len,
                                      .lease = (uint64_t)holder->lease};
 
-        write_key(call, holder->key, &holder->rev, put, proclaimed);
+        write_key(call, holder->key, &holder->rev, put, proclaim);
     }
 }
 
@@ -122,7 +133,7 @@ void etcd_resign(struct call *call)
 
     if (holder) {
         write_key(call, holder->key, &holder->rev, (struct state_op){.type = STATE_OP_DELETE},
-                  etcd_reply_header);
+                  release);
     } else {
         etcd_fail(call, ETCD_NO_LEADER_KEY);
     }
@@ -132,8 +143,7 @@ void etcd_unlock(struct call *call)
 {
     const Etcd__UnlockRequest *request = call_request(call);
 
-    write_key(call, request->key, NULL, (struct state_op){.type = STATE_OP_DELETE},
-              etcd_reply_header);
+    write_key(call, request->key, NULL, (struct state_op){.type = STATE_OP_DELETE}, release);
 }
 
 /* ---- An observer ---- */

@@ -185,10 +185,15 @@ static void write_now(struct call *call)
     call_write(call, blob_take(&call->txn), reply);
 }
 
+static void write_if_allowed(struct call *call)
+{
+    call_check_leases(call, write_now);
+}
+
 static void write_soon(struct call *call)
 {
     if (!etcd_failed(call)) {
-        call_sleep(call, call->calls->now + REVOCATION_LEAD_MS, write_now);
+        call_sleep(call, call->calls->now + REVOCATION_LEAD_MS, write_if_allowed);
     }
 }
 
@@ -212,7 +217,7 @@ static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
     } else if (compiled.writes && compiled.needs_contest) {
         call_read(call, write_soon);
     } else if (compiled.writes) {
-        write_now(call);
+        write_if_allowed(call);
     } else if (compiled.is_serializable) {
         read_now(call);
     } else {

@@ -144,7 +144,9 @@ void etcd_keep_alive(struct call *call)
 
     if (request) {
         call->lease = (uint64_t)request->id;
-        ask(call, ASK_RENEW, renewed);
+        if (call_may_use_lease(call)) { /* without a read, which cannot wait for a leader */
+            ask(call, ASK_RENEW, renewed);
+        }
     } else if (!call->expects_more) {
         call_reply(call, NULL);
     } else if (!call_blocks(call, etcd_keep_alive)) {
@@ -175,7 +177,7 @@ static void reply_time(struct call *call)
     uint64_t ms = call->time.remaining_ms;
     bool wants_keys = request->keys && call->time.ttl_s;
 
-    if (etcd_failed(call) || (wants_keys && !call_may_use_lease(call))) {
+    if (etcd_failed(call) || !call_may_use_lease(call)) {
         return;
     }
     if (wants_keys) {
@@ -226,7 +228,7 @@ static void reply_list(struct call *call)
     answer.leases = pool_list(&call->calls->scratch, state_leases(state));
     for (const struct state_lease *lease = state_lease_from(state, 0); lease;
          lease = state_lease_from(state, lease->id + 1)) {
-        if (!lease->ended) {
+        if (!lease->ended && call_sees_lease(call, lease->id)) {
             answer.leases[answer.n_leases] = etcd_message(call, &etcd__lease_id__descriptor);
             answer.leases[answer.n_leases++]->id = (int64_t)lease->id;
         }

@@ -114,6 +114,11 @@ static void written(struct call *call)
     native_reply(call);
 }
 
+static void write_txn(struct call *call)
+{
+    call_write(call, blob_take(&call->txn), written);
+}
+
 static void write_now(struct call *call)
 {
     struct admin_request *r = native_request(call);
@@ -126,7 +131,8 @@ static void write_now(struct call *call)
     rd_assert(native_txn(r, is_put(call) ? STATE_OP_PUT : STATE_OP_DELETE, call_state(call), txn) ==
               0);
     blob_unref(blob_take(&r->value));
-    call_write(call, blob_copy(txn->data, txn->size), written);
+    call->txn = blob_copy(txn->data, txn->size);
+    call_check_leases(call, write_txn);
 }
 
 static void write_key(struct call *call)

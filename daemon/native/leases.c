@@ -76,7 +76,7 @@ static void reply_page(struct call *call)
         return;
     }
     for (uint32_t i = 0; i < call->leases_count; i++) {
-        if (user_lease_access(call->user, call_state(call), call->leases[i])) {
+        if (!call_sees_lease(call, call->leases[i])) {
             call->times->items[i].ttl_s = 0;
         }
     }

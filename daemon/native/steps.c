@@ -1,5 +1,6 @@
 /* What the handlers share. */
 #include "base/err.h"
+#include "call/access.h"
 #include "call/refusal.h"
 #include "native/handlers.h"
 

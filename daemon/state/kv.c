@@ -289,13 +289,25 @@ struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span)
     return item;
 }
 
+struct kv_item *kv_leased_from(const struct kv_map *m, uint64_t lease, const void *key,
+                               size_t key_size)
+{
+    struct kv_item *found = NULL;
+
+    for (struct kv_item *item = RB_ROOT(&m->leased); item;) {
+        bool is_below = item->lease == lease
+                            ? span_order(item->key, item->key_size, key, key_size) < 0
+                            : item->lease < lease;
+
+        found = is_below ? found : item;
+        item = is_below ? RB_RIGHT(item, lease_link) : RB_LEFT(item, lease_link);
+    }
+    return found && found->lease == lease ? found : NULL;
+}
+
 struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease)
 {
-    struct kv_leased tree = m->leased; /* the search changes nothing, but takes no const */
-    struct kv_item lowest = {.lease = lease};
-    struct kv_item *item = RB_NFIND(kv_leased, &tree, &lowest);
-
-    return item && item->lease == lease ? item : NULL;
+    return kv_leased_from(m, lease, "", 0);
 }
 
 struct kv_item *kv_next_leased(struct kv_item *item)

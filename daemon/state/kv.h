@@ -59,6 +59,8 @@ struct kv_item *kv_next(struct kv_item *item);
 struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span);
 struct kv_item *kv_next_in(struct kv_item *item, const struct span *span);
 struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease);
+struct kv_item *kv_leased_from(const struct kv_map *m, uint64_t lease, const void *key,
+                               size_t key_size);
 struct kv_item *kv_next_leased(struct kv_item *item);
 /* The items of a span, backwards. */
 struct kv_item *kv_last_in(const struct kv_map *m, const struct span *span);

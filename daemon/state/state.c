@@ -293,7 +293,14 @@ const struct state_lease *state_lease_from(const struct state *s, uint64_t id)
 
 void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg)
 {
-    for (struct kv_item *item = kv_first_leased(&s->map, id); item; item = kv_next_leased(item)) {
+    state_each_leased_from(s, id, "", 0, cb, arg);
+}
+
+void state_each_leased_from(const struct state *s, uint64_t id, const void *from, size_t from_size,
+                            state_kv_cb *cb, void *arg)
+{
+    for (struct kv_item *item = kv_leased_from(&s->map, id, from, from_size); item;
+         item = kv_next_leased(item)) {
         struct state_kv kv = kv_view(item);
 
         if (!cb(arg, &kv)) {

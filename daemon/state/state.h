@@ -136,6 +136,8 @@ const struct state_lease *state_lease(const struct state *s, uint64_t id); /* NU
 const struct state_lease *state_lease_from(const struct state *s, uint64_t id);
 /* As state_each(), for the keys of a lease. */
 void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg);
+void state_each_leased_from(const struct state *s, uint64_t id, const void *from, size_t from_size,
+                            state_kv_cb *cb, void *arg);
 uint64_t state_leases(const struct state *s);
 
 /* The contestants of a name are its keys NAME/LEASE that have this lease, whose id is in hex. They

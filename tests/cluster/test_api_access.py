@@ -95,6 +95,20 @@ def test_a_prefix_confines_its_user(guarded):
     app.ok("lease/revoke", {"ID": 2})
 
 
+def test_the_leases_of_another_user(guarded, users):
+    """tests/unit/etcd/test_access.c has all calls."""
+    root, app = log_in(guarded, "root"), log_in(guarded, "app")
+    leases = [root.ok("lease/grant", {"TTL": 3600})["ID"] for _ in range(2)]
+    root.ok("kv/put", named("other", lease=leases[0]))
+    for _ in range(2):
+        assert "leases" not in app.ok("lease/leases")
+        for lease in leases:
+            for path, body in (("lease/keepalive", {"ID": lease}), ("kv/put", named("app/k", lease=lease))):
+                assert failure(app.call(path, body)) == (403, "permission denied")
+        users.write_text(line("new", "new/") + line("app", "app/") + line("root"))
+        guarded.ok("reload")
+
+
 def test_reload(guarded, users):
     root, app = log_in(guarded, "root"), log_in(guarded, "app")
     kept, changed = watching(root, "app/k"), watching(app, "app/k")
