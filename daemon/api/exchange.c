@@ -73,7 +73,7 @@ int exchange_status(int code)
     static const struct {
         int code, status;
     } statuses[] = {
-        {RD_EINVALID, 400},      {RD_EFUTURE, 400},    {RD_ENO_USER, 401},   {RD_EPERMISSION, 403},
+        {RD_EINVALID, 400},      {RD_EFUTURE, 410},    {RD_ENO_USER, 401},   {RD_EPERMISSION, 403},
         {RD_ENOT_FOUND, 404},    {RD_ENO_LEASE, 404},  {RD_ECONFLICT, 409},  {RD_ESTALE_FENCE, 409},
         {RD_ELEASE_EXISTS, 409}, {RD_ECOMPACTED, 410}, {RD_ETOO_LARGE, 413}, {RD_ETOO_MANY, 429},
         {RD_ENO_SPACE, 507},

@@ -352,10 +352,15 @@ static void ask_if_led(struct call *call, enum call_ask ask, call_step *next)
     call->is_hopeless = !call->timeout_ms && calls_lack_leader(call->calls, CALL_LEADERLESS_T);
 }
 
+/* The writes of a node that is behind still reach the leader. So one that releases a lock is sent,
+ * although its outcome stays unknown. */
 void call_write(struct call *call, struct blob *txn, call_step *next)
 {
+    bool releases = !call->client || call->method->flags & METHOD_URGENT;
+
     call->txn = txn;
     ask_if_led(call, ASK_WRITE, next);
+    call->is_hopeless = call->is_hopeless && !(releases && call->calls->is_behind);
 }
 
 void call_read(struct call *call, call_step *next)

@@ -119,7 +119,7 @@ struct call {
     void *client;            /* NULL: it has left */
     const struct user *user; /* NULL: it may use all keys */
     uint32_t timeout_ms;  /* of the whole call; 0: CALL_PATIENCE_MS for each answer of the node */
-    bool outlasts_leader; /* CALL_ISOLATED_T does not apply */
+    bool outlasts_leader; /* CALL_ISOLATED_T applies only while the node is behind */
     bool needs_level_2;   /* as METHOD_LEVEL_2 */
 
     STAILQ_HEAD(, call_input) inputs;
@@ -177,7 +177,8 @@ struct calls_config {
 struct calls {
     struct calls_config config;
     mono_ms now;
-    mono_ms leaderless_since; /* 0: a leader is known */
+    mono_ms leaderless_since; /* 0: a leader is known, and this node keeps up with it */
+    bool is_behind;           /* node_is_behind() */
     mono_ms review_at;
     /* A stop has ended a stream whose client resumes. After a restart the history begins at the
      * last checkpoint, so the process must not write another one. */

@@ -124,8 +124,9 @@ static mono_ms isolated_at(const struct call *call)
 {
     mono_ms since = call->calls->leaderless_since;
     bool is_beginning = call->steps == 1 && (call->ask || call->queue);
+    bool outlasts = call->outlasts_leader && !call->calls->is_behind;
 
-    if (!since || !call->is_held || !call->client || call->outlasts_leader || is_beginning) {
+    if (!since || !call->is_held || !call->client || outlasts || is_beginning) {
         return UINT64_MAX;
     }
     return (since > call->began ? since : call->began) +
@@ -199,7 +200,8 @@ void calls_start(struct call *call)
 /* ---- The node's turn ---- */
 
 /* Any leader counts that may answer. On a slow link it may never have a valid lease, and a new one
- * answers before this node has learnt of its first commit. */
+ * answers before this node has learnt of its first commit. A node that is behind has no use of its
+ * leader: its clients would wait for changes that it does not see. */
 void calls_begin(struct calls *calls, mono_ms now)
 {
     struct raft_view view;
@@ -207,7 +209,11 @@ void calls_begin(struct calls *calls, mono_ms now)
     calls->now = now;
     raft_view_get(node_raft(calls->config.node), &view);
     bool hears_one = view.leader && now < view.leader_contact + calls->config.election_timeout_ms;
-    if (view.state == RAFT_LEADER || hears_one) {
+    bool is_behind = node_is_behind(calls->config.node, now);
+
+    calls->review_at = is_behind && !calls->is_behind ? 0 : calls->review_at;
+    calls->is_behind = is_behind;
+    if (view.state == RAFT_LEADER || (hears_one && !is_behind)) {
         calls->leaderless_since = 0;
     } else if (!calls->leaderless_since) {
         calls->leaderless_since = now;
@@ -301,12 +307,13 @@ static const struct call_error *reason_to_cut(const struct call *call)
         .code = -RD_ENO_QUORUM,
         .why = "this node has had no leader for 10 election timeouts, and does not know what has "
                "changed: ask another member"};
+    static const struct call_error behind = {.code = -RD_ENO_LEADER, .why = node_behind_text};
 
     if (call->is_doomed) {
         return &no_user;
     }
     if (call->calls->now >= isolated_at(call)) {
-        return &isolated;
+        return call->calls->is_behind ? &behind : &isolated;
     }
     return call->entrance->is_draining && has_no_end(call) ? calls_stop_error(false) : NULL;
 }

@@ -194,7 +194,7 @@ static struct health judge_led(const struct health_facts *f, struct buf *line)
 
 static struct health judge_leaderless(const struct health_facts *f, bool quorum, struct buf *line)
 {
-    buf_put_str(line, quorum ? "NO LEADER" : "NO QUORUM");
+    buf_put_str(line, !quorum ? "NO QUORUM" : f->is_behind ? "BEHIND" : "NO LEADER");
     if (is_counted(f)) {
         buf_printf(line, ": %" PRIu64 " of %" PRIu64 " voters reachable", f->reachable, f->voters);
         if (!quorum) {
@@ -215,7 +215,7 @@ struct health health_judge(const struct health_facts *f, struct buf *line)
         put_state(f->state, text_of(f->reason)[0] ? f->reason : why, line);
         return (struct health){.status = HEALTH_NOT_MEMBER};
     }
-    if (quorum && (f->leader_known || f->moves)) {
+    if (quorum && !f->is_behind && (f->leader_known || f->moves)) {
         return judge_led(f, line);
     }
     return judge_leaderless(f, quorum, line);

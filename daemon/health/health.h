@@ -20,7 +20,7 @@ enum health_status {
     HEALTH_HEALTHY,    /* all members answer, all disks work, at least one failure is tolerated */
     HEALTH_FRAGILE,    /* the same, but with one or two voters, so no failure is tolerated */
     HEALTH_DEGRADED,   /* the cluster works, but something is wrong */
-    HEALTH_NO_LEADER,  /* a quorum answers, but no leader is known */
+    HEALTH_NO_LEADER,  /* a quorum answers, but no leader is known, or this node is behind */
     HEALTH_NO_QUORUM,  /* too few voters answer, so no write is possible */
     HEALTH_NOT_MEMBER, /* this node is in no cluster: not yet, or no longer */
     HEALTH_STATUS_COUNT,
@@ -40,7 +40,8 @@ struct health_facts {           /* text may be NULL or "" */
     uint64_t self;              /* id of this node */
     const char *state, *reason; /* as in `status` */
     bool leader_known;
-    bool moves; /* the leadership is about to move, and `reason` says why */
+    bool is_behind; /* this node cannot apply what its leader sends, and `reason` says so */
+    bool moves;     /* the leadership is about to move, and `reason` says why */
     uint64_t voters, need, reachable;
     const char *disk;
     uint64_t free_bytes, reserve_bytes;

@@ -215,9 +215,9 @@ static const struct monitor_route routes[] = {
     {"/livez", run_livez,
      "200 when the event loop answers."},
     {"/readyz", run_readyz,
-     "200 when this node is a member and was not removed, has heard from a leader recently, and "
-     "its disk works; otherwise 503, and the first line says why. With `?verbose` one line for "
-     "each check."},
+     "200 when this node is a member and was not removed, has heard from a leader recently and "
+     "keeps up with it, and its disk works; otherwise 503, and the first line says why. With "
+     "`?verbose` one line for each check."},
     {"/health/leader", run_health_leader,
      "200 while this node may act as leader, otherwise 503."},
     {"/leader", run_health_leader,

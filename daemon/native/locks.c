@@ -160,8 +160,7 @@ static void renew(struct call *call)
     }
 }
 
-/* The read comes first. A node that cannot apply entries would never see that its client has won,
- * so it must not keep that client in the line. */
+/* The read comes first, because the answer says which contestant holds the lock now. */
 void native_hold(struct call *call)
 {
     if (begin(call)) {

@@ -83,7 +83,8 @@ static void follow(struct call *call)
     }
 }
 
-static void begin(struct call *call)
+/* False: the call has ended. */
+static bool open_watch(struct call *call)
 {
     const struct admin_request *r = native_request(call);
     uint8_t end[STATE_KEY_MAX];
@@ -91,8 +92,29 @@ static void begin(struct call *call)
                                     .start = r->after_set ? r->after + 1 : 0,
                                     .token = call_watch_token(call)};
 
-    if (call_failed(call) ||
-        !call_watch(call, watch_open(state_watches(call_state(call)), &wish))) {
+    return call_watch(call, watch_open(state_watches(call_state(call)), &wish));
+}
+
+static bool is_ahead(const struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+
+    return r->after_set && r->after > state_revision(call_state(call));
+}
+
+static void begin(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+
+    if (call_failed(call) || (!r->after_set && !open_watch(call))) {
+        return;
+    }
+    if (is_ahead(call)) {
+        (void)snprintf(call->why, sizeof call->why,
+                       "the watch begins after revision %" PRIu64 ", but the cluster is at %" PRIu64
+                       ": list the keys again, and watch --after the revision of that list",
+                       r->after, state_revision(call_state(call)));
+        call_fail(call, -RD_EFUTURE, call->why);
         return;
     }
     native_of(call)->told = watch_revision(call->watches->open);
@@ -103,15 +125,18 @@ static void begin(struct call *call)
     follow(call);
 }
 
-/* A watch from a given revision needs no leader. Another one begins after all writes that were
- * acknowledged before it. */
+/* A watch from a revision that this node has needs no leader, unless the node is behind. For a later
+ * revision, a read shows whether it exists. The watch is open meanwhile, because the history may be
+ * shorter than what the node has to catch up. A watch without a revision begins after all writes
+ * that were acknowledged before it. */
 void native_watch(struct call *call)
 {
     const struct admin_request *r = native_request(call);
     uint8_t end[STATE_KEY_MAX];
     const struct span keys = native_span(r->key, r->prefix, end);
+    bool needs_read = !r->after_set || is_ahead(call) || call->calls->is_behind;
 
-    if (call_may_use(call, &keys)) {
-        (r->after_set ? call_yield : call_read)(call, begin);
+    if (call_may_use(call, &keys) && (!r->after_set || open_watch(call))) {
+        (needs_read ? call_read : call_yield)(call, begin);
     }
 }

@@ -25,6 +25,7 @@
 #include "node/known.h"
 #include "node/contact.h"
 #include "node/self.h"
+#include "node/lag.h"
 #include "node/output.h"
 #include "node/refusals.h"
 #include "node/core.h"
@@ -84,6 +85,7 @@ struct node {
     mono_ms wake_by; /* when the next turn is due; UINT64_MAX: never */
 
     struct known known;
+    struct lag lag;
     struct output output;
     struct refusals refusals;
     struct leader_report report;

@@ -134,7 +134,7 @@ void keepalives_turn(struct node *n)
         return;
     }
     raft_view_get(n->raft, &view);
-    raft_id leader = self_reaches_leader(n, &view) ? view.leader : 0;
+    raft_id leader = self_reaches_leader(n, &view) && !n->lag.is_long ? view.leader : 0;
     bool moved = leader != k->leader || view.term != k->term;
     k->leader = leader;
     k->term = view.term;

@@ -1,7 +1,8 @@
 /* keepalives.h - clients' keepalives and their questions for the remaining time of key leases.
  *
  * The node that a client talks to sends all requests of a turn to the leader together, also if it
- * leads itself. It asks again until the answer comes, because a repeated keepalive does no harm. */
+ * leads itself. It asks again until the answer comes, because a repeated keepalive does no harm.
+ * While the node is behind (lag.h), the requests wait as they do without a leader. */
 #ifndef RAFTD_NODE_KEEPALIVES_H
 #define RAFTD_NODE_KEEPALIVES_H
 

@@ -104,6 +104,7 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
             contact_heard(n, from);
             note_offer(n, &msg->raft);
             core_step(n, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &msg->raft});
+            lag_note(n, &msg->raft);
             for (uint32_t i = 0; i < msg->raft.entries_count; i++) {
                 level_note(n, &msg->raft.entries[i]);
             }
@@ -371,6 +372,7 @@ static turn_step *const steps[] = {
     trim_turn,     /* before the batch, which deletes the trimmed entries */
     take_batch,    /* the caller writes it after node_end() */
     apply_turn,    /* after incoming_turn(): a snapshot may replace the state */
+    lag_turn,      /* after all that this turn has applied */
     handover_turn, /* after the successor's first commit was applied */
     reads_serve,   /* from the state of this turn */
     leases_serve,

@@ -330,6 +330,11 @@ const struct raft *node_raft(const struct node *n);   /* borrowed */
 /* A committed entry says so, or a member has proved it. An uncommitted entry may still be undone. */
 bool node_is_removed(const struct node *n);
 extern const char node_removed_text[]; /* the sentence for -RD_EREMOVED */
+/* This node hears a leader, but has not caught up with what that leader had 2 s, and at least four
+ * election timeouts, ago. It then counts as cut off: it cannot tell a client that it holds a lock,
+ * so it passes on no keepalives. */
+bool node_is_behind(const struct node *n, mono_ms now);
+extern const char node_behind_text[];
 /* This node's hello as of now. */
 void node_hello_get(const struct node *n, struct peer_hello *out);
 /* The last hello of a node, or NULL. Borrowed. */
@@ -371,6 +376,7 @@ struct node_public { /* what an application beside raftd needs */
     enum node_state_name state;
     enum raft_role role; /* 0: not a member */
     bool is_leader;      /* this node may claim to lead, at the time of the call */
+    bool is_behind;      /* node_is_behind() */
     /* 0: none known. Known is a leader that has committed an entry of its term, while its lease
      * is valid (on the leader) or its last message is recent (on a follower) */
     raft_id leader;

@@ -28,6 +28,10 @@ void requests_refuse(struct node *n, uint64_t token, const char *consequence)
 {
     struct node_health health;
 
+    if (node_is_behind(n, n->now)) {
+        output_refuse(n, token, -RD_ENO_LEADER, node_behind_text);
+        return;
+    }
     node_health_get(n, n->now, &health);
     if (health.need == 0) {
         char text[NODE_MESSAGE_SIZE];
@@ -52,7 +56,9 @@ void requests_time_out(struct node *n, uint64_t token, const char *consequence)
     if (self_known_leader(n, n->now) == 0) {
         requests_refuse(n, token, consequence);
     } else {
-        output_refuse(n, token, -RD_ETIMEOUT, "no answer from the leader by the deadline");
+        output_refuse(n, token, -RD_ETIMEOUT,
+                      node_is_behind(n, n->now) ? node_behind_text
+                                                : "no answer from the leader by the deadline");
     }
 }
 

@@ -179,7 +179,11 @@ static void reason_text(const struct node *n, const struct raft_view *view,
     case NODE_FOLLOWER:
     case NODE_CANDIDATE:
     case NODE_LEARNER:
-        if (view->disk_stalled) {
+        if (p->is_behind) {
+            (void)snprintf(text, size, "%s%s",
+                           view->disk_stalled ? "disk: a log commit is overdue; " : "",
+                           node_behind_text);
+        } else if (view->disk_stalled) {
             (void)snprintf(text, size, "disk: a log commit is overdue");
         } else if (!p->leader) {
             silence_reason(n, view, now, text, size);
@@ -201,6 +205,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
         .state = state,
         /* the node may be removed although its own log still lists it */
         .role = self && state != NODE_REMOVED ? self->role : 0,
+        .is_behind = node_is_behind(n, now),
         .leader = self_known_leader(n, now),
         .term = view.term,
         .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_remaining(n->raft, now)),

@@ -75,7 +75,8 @@ const struct command command_table[] = {
          "Healthy means: there is a leader, all members answer it, their disks work, and the "
          "cluster tolerates the failure of at least one voter. A cluster of one or two voters "
          "tolerates no failure, so it is not healthy: use --tolerates 0 for it. Each member "
-         "reports the verdict of the leader, or its own if there is no leader. The exit status "
+         "reports the verdict of the leader, or its own if there is no leader or it cannot apply "
+         "the leader's changes. The exit status "
          "is 0 if the cluster is healthy. It is 1 if not, or if raftd cannot be reached or does "
          "not answer within --timeout; the line says why. On a terminal the line is wrapped, "
          "and has colour unless NO_COLOR is set.",
@@ -312,7 +313,8 @@ const struct command command_table[] = {
      .details = "One line for each change, with tabs between the revision, put or delete, the key "
                 "and the value. Each change is printed once and in order. If raftd restarts, the "
                 "command waits for it and continues. If this node no longer has a change that the "
-                "watch needs, the command fails with `compacted`: list the keys again, and watch "
+                "watch needs, the command fails with `compacted`. If --after is above the leader's "
+                "revision, it fails with `future_revision`. Then list the keys again, and watch "
                 "after the revision that list --json prints.",
      .examples = "  raftctl watch-key --prefix workers/\n"
                  "  raftctl watch-key app/limit --after 9102 --json\n",

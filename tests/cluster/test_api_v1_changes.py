@@ -6,7 +6,7 @@ import json
 import socket
 import threading
 
-from gateway import FAILURES, Client, Stream
+from gateway import FAILURES, Client, Stream, watching
 from harness import CALM, Conversation
 from test_api import until_metric
 from test_api_failures import start_on
@@ -65,6 +65,34 @@ def test_formats(api_node):
     assert lines.next() == {"event": "hb", "revision": first + 4}
     assert events(blocks(api_node, "changes?prefix=p/", seen[1]["id"]), 2) == seen[2:]
     assert next(blocks(api_node, "locks/a?watch"))["event"] == "holder"
+
+
+def refusals(node, after):
+    """Of a watch after this revision: by the parameter, by Last-Event-ID, and by raftctl."""
+    answers = [ask(Client(node.api, seconds=10), f"GET changes?key=k&after={after}"),
+               ask(Client(node.api, {"Last-Event-ID": str(after)}, seconds=10), "GET changes?key=k&after=1")]
+    done = node.ctl("watch-key", "k", "--after", after)
+    assert done.code == 1 and all("list the keys again" in x.obj["error"]["message"] for x in answers)
+    return {*map(error, answers), (410, done.error)}
+
+
+def test_a_revision_that_the_cluster_does_not_have(api_node):
+    """`recover` and `restore` lose the last writes. Clients resume from before them, and from after them."""
+    node, backup = api_node, api_node.dir / "backup"
+    first = node.ok("put", "k", "kept")["revision"]
+    node.ok("backup", backup)
+    assert refusals(node, 5000) == {(410, "future_revision")}
+    watching(Client(node.api), "k", start_revision=5000).close()
+    for words in (["recover", "--members", node.id, "--force"], ["restore", backup]):
+        last = node.ok("put", "k", "lost")["revision"]
+        node.stop()
+        if words[0] == "restore":
+            node.data.rename(node.dir / "before")
+        node.ok(*words, "--data-dir", node.data)
+        node.start()
+        node.cluster.leader()
+        for after in (first, last, last + 20):
+            assert refusals(node, after) == {(410, "compacted")}, (words, after)
 
 
 def test_a_client_behind_the_history(make_cluster):

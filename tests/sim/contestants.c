@@ -383,6 +383,11 @@ static void start(struct sim *s, struct sim_host *h, uint64_t lease, request_mak
 
 /* ---- Clients ---- */
 
+void contestant_line_up(struct sim *s, struct sim_host *h, uint64_t lease)
+{
+    start(s, h, lease, lock_with_new_lease);
+}
+
 static void notice_disconnections(struct sim *s)
 {
     for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + SIM_ATTEMPTS; a++) {

@@ -43,10 +43,21 @@ struct sim_contest {
 
 void contestants_setup(struct sim *s);
 void contestant_act(struct sim *s, uint64_t lease);
+void contestant_line_up(struct sim *s, struct sim_host *h, uint64_t lease); /* with a new lease */
 void contestants_committed(struct sim *s, const struct sim_op *op);
 void contestant_check_call(struct sim *s, struct attempt *a);      /* after each turn */
 void contestant_check_end(struct sim *s, const struct attempt *a); /* its call was freed */
 bool contestants_wait(const struct sim *s);                        /* on a member */
+
+/* ---- sickness.c ---- */
+
+/* In some simulations, after all leases have ended. True: the cluster has to recover again. */
+bool sickness_run(struct sim *s);
+
+/* ---- sim.c ---- */
+
+/* True: the goal, which may be NULL, was reached before `until`. */
+bool sim_run_until(struct sim *s, sim_us until, bool (*goal)(struct sim *s));
 
 /* ---- engines.c. Without contestants a host has no engine, and these do nothing ---- */
 

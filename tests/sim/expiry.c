@@ -70,7 +70,8 @@ static void arrives(struct sim_expiry *x, uint64_t id)
 
 static bool reaches_leader(const struct sim_host *h)
 {
-    return self_reaches_leader(h->node, &h->view) && !node_is_removed(h->node);
+    return self_reaches_leader(h->node, &h->view) && !node_is_removed(h->node) &&
+           !h->node->lag.is_long;
 }
 
 void expiry_keepalive(struct sim_host *h, uint64_t id)

@@ -56,4 +56,6 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "lease that it renews. An attempt that leaves deletes a key that only it "
            "has put, and never the key of a later attempt. An attempt that gives up never deletes "
            "the holder's key. An attempt that does not win revokes its new lease.",
+    [27] = "A follower whose disk hangs or is full does not block a name. If it cannot apply, it "
+           "stops renewing leases and ends its waiting calls, and the next contestant wins.",
 };

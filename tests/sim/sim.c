@@ -479,8 +479,7 @@ static bool has_had_a_lease(struct sim *s)
     return s->leases_count > 0;
 }
 
-/* Run until `until`. True: the goal, which may be NULL, was reached before. */
-static bool run_until(struct sim *s, sim_us until, bool (*goal)(struct sim *s))
+bool sim_run_until(struct sim *s, sim_us until, bool (*goal)(struct sim *s))
 {
     struct sim_event e;
     sim_us next_look = s->now;
@@ -566,7 +565,7 @@ static void finish_while_it_progresses(struct sim *s)
 
     for (uint64_t left = recovery_left(s); left + ENTRIES <= before; left = recovery_left(s)) {
         before = left;
-        if (run_until(s, s->now + sim_timeouts(s, 10) + 10 * sim_slowness(s), has_recovered)) {
+        if (sim_run_until(s, s->now + sim_timeouts(s, 10) + 10 * sim_slowness(s), has_recovered)) {
             return;
         }
     }
@@ -575,10 +574,10 @@ static void finish_while_it_progresses(struct sim *s)
 
 static void recover(struct sim *s, sim_us grace)
 {
-    bool done = run_until(s, s->now + grace, has_recovered);
+    bool done = sim_run_until(s, s->now + grace, has_recovered);
 
     if (!done && recovery_moves_back(s)) {
-        done = run_until(s, s->now + grace, has_recovered);
+        done = sim_run_until(s, s->now + grace, has_recovered);
     }
     if (!done) {
         finish_while_it_progresses(s);
@@ -591,7 +590,7 @@ static void get_a_lease(struct sim *s, sim_us grace)
 {
     s->needs_lease = true;
     s->upgrade_at = s->now;
-    if (!run_until(s, s->now + grace, has_had_a_lease)) {
+    if (!sim_run_until(s, s->now + grace, has_had_a_lease)) {
         sim_violation(s, NULL, "no recovery: no lease is granted after the upgrade");
     }
 }
@@ -610,7 +609,7 @@ static void outlast_leases(struct sim *s, sim_us grace)
     uint64_t wins = s->stats.wins;
     uint64_t elections = s->stats.elections;
 
-    while (!run_until(s, s->now + ttl + grace, leases_and_contests_have_ended)) {
+    while (!sim_run_until(s, s->now + ttl + grace, leases_and_contests_have_ended)) {
         bool is_stuck = elections == s->stats.elections && wins == s->stats.wins;
 
         if (is_stuck && grants_have_ended(s)) {
@@ -639,7 +638,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     if (!s->level_1 && !options->no_contests) {
         contestants_setup(s);
     }
-    (void)run_until(s, s->knobs.faults_until, NULL);
+    (void)sim_run_until(s, s->knobs.faults_until, NULL);
 
     sim_trace(s, NULL, "the faults stop");
     s->recovering = true;
@@ -655,6 +654,11 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
             get_a_lease(s, grace);
         }
         outlast_leases(s, grace);
+        if (sickness_run(s)) {
+            /* After snapshots that did not fit, the leader waits up to 128 T for each attempt. */
+            recover(s, grace + sim_timeouts(s, 16 * 128));
+            outlast_leases(s, grace);
+        }
         watchers_finish(s);
     }
     add_stats(total, &s->stats);

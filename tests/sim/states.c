@@ -131,7 +131,8 @@ bool states_crash_is_due(struct sim *s, const struct sim_host *h)
 
 void states_checkpointed(struct sim *s, struct sim_host *h)
 {
-    bool fits = !sim_chance(s, 50000);
+    bool is_full = h->low && h->stall_until > s->now;
+    bool fits = !sim_chance(s, 50000) && !is_full;
     bool later =
         states_crash_is_due(s, h); /* the node knows of the checkpoint, and replaces its log */
 

@@ -54,7 +54,9 @@ static int watch_again(struct resumed *w, struct ctl_error *e)
     if (!w->is_away) {
         w->is_away = true;
         ctl_note(w->ctl, "raftd at %s has %s: waiting for it", w->ctl->socket,
-                 e->code == -RD_ENO_QUORUM ? "no quorum" : "stopped");
+                 e->code == -RD_ENO_QUORUM   ? "no quorum"
+                 : e->code == -RD_ENO_LEADER ? "fallen behind its leader"
+                                             : "stopped");
     }
     if (poll(&reader, 1, RETRY_EVERY_MS) > 0) {
         return ctl_fail(e, -EPIPE, "standard output was closed");

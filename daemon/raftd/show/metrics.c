@@ -172,7 +172,7 @@ static const struct metric metrics[] = {
     {"raftd_leaderships_total", COUNTER, "How often this node became leader.", NUMBER(counts.leaderships)},
     {"raftd_handovers_total", COUNTER, "Hand-overs of this leader to another voter.", NUMBER(counts.handovers)},
     {"raftd_handovers_failed_total", COUNTER, "Hand-overs of this leader that failed.", NUMBER(counts.handovers_failed)},
-    {"raftd_health", GAUGE, "1 for the health of the cluster (status: health), 0 for the others; the same on every member.", BY(put_health)},
+    {"raftd_health", GAUGE, "1 for the health of the cluster (status: health), 0 for the others; the same on every member that keeps up with the leader.", BY(put_health)},
     {"raftd_health_age_seconds", GAUGE, "Time since the leader's last report on the members; none without a report.", SECONDS(status.health.age_ms, MS)},
     {"raftd_failures_tolerated", GAUGE, "Voters that may fail before the quorum is lost.", NUMBER(status.health.verdict.tolerates)},
     {"raftd_voters", GAUGE, "Voters in the membership in force.", NUMBER(status.voters)},

@@ -279,6 +279,7 @@ static void judge(const struct server *s, const struct node_health *now, struct 
                                  .state = node_state_text(p->state),
                                  .reason = p->reason,
                                  .leader_known = p->leader != 0,
+                                 .is_behind = p->is_behind,
                                  .moves = leadership_moves(s, p),
                                  .voters = now->voters,
                                  .need = now->need,

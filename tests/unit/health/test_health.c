@@ -159,6 +159,10 @@ static void a_cluster_without_a_leader(void **state)
     s.facts.reachable = HEALTH_UNKNOWN;
     s.facts.reason = NULL;
     expect(&s, HEALTH_NO_LEADER, 0, "NO LEADER");
+    s = well(3);
+    s.facts.is_behind = true;
+    s.facts.reason = "cannot apply";
+    expect(&s, HEALTH_NO_LEADER, 0, "BEHIND: 3 of 3 voters reachable; cannot apply");
 }
 
 static void a_node_that_is_in_no_cluster(void **state)

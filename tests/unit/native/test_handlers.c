@@ -92,6 +92,61 @@ static void a_lease_is_revoked_when_the_leader_is_back(void **state)
     desk_until(leases() == 1);
 }
 
+/* The desk's node misses the last of these writes. */
+static void hang_disk(void)
+{
+    desk.rig->disk_held[desk.id] = true;
+    for (int i = 0; i < 20; i++) {
+        (void)submit(desk.rig, 1, put_of("other", 0));
+        desk_run(10);
+    }
+}
+
+static void a_short_stall_ends_no_call(void **state)
+{
+    struct client waiter, watcher;
+
+    open_held(state, 3, 2);
+    lock(&waiter, TTL_MS, HOUR_MS);
+    desk_native(&watcher, desk.port, NATIVE_WATCH, "k", NULL, NONE, 0);
+    desk_until(leases() == 2);
+    for (int round = 0; round < 5; round++) {
+        hang_disk();
+        desk_run(2500);
+        desk.rig->disk_held[2] = false;
+        desk_run(100);
+    }
+    release();
+    assert_has(desk_answer(&waiter), "\"lease\":\"2\"");
+    assert_non_null(watcher.call);
+}
+
+/* Both leases would last for an hour. */
+static void a_node_that_is_behind_ends_calls_and_releases_locks(void **state)
+{
+    struct client waiter, watcher, c;
+
+    open_held(state, 3, 2);
+    lock(&waiter, HOUR_MS, HOUR_MS);
+    desk_native(&watcher, desk.socket, NATIVE_WATCH, "k", NULL, NONE, 0);
+    watcher.call->outlasts_leader = true;
+    desk_until(leases() == 2);
+    hang_disk();
+    assert_int_equal(desk_failure(&waiter), -RD_ENO_LEADER);
+    assert_int_equal(desk_failure(&watcher), -RD_ENO_LEADER);
+    assert_has(watcher.why, "cannot apply");
+    desk_until(state_leases(state_at(desk.rig, 1)) == 1);
+
+    desk_native(&c, desk.port, NATIVE_PUT, "k", "v", NONE, 0);
+    assert_int_equal(desk_failure(&c), -RD_ENO_LEADER);
+    desk_native(&c, desk.port, NATIVE_WATCH, "k", NULL,
+                (struct admin_request){.after_set = true, .after = revision()}, 0);
+    assert_int_equal(desk_failure(&c), -RD_ENO_LEADER);
+    desk_native(&c, desk.port, NATIVE_REVOKE, NULL, NULL, (struct admin_request){.lease = 1}, 0);
+    assert_int_equal(desk_failure(&c), -RD_EUNKNOWN_OUTCOME);
+    assert_int_equal(state_leases(state_at(desk.rig, 1)), 0);
+}
+
 /* The follower does not know the holder yet. */
 static void a_fence_is_stale_only_after_a_read(void **state)
 {
@@ -189,16 +244,41 @@ static void a_watch_behind_the_history_says_where_that_begins(void **state)
     assert_int_equal(desk.port->watches_cancelled, 1);
 }
 
+static void a_watch_after_a_revision_above_the_leaders_is_refused(void **state)
+{
+    struct client c;
+
+    desk_open(state, 3, 2);
+    desk_native(&c, desk.port, NATIVE_WATCH, "k", NULL,
+                (struct admin_request){.after_set = true, .after = revision() + 1}, 0);
+    assert_int_equal(desk_failure(&c), -RD_EFUTURE);
+    assert_has(c.why, "after revision 2, but the cluster is at 1: list the keys again");
+    assert_int_equal(c.messages, 0);
+
+    hang_disk();
+    uint64_t leaders = state_revision(state_at(desk.rig, 1));
+    assert_true(revision() < leaders);
+    desk_native(&c, desk.port, NATIVE_WATCH, "other", NULL,
+                (struct admin_request){.after_set = true, .after = leaders}, 0);
+    desk_run(500);
+    assert_true(c.call && c.messages == 0);
+    desk.rig->disk_held[2] = false;
+    expect_news(&c, "", leaders);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         desk_test(a_contestant_is_renewed_until_it_wins),
         desk_test(a_contestant_that_does_not_win_leaves_no_lease),
         desk_test(a_lease_is_revoked_when_the_leader_is_back),
+        desk_test(a_short_stall_ends_no_call),
+        desk_test(a_node_that_is_behind_ends_calls_and_releases_locks),
         desk_test(a_fence_is_stale_only_after_a_read),
         desk_test(the_last_event_of_a_revision_completes_it),
         desk_test(a_checkpoint_and_a_stop_tell_the_revision),
         desk_test(a_watch_behind_the_history_says_where_that_begins),
+        desk_test(a_watch_after_a_revision_above_the_leaders_is_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

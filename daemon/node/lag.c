@@ -1,0 +1,71 @@
+#include "node/internal.h"
+
+/* A shorter lag is a slow disk or a burst of writes. */
+enum { LAG_MS = 2000, LAG_TIMEOUTS = 4 };
+
+const char node_behind_text[] =
+    "this node hears the leader, but cannot apply its changes in time: check the disk of this "
+    "node, and ask another member";
+
+static raft_index higher(raft_index a, raft_index b)
+{
+    return a > b ? a : b;
+}
+
+void lag_note(struct node *n, const struct raft_msg *m)
+{
+    struct lag *l = &n->lag;
+    struct raft_view view;
+
+    if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) {
+        return;
+    }
+    raft_view_get(n->raft, &view);
+    if (m->from != view.leader || m->term != view.term) {
+        return;
+    }
+    if (m->term != l->term) { /* the last entries of the earlier leader may be lost */
+        l->term = m->term;
+        l->heard = (struct lag_mark){m->commit, m->hint};
+        l->awaited = l->is_long ? l->heard : (struct lag_mark){0};
+    }
+    l->heard.commit = higher(l->heard.commit, m->commit);
+    l->heard.saved = higher(l->heard.saved, m->hint);
+}
+
+static bool has_reached(const struct node *n, const struct raft_view *view, struct lag_mark mark)
+{
+    return state_index(n->state) >= mark.commit && view->last >= mark.saved;
+}
+
+/* A node that reaches each mark late stays behind. A time without a leader does not make a node
+ * behind, and the leader's messages cause the turns, so there is no deadline. */
+void lag_turn(struct node *n)
+{
+    mono_ms timeouts = LAG_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    struct lag *l = &n->lag;
+    mono_ms due = l->since + (timeouts > LAG_MS ? timeouts : LAG_MS);
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    if (view.state == RAFT_LEADER) {
+        *l = (struct lag){0};
+    } else if (has_reached(n, &view, l->awaited)) {
+        l->is_long = l->is_long && n->now >= due && !has_reached(n, &view, l->heard);
+        l->awaited = l->heard;
+        l->since = n->now;
+    } else if (view.leader_contact >= due) {
+        l->is_long = true;
+    }
+}
+
+bool node_is_behind(const struct node *n, mono_ms now)
+{
+    struct raft_view view;
+
+    if (!n->lag.is_long) {
+        return false;
+    }
+    raft_view_get(n->raft, &view);
+    return view.leader && now < view.leader_contact + n->config.raft.election_timeout_ms;
+}
