@@ -90,6 +90,9 @@ static const struct route routes[] = {
      "A stream: the holder now and after each change. Without one, value, lease and fence are null."},
     {HTTP_DELETE, "/v1/locks/", NAME, NATIVE_UNLOCK, P(LEASE), check_unlock,
      "The client with `lease=ID` releases the lock, or stops waiting. The lease remains."},
+    {HTTP_POST, "/v1/evictions/", NAME, NATIVE_EVICT, P(FENCE), native_check_name,
+     "Evicts the holder of the lock; with `fence=N`, only that one. Its renewals then get 404, so "
+     "the lock moves within ttl_ms. The answer does not wait for that."},
 };
 /* clang-format on */
 

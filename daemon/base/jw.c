@@ -12,6 +12,12 @@ struct jw jw_begin(struct buf *out)
     return (struct jw){.out = out, .comma = false};
 }
 
+struct jw jw_reopen(struct buf *out)
+{
+    out->size--;
+    return (struct jw){.out = out, .comma = true};
+}
+
 static void put_escape(struct buf *out, uint8_t c)
 {
     static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
+#include "state/own.h"
 #include "state/walk.h"
 
 bool user_is_confined(const struct user *user)
@@ -22,7 +23,7 @@ bool user_may_use(const struct user *user, const struct span *keys)
     uint8_t end[STATE_KEY_MAX];
 
     if (!user_is_confined(user)) {
-        return true;
+        return !own_is_key(keys->key, keys->key_size);
     }
     const struct span own = keys_of(user, end);
     bool ends_within = span_is_endless(&own) ||
@@ -147,7 +148,9 @@ static const char lease_of_other[] =
 bool call_may_use(struct call *call, const struct span *keys)
 {
     return is_allowed(call, user_may_use(call->user, keys),
-                      "a key is outside the prefix of this user in [api] users");
+                      own_is_key(keys->key, keys->key_size)
+                          ? "keys that begin with a zero byte and raftd/ are reserved"
+                          : "a key is outside the prefix of this user in [api] users");
 }
 
 bool call_may_use_lease(struct call *call)

@@ -2,11 +2,31 @@
 
 #include "base/err.h"
 #include "call/access.h"
+#include "state/own.h"
 
 enum { RENEWALS_PER_TTL = 4 };
 
 const char contestant_is_gone[] =
     "the lease has expired or was removed, or its key for the lock was deleted";
+
+/* After a loss of entries another holder may run already, so the client gets no time to stop. */
+bool contestant_is_evicted(struct call *call)
+{
+    static const struct call_error by_hand = {
+        .code = -RD_ENO_LEASE,
+        .why = "the lease was evicted and cannot be renewed: stop, and then remove it",
+        .json = "{\"evicted\":true}"};
+    static const struct call_error by_loss = {
+        .code = -RD_ENO_LEASE,
+        .why = "the lease was evicted when the data was recovered, or restored as another cluster: "
+               "stop, and ask with a new lease"};
+
+    if (call->code || !call->time.is_evicted) {
+        return false;
+    }
+    call_end(call, own_is_outdated(call_state(call), call->lease) ? &by_loss : &by_hand);
+    return true;
+}
 
 struct contestant *contestant_begin(struct call *call, const void *name, size_t name_size)
 {
@@ -113,6 +133,9 @@ static void asked(struct call *call)
 {
     struct contestant *c = call->contestant;
 
+    if (contestant_is_evicted(call)) {
+        return;
+    }
     if (call->code && call->calls->now >= c->wait_ends) {
         (void)call_failed(call);
     } else if (call->code || call->time.remaining_ms == 0) {

@@ -28,6 +28,8 @@ struct contestant *contestant_begin(struct call *call, const void *name, size_t 
 bool contestant_watch(struct call *call);
 /* The last thing that a step does. The value has at most STATE_VALUE_MAX bytes. */
 void contestant_enter(struct call *call, const void *value, size_t value_size);
+/* After the leader's answer about the call's lease. True: the call has ended. */
+bool contestant_is_evicted(struct call *call);
 
 extern const char contestant_is_gone[]; /* the sentence for -RD_ENO_LEASE */
 

@@ -1,10 +1,6 @@
 /* The nested transactions are listed from the outside in, and encoded from the inside out. */
 #include "etcd/compile.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
-
 struct branch {
     uint32_t txn; /* its position in the list */
     bool is_else;
@@ -54,10 +50,8 @@ enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
 
 static bool is_contestant(const struct state_compare *c)
 {
-    char suffix[24];
-    size_t size = (size_t)snprintf(suffix, sizeof suffix, "/%" PRIx64, c->number);
-
-    return c->key_size >= size && memcmp(c->key + c->key_size - size, suffix, size) == 0;
+    return state_contestant_prefix(
+        &(struct state_kv){.key = c->key, .key_size = c->key_size, .lease = c->number});
 }
 
 /* An operand that does not belong to the target counts as 0. */

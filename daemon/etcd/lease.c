@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "call/access.h"
 #include "etcd/handlers.h"
+#include "state/own.h"
 
 enum { MARGIN_MS = 500, MARGIN_PART = 10 }; /* the margin is at most a tenth of the TTL */
 
@@ -124,12 +125,14 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
     return false;
 }
 
+/* The answer cannot say which keys an outdated lease has lost, so it says that the lease is gone. */
 static void renewed(struct call *call)
 {
     if (!is_answered(call, ASK_RENEW, renewed)) {
         return;
     }
-    call_send(call, &answer_with(call, state_revision(call_state(call)), call->time.ttl_s)->base);
+    uint64_t ttl_s = own_is_outdated(call_state(call), call->lease) ? 0 : call->time.ttl_s;
+    call_send(call, &answer_with(call, state_revision(call_state(call)), ttl_s)->base);
     call_drop_request(call);
     if (call->inputs_count == 0) {
         etcd_keep_alive(call);

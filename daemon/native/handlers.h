@@ -13,6 +13,8 @@ struct native { /* the `own` of each call */
     native_objection *objects;
     call_step *write;
     uint64_t previous_lease; /* that a put takes from its key, as far as this node knows */
+    struct blob *released;   /* the name of the lock whose holder the write removes */
+    bool is_evicted;         /* the lease that is revoked: one of its keys is raftd's own */
     uint64_t *page;          /* the ids of a list of leases */
     uint64_t told;   /* the revision that the client of a stream knows, or its lock_mark() */
     mono_ms beat_at; /* the next heartbeat */
@@ -24,6 +26,9 @@ struct admin_request *native_request(const struct call *call);
 /* If the request has a TTL: gives it the id of a new lease, and raises the TTL to a valid one. */
 void native_draw_lease(struct call *call);
 void native_reply(struct call *call); /* with the text of the call */
+/* The write removes this key, or its lease. True: the key holds a lock. */
+bool native_note_release(struct call *call, const struct state_kv *kv);
+void native_reply_released(struct call *call); /* adds the name of that lock to the text */
 /* Runs `write`, unless there is an objection. This node may lag, so one counts only after a read. */
 void native_write_unless(struct call *call, native_objection *objects, call_step *write);
 native_objection native_lacks_leases;
@@ -35,6 +40,6 @@ call_step native_get, native_list, native_put, native_delete;           /* keys.
 call_step native_watch;                                                 /* watch.c */
 call_step native_add_lease, native_leases, native_renew, native_revoke; /* leases.c */
 call_step native_lock, native_unlock, native_enter, native_hold;        /* locks.c */
-call_step native_holder, native_watch_holder;
+call_step native_holder, native_watch_holder, native_evict;
 
 #endif

@@ -80,7 +80,7 @@ static bool has_stale_fence(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
-    if (!r->lock || lock_admits(call_state(call), r, call->why, sizeof call->why)) {
+    if (!r->lock || lock_admits(call_state(call), r->lock, r->fence, call->why, sizeof call->why)) {
         return false;
     }
     call->code = -RD_ESTALE_FENCE;
@@ -111,7 +111,7 @@ static void written(struct call *call)
     } else {
         native_report_del(call_text(call), &call->result);
     }
-    native_reply(call);
+    native_reply_released(call);
 }
 
 static void write_txn(struct call *call)
@@ -127,6 +127,7 @@ static void write_now(struct call *call)
 
     if (state_get(call_state(call), r->key->data, r->key->size, &kv) && kv.lease != r->lease) {
         native_of(call)->previous_lease = kv.lease;
+        (void)native_note_release(call, &kv);
     }
     rd_assert(native_txn(r, is_put(call) ? STATE_OP_PUT : STATE_OP_DELETE, call_state(call), txn) ==
               0);

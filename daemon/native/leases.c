@@ -1,15 +1,20 @@
 /* Key leases. An answer has the keys of a lease, so most requests begin with a linearizable read. */
 #include "base/err.h"
 #include "call/access.h"
+#include "call/contestant.h"
 #include "call/refusal.h"
 #include "native/handlers.h"
 #include "native/report.h"
 #include "native/request.h"
+#include "state/own.h"
 
 /* ---- One lease ---- */
 
 static void reply_lease(struct call *call)
 {
+    if (call->time.keep && contestant_is_evicted(call)) {
+        return;
+    }
     if (call->code == 0 && call->time.ttl_s == 0) {
         call->code = -RD_ENO_LEASE;
         refusal_no_lease(call->lease, call->why, sizeof call->why);
@@ -46,14 +51,30 @@ void native_renew(struct call *call)
 static void revoked(struct call *call)
 {
     if (!call_failed(call)) {
+        call->result.deleted -= native_of(call)->is_evicted && call->result.deleted > 0;
         native_report_revoked(call_text(call), call->lease, &call->result);
-        native_reply(call);
+        native_reply_released(call);
     }
+}
+
+struct search {
+    struct call *call;
+    uint32_t keys;
+};
+
+static bool look_for_holder(void *search, const struct state_kv *kv)
+{
+    struct search *s = search;
+
+    return !native_note_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
 }
 
 static void revoke_now(struct call *call)
 {
     if (!call_failed(call)) {
+        native_of(call)->is_evicted = own_is_evicted(call_state(call), call->lease);
+        state_each_leased(call_state(call), call->lease, look_for_holder,
+                          &(struct search){call, 0});
         call_revoke(call, revoked);
     }
 }

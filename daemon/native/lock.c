@@ -24,19 +24,19 @@ uint64_t lock_mark(const struct state_kv *holder)
     return holder->lease ? hash64(holder->mod_revision, holder->key, holder->key_size) | 2U : 1;
 }
 
-bool lock_admits(const struct state *state, const struct admin_request *r, char *why,
+bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
                  size_t why_size)
 {
-    const struct state_kv holder = lock_holder(state, r->lock);
+    const struct state_kv holder = lock_holder(state, name);
     char now[64];
 
-    if (holder.lease && holder.create_revision == r->fence) {
+    if (holder.lease && holder.create_revision == fence) {
         return true;
     }
     (void)snprintf(now, sizeof now, "the holder of the lock has fence %" PRIu64,
                    holder.create_revision);
     (void)snprintf(why, why_size, "%s, and the request has fence %" PRIu64 ": nothing was written",
-                   holder.lease ? now : lock_is_free, r->fence);
+                   holder.lease ? now : lock_is_free, fence);
     return false;
 }
 

@@ -15,9 +15,9 @@ extern const char lock_is_free[]; /* the sentence for a refusal */
 struct state_kv lock_holder(const struct state *state, const struct blob *name);
 /* Not 0, and it changes with the holder and its value. */
 uint64_t lock_mark(const struct state_kv *holder);
-/* Does the holder of the request's lock have its fence? If not, `why` gets the reason.
+/* Does the holder of the lock have this fence? If not, `why` gets the reason.
  * A state that lags may say no wrongly. The transaction checks a yes again. */
-bool lock_admits(const struct state *state, const struct admin_request *r, char *why,
+bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
                  size_t why_size);
 
 void lock_put_fields(struct jw *j, const struct blob *name, const struct state_kv *holder);

@@ -1,9 +1,12 @@
 /* Locks: contestants and observers. */
 #include "base/err.h"
+#include "call/access.h"
 #include "call/contestant.h"
 #include "native/handlers.h"
 #include "native/lock.h"
 #include "native/report.h"
+#include "node/eviction.h"
+#include "state/own.h"
 
 enum { TTL_DEFAULT_MS = 10000 };
 
@@ -125,6 +128,15 @@ void native_enter(struct call *call)
     }
 }
 
+/* An evicted holder may take its time to stop, but one whose key is gone may not. */
+static bool refuse_evicted(struct call *call)
+{
+    struct state_kv own;
+
+    return contest_own_key(&call->contestant->contest, call_state(call), &own) &&
+           contestant_is_evicted(call);
+}
+
 static void reply_standing(struct call *call)
 {
     const struct uuid cluster = calls_cluster(call->calls);
@@ -132,7 +144,7 @@ static void reply_standing(struct call *call)
     struct raft_view view;
     struct state_kv own;
 
-    if (call_failed(call)) {
+    if (call_failed(call) || refuse_evicted(call)) {
         return;
     }
     if (call->time.ttl_s == 0 ||
@@ -177,7 +189,12 @@ static void reply_holder(struct call *call)
     }
     const struct state_kv holder = holder_of(call);
     if (holder.lease) {
-        lock_report(call_text(call), native_request(call)->key, &holder);
+        struct jw json = put_holder(call, &holder);
+
+        if (own_is_evicted(call_state(call), holder.lease)) {
+            jw_bool(&json, "evicted", true);
+        }
+        jw_object_end(&json);
         native_reply(call);
     } else {
         call_fail(call, -RD_ENOT_FOUND, lock_is_free);
@@ -191,17 +208,32 @@ void native_holder(struct call *call)
     }
 }
 
+/* A contestant names its lease, so that it learns of its eviction before the next renewal. */
+static bool watch_eviction(struct call *call)
+{
+    if (call->watches_count > 1) {
+        call_unwatch(&call->watches[1]);
+    }
+    const struct own_key key = own_eviction_key(call->lease);
+    const struct watch_wish wish = {.span = {.key = key.bytes, .key_size = key.size},
+                                    .token = call_watch_token(call)};
+
+    return call_watch(call, watch_open(state_watches(call_state(call)), &wish)) != NULL;
+}
+
 /* Several changes of the holder between two steps are sent as one. */
 static void follow(struct call *call)
 {
-    if (call_failed(call) || call_blocks(call, follow) || !contestant_watch(call)) {
+    if (call_failed(call) || call_blocks(call, follow) || !contestant_watch(call) ||
+        (call->lease && !watch_eviction(call))) {
         return;
     }
     const struct state_kv holder = holder_of(call);
-    if (native_of(call)->told != lock_mark(&holder)) {
+    uint64_t mark = lock_mark(&holder) + own_is_evicted(call_state(call), call->lease);
+    if (native_of(call)->told != mark) {
         struct buf *json = call_text(call);
 
-        native_of(call)->told = lock_mark(&holder);
+        native_of(call)->told = mark;
         lock_report(json, native_request(call)->key, &holder);
         call_send(call, &(struct native_news){.topic = NATIVE_NEWS_HOLDER, .holder = json});
     }
@@ -210,9 +242,67 @@ static void follow(struct call *call)
 
 void native_watch_holder(struct call *call)
 {
-    call->lease = 0;
     native_of(call)->beat_at = call->calls->now + native_of(call)->options.beat_ms;
     if (begin(call)) {
         call_read(call, follow);
+    }
+}
+
+/* ---- Eviction ---- */
+
+static void reply_evicted(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    const struct state_kv holder = {.value = r->value->data,
+                                    .value_size = r->value->size,
+                                    .create_revision = r->fence,
+                                    .lease = call->lease};
+    struct jw json = put_holder(call, &holder);
+
+    jw_u64(&json, "ttl_ms", call->time.ttl_s * 1000);
+    jw_object_end(&json);
+    native_reply(call);
+}
+
+/* If the holder has left meanwhile, the purpose is met. */
+static void evicted(struct call *call)
+{
+    call->code = call->code == -RD_ECONFLICT || call->code == -RD_ENO_LEASE ? 0 : call->code;
+    if (!call_failed(call)) {
+        reply_evicted(call);
+    }
+}
+
+static void evict_now(struct call *call)
+{
+    struct admin_request *r = native_request(call);
+
+    if (call_failed(call)) {
+        return;
+    }
+    const struct state_kv holder = holder_of(call);
+    if (!holder.lease) {
+        call_fail(call, -RD_ENOT_FOUND, lock_is_free);
+        return;
+    }
+    if (r->fence_set &&
+        !lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
+        call_fail(call, -RD_ESTALE_FENCE, call->why);
+        return;
+    }
+    call->lease = holder.lease;
+    call->time.ttl_s = state_lease(call_state(call), holder.lease)->ttl_s;
+    r->fence = holder.create_revision;
+    blob_unref(r->value);
+    r->value = blob_copy(holder.value, holder.value_size);
+    if (call_may_use_lease(call)) {
+        call_write(call, eviction_txn(&holder), evicted);
+    }
+}
+
+void native_evict(struct call *call)
+{
+    if (begin(call)) {
+        call_read(call, evict_now);
     }
 }

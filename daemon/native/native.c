@@ -18,12 +18,14 @@ const struct method native_methods[NATIVE_OPS] = {
     [NATIVE_HOLD] = {native_hold, CALL_READ, METHOD_URGENT},
     [NATIVE_HOLDER] = {native_holder, CALL_READ, 0},
     [NATIVE_WATCH_HOLDER] = {native_watch_holder, CALL_UNCOUNTED, STREAM},
+    [NATIVE_EVICT] = {native_evict, CALL_WRITE, 0},
 };
 
 static void done(struct call *call)
 {
     admin_request_done(native_request(call));
     mem_free(native_of(call)->page);
+    blob_unref(native_of(call)->released);
 }
 
 struct call *native_call(struct entrance *entrance, const struct method *method,

@@ -22,6 +22,7 @@ enum native_op {
     NATIVE_HOLD,
     NATIVE_HOLDER,
     NATIVE_WATCH_HOLDER,
+    NATIVE_EVICT,
     NATIVE_OPS,
 };
 extern const struct method native_methods[NATIVE_OPS];

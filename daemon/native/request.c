@@ -135,15 +135,8 @@ int native_txn(const struct admin_request *r, enum state_op_type type, const str
     }
     if (r->lock) { /* a key that holds a lock does so until it is deleted or loses its lease */
         const struct state_kv holder = lock_holder(state, r->lock);
-        struct state_compare is_same = {.type = STATE_COMPARE_CREATE_REVISION,
-                                        .key = holder.key,
-                                        .key_size = holder.key_size,
-                                        .number = r->fence};
 
-        txn.compares[txn.compares_count++] = is_same;
-        is_same.type = STATE_COMPARE_LEASE;
-        is_same.number = holder.lease;
-        txn.compares[txn.compares_count++] = is_same;
+        contest_require(&holder, &txn);
     } else if (r->fence_set) {
         txn.compares[txn.compares_count++] =
             (struct state_compare){.type = STATE_COMPARE_TERM, .number = r->fence};

@@ -1,5 +1,6 @@
 /* What the handlers share. */
 #include "base/err.h"
+#include "base/jw.h"
 #include "call/access.h"
 #include "call/refusal.h"
 #include "native/handlers.h"
@@ -36,6 +37,30 @@ void native_reply(struct call *call)
 }
 
 /* ---- Writes ---- */
+
+bool native_note_release(struct call *call, const struct state_kv *kv)
+{
+    uint16_t prefix_size = state_contestant_prefix(kv);
+    struct state_kv ahead;
+
+    if (prefix_size && !state_ahead(call_state(call), kv->key, kv->key_size, &ahead)) {
+        native_of(call)->released = blob_copy(kv->key, prefix_size - 1U);
+    }
+    return native_of(call)->released != NULL;
+}
+
+void native_reply_released(struct call *call)
+{
+    const struct blob *name = native_of(call)->released;
+
+    if (name) {
+        struct jw j = jw_reopen(&call->calls->text);
+
+        jw_bytes(&j, "released", name->data, name->size);
+        jw_object_end(&j);
+    }
+    native_reply(call);
+}
 
 static void write_after_read(struct call *call)
 {

@@ -86,14 +86,29 @@ struct blob *contest_leave(const struct contest *c)
     return delete_if(c, compare_of(&c->own, STATE_COMPARE_MOD_REVISION, c->own.fence));
 }
 
+void contest_require(const struct state_kv *key, struct state_txn *txn)
+{
+    struct state_compare is_same = {.type = STATE_COMPARE_CREATE_REVISION,
+                                    .key = key->key,
+                                    .key_size = key->key_size,
+                                    .number = key->create_revision};
+
+    txn->compares[txn->compares_count++] = is_same;
+    is_same.type = STATE_COMPARE_LEASE;
+    is_same.number = key->lease;
+    txn->compares[txn->compares_count++] = is_same;
+}
+
 struct blob *contest_give_up(const struct contest *c)
 {
     struct state_txn txn;
 
     state_txn_init(&txn);
-    txn.compares[txn.compares_count++] =
-        compare_of(&c->ahead, STATE_COMPARE_CREATE_REVISION, c->ahead.fence);
-    txn.compares[txn.compares_count++] = compare_of(&c->ahead, STATE_COMPARE_LEASE, c->ahead_lease);
+    contest_require(&(struct state_kv){.key = c->ahead.bytes,
+                                       .key_size = c->ahead.size,
+                                       .create_revision = c->ahead.fence,
+                                       .lease = c->ahead_lease},
+                    &txn);
     txn.ops[txn.ops_count++] = own_op(c, STATE_OP_DELETE);
     return state_txn_blob(&txn);
 }

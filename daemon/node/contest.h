@@ -50,6 +50,8 @@ struct blob *contest_give_up(const struct contest *c);
 struct blob *contest_resign(const struct contest *c); /* deletes the key if it has the lease */
 /* False: its key does not exist, or does not have its lease. */
 bool contest_own_key(const struct contest *c, const struct state *state, struct state_kv *out);
+/* Adds compares that hold until this key is deleted or loses its lease. They borrow its name. */
+void contest_require(const struct state_kv *key, struct state_txn *txn);
 
 enum { CONTEST_WAITS, CONTEST_HOLDS };
 /* CONTEST_WAITS or CONTEST_HOLDS. -RD_ENO_LEASE: its key is gone or detached, or its lease is

@@ -1,4 +1,5 @@
 #include "node/internal.h"
+#include "state/own.h"
 
 enum {
     TTL_MIN_MS = 2000,
@@ -214,7 +215,8 @@ static void answer_item(struct node *n, struct peer_lease *item)
     mono_ms now = lease_clock(n);
 
     *item = (struct peer_lease){.seq = item->seq, .id = item->id, .keep = item->keep};
-    if (!lease || lease->ended) {
+    item->is_evicted = own_is_evicted(n->state, item->id);
+    if (!lease || lease->ended || (item->keep && item->is_evicted)) {
         return;
     }
     item->ttl_s = lease->ttl_s;

@@ -3,6 +3,7 @@
 
 #include "base/units.h"
 #include "node/internal.h"
+#include "state/own.h"
 #include "state/walk.h"
 
 enum {
@@ -56,6 +57,15 @@ static int check_space(const struct node *n, const struct blob *txn)
     return 0;
 }
 
+/* An eviction puts a key, and has to work when the quota is used up. */
+static uint64_t quota_for(const struct node *n, const struct blob *txn)
+{
+    uint64_t quota = n->config.state_bytes_max;
+    bool is_tight = state_bytes(n->state) + STATE_KEY_COST + sizeof(struct own_key) > quota;
+
+    return is_tight && !grows(txn) ? UINT64_MAX : quota;
+}
+
 int proposals_add(struct node *n, const struct request_id *id, const struct blob *txn,
                   raft_term term)
 {
@@ -72,7 +82,7 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
     }
     struct state_command command = {.request = *id,
                                     .time_ms = n->wall_ms,
-                                    .quota = n->config.state_bytes_max,
+                                    .quota = quota_for(n, txn),
                                     .txn = txn->data,
                                     .txn_size = txn->size};
     n->scratch.size = 0;

@@ -242,6 +242,26 @@ const struct command command_table[] = {
      .fill = fill_holder,
      .render = render_holder,
      .run_watch = holders_watch},
+    {.name = "evict",
+     .group = GROUP_LOCKS,
+     .args = "NAME",
+     .args_min = 1,
+     .args_max = 1,
+     .options = OPTIONS(OPT_FENCE, OPT_NO_WAIT, OPT_END),
+     .needs = NEEDS_OPERATOR,
+     .unanswered = "The holder may or may not be evicted: see raftctl holder",
+     .in_batch = true,
+     .help = "take a lock from its holder, safely",
+     .details =
+         "The holder can no longer renew its lease, so it stops. The lock moves when the holder "
+         "has "
+         "released it, or when the lease has expired. The holder loses all other keys and locks of "
+         "that lease, too.\n\nWaits until the lock has moved: for two TTLs and 10s, or for "
+         "--timeout. An eviction cannot be undone. The exit status is 7 if there is no holder.",
+     .examples = "  raftctl evict mail\n"
+                 "  raftctl evict mail --fence 23 --no-wait\n",
+     .call = holders_evict,
+     .render = render_evict},
     {.name = "put",
      .group = GROUP_KEYS,
      .args = "KEY VALUE",
@@ -258,7 +278,8 @@ const struct command command_table[] = {
          "lease ends; see add-lease. A put without them makes the key permanent again.",
      .examples = "  raftctl put maintenance on --ttl 15m\n",
      .fill = fill_put,
-     .render = render_put},
+     .render = render_put,
+     .advise = holders_advise},
     {.name = "get",
      .group = GROUP_KEYS,
      .args = "KEY",
@@ -287,7 +308,8 @@ const struct command command_table[] = {
      .examples = "  raftctl del --prefix app/old/\n",
      .fill = fill_with_key,
      .call_prefix = keys_delete,
-     .render = render_del},
+     .render = render_del,
+     .advise = holders_advise},
     {.name = "list",
      .group = GROUP_KEYS,
      .args = "[PREFIX]",
@@ -375,7 +397,8 @@ const struct command command_table[] = {
      .details = "Up to 10000 keys are deleted in one revision, more in several. The exit status is "
                 "7 if the lease does not exist.",
      .fill = fill_lease,
-     .render = render_del},
+     .render = render_del,
+     .advise = holders_advise},
     {.name = "export",
      .group = GROUP_KEYS,
      .args = "[PREFIX]",

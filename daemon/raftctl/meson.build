@@ -18,8 +18,8 @@ raftctl_sources = files(
   'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, health, raft, state, wire, store, jansson, libmd, ncurses],
+  include_directories: inc, dependencies: [base, health, raft, state, node, wire, store, jansson, libmd, ncurses],
   c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
-  dependencies: [base, health, raft, state, wire, store, jansson])
+  dependencies: [base, health, raft, state, node, wire, store, jansson])
 raftctl_exe = executable('raftctl', 'main.c', dependencies: raftctl, c_args: warnings, install: true)

@@ -10,7 +10,7 @@ struct state_kv answer_key(const struct state_answer *a, uint32_t number)
 
 void answer_add_key(struct state_answer *a, struct kv_item *item)
 {
-    if (a) {
+    if (a && !kv_is_own(item)) {
         a->keys = mem_grow(a->keys, a->keys_count, &a->keys_capacity, sizeof *a->keys);
         a->keys[a->keys_count++].item = kv_ref(item);
     }

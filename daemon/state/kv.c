@@ -6,10 +6,16 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "state/own.h"
 
 static const uint64_t KEY_SEED = 0x6b65792d726f7731U; /* never change it: the digest is stored */
 
 /* ---- Items ---- */
+
+bool kv_is_own(const struct kv_item *item)
+{
+    return own_is_key(item->key, item->key_size);
+}
 
 const uint8_t *kv_value(const struct kv_item *item)
 {

@@ -31,6 +31,7 @@ struct kv_item *kv_item_new(const struct state_kv *kv); /* copies; one reference
 struct kv_item *kv_ref(struct kv_item *item);           /* NULL returns NULL */
 void kv_unref(struct kv_item *item);                    /* NULL is allowed */
 void kv_prefetch(const struct kv_item *item); /* kv_unref() follows soon. NULL is allowed */
+bool kv_is_own(const struct kv_item *item);   /* own.h */
 const uint8_t *kv_value(const struct kv_item *item);
 struct state_kv kv_view(const struct kv_item *item);
 uint64_t kv_cost(const struct kv_item *item); /* its part of kv_map.bytes; NULL: 0 */

@@ -51,18 +51,24 @@ void line_set_done(struct line_set *set)
     set->count = 0;
 }
 
+uint16_t state_contestant_prefix(const struct state_kv *kv)
+{
+    uint16_t size = kv->key_size;
+    uint64_t rest = kv->lease;
+
+    for (; rest && size && kv->key[size - 1] == (uint8_t)"0123456789abcdef"[rest % 16]; size--) {
+        rest /= 16;
+    }
+    return kv->lease && rest == 0 && size && kv->key[size - 1] == '/' ? size : 0;
+}
+
 uint16_t line_prefix_size(const struct kv_item *item)
 {
     if (!item || !item->lease) {
         return 0;
     }
-    uint16_t size = item->key_size;
-    uint64_t rest = item->lease;
-
-    for (; rest && size && item->key[size - 1] == (uint8_t)"0123456789abcdef"[rest % 16]; size--) {
-        rest /= 16;
-    }
-    return rest == 0 && size && item->key[size - 1] == '/' ? size : 0;
+    const struct state_kv kv = kv_view(item);
+    return state_contestant_prefix(&kv);
 }
 
 static struct line line_named_by(const struct kv_item *contestant)

@@ -23,9 +23,7 @@ struct line_head { /* all zeros: there is no such line */
     uint64_t length;
 };
 
-/* The size of NAME/ if the key is NAME/LEASE, with the id of its own lease in hex. Else, or for
- * NULL, 0. */
-uint16_t line_prefix_size(const struct kv_item *item);
+uint16_t line_prefix_size(const struct kv_item *item); /* state_contestant_prefix(); NULL: 0 */
 
 void line_set_done(struct line_set *set);
 /* Both ignore NULL, and a key that is no contestant. */

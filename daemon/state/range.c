@@ -7,6 +7,7 @@
  * An entry still counts all of them as examined: every version of raftd has to refuse the same
  * entries. */
 #include "state/internal.h"
+#include "state/own.h"
 
 /* ---- Order ---- */
 
@@ -89,7 +90,9 @@ static int consider_replaced(struct run *r, const struct state_op *op, const str
     if (!span_has(&SPAN_OF(op), item->key, item->key_size)) {
         return 0;
     }
-    step->count = step->count + (change->before != NULL) - (change->after != NULL);
+    if (!kv_is_own(item)) {
+        step->count = step->count + (change->before != NULL) - (change->after != NULL);
+    }
     bool existed = change->before && change->before->mod_revision <= op->query.revision;
 
     return existed ? consider(r, op, change->before, 1) : 0;
@@ -146,10 +149,10 @@ static int find_present(struct run *r, const struct state_op *op)
     if (op->query.sort != STATE_BY_VALUE && (!r->answer || op->flags & STATE_COUNT_ONLY)) {
         return 0;
     }
-    if (wants_only_oldest(op)) { /* if it has changed since, find_replaced() has found it */
-        struct kv_item *oldest = kv_oldest_in(map, &span);
+    struct kv_item *oldest = wants_only_oldest(op) ? kv_oldest_in(map, &span) : NULL;
 
-        return oldest ? consider(r, op, oldest, !r->is_entry) : 0;
+    if (oldest && !kv_is_own(oldest)) { /* if it has changed since, find_replaced() has found it */
+        return consider(r, op, oldest, !r->is_entry);
     }
     for (struct kv_item *item = (is_backwards ? kv_last_in : kv_first_in)(map, &span);
          item && code == 0 && (!is_by_key || is_within(keys_found(r) - first, 0, op->query.limit));
@@ -161,8 +164,10 @@ static int find_present(struct run *r, const struct state_op *op)
 
 int range_run(struct run *r, const struct state_op *op, struct answer_step *step)
 {
-    uint64_t present = step->count = kv_count_in(&r->state->map, &SPAN_OF(op));
+    uint64_t present = kv_count_in(&r->state->map, &SPAN_OF(op));
     uint32_t first = keys_found(r);
+
+    step->count = present - own_count_in(r->state, &SPAN_OF(op));
     int code = op->query.revision ? find_replaced(r, op, step) : 0;
     bool is_sorted = keys_found(r) == first && op->query.sort == STATE_BY_KEY;
 

@@ -82,10 +82,11 @@ static int delete_from(struct run *r, const struct state_op *op, struct kv_item 
 {
     int code = 0;
 
-    for (; item && code == 0 && step->count < STATE_DELETES_MAX; step->count++) {
+    for (uint32_t count = 0; item && code == 0 && count < STATE_DELETES_MAX; count++) {
         struct kv_item *next =
             op->type == STATE_OP_REVOKE ? kv_next_leased(item) : kv_next_in(item, &SPAN_OF(op));
 
+        step->count += !kv_is_own(item);
         set_key(r, op, item, NULL);
         r->result->deleted++;
         code = run_examine(r, 1);

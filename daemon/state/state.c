@@ -4,6 +4,7 @@
 
 #include "base/crc.h"
 #include "state/internal.h"
+#include "state/own.h"
 #include "state/rows.h"
 #include "state/watch.h"
 
@@ -69,18 +70,21 @@ void state_succeed(struct state *s, struct state *old)
 
 /* ---- What a transaction has changed ---- */
 
+static void write_row(const struct change *change, struct state_rows *rows)
+{
+    if (change->after) {
+        rows_put_key(rows, change->after);
+    } else {
+        rows_delete_key(rows, change->before->key, change->before->key_size);
+    }
+}
+
 static void write_rows(const struct state *s, struct state_rows *rows)
 {
     const struct run *r = s->run;
 
     for (uint32_t i = 0; i < r->changes_count; i++) {
-        const struct change *change = &r->changes[i];
-
-        if (change->after) {
-            rows_put_key(rows, change->after);
-        } else {
-            rows_delete_key(rows, change->before->key, change->before->key_size);
-        }
+        write_row(&r->changes[i], rows);
     }
     for (uint32_t i = 0; i < r->leases_count; i++) {
         const struct state_lease gone = {.id = r->leases[i].id};
@@ -255,6 +259,14 @@ static bool item_has_prefix(const struct kv_item *item, const void *prefix, size
            (prefix_size == 0 || memcmp(item->key, prefix, prefix_size) == 0);
 }
 
+/* False: the caller has enough. */
+static bool offer(const struct kv_item *item, state_kv_cb *cb, void *arg)
+{
+    const struct state_kv kv = kv_view(item);
+
+    return kv_is_own(item) || cb(arg, &kv);
+}
+
 void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
                 size_t from_size, state_kv_cb *cb, void *arg)
 {
@@ -266,8 +278,7 @@ void state_each(const struct state *s, const void *prefix, size_t prefix_size, c
         if (!item_has_prefix(item, prefix, prefix_size)) {
             return;
         }
-        struct state_kv kv = kv_view(item);
-        if (!cb(arg, &kv)) {
+        if (!offer(item, cb, arg)) {
             return;
         }
     }
@@ -301,9 +312,7 @@ void state_each_leased_from(const struct state *s, uint64_t id, const void *from
 {
     for (struct kv_item *item = kv_leased_from(&s->map, id, from, from_size); item;
          item = kv_next_leased(item)) {
-        struct state_kv kv = kv_view(item);
-
-        if (!cb(arg, &kv)) {
+        if (!offer(item, cb, arg)) {
             return;
         }
     }
@@ -377,7 +386,7 @@ uint64_t state_term(const struct state *s)
 
 uint64_t state_keys(const struct state *s)
 {
-    return s->map.count;
+    return s->map.count - own_count_in(s, NULL);
 }
 
 uint64_t state_digest(const struct state *s)
@@ -401,10 +410,29 @@ void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows
     history_reset(s->history, s->level > 1 ? s->revision : 0);
 }
 
-void state_move_on(struct state *s, uint64_t revisions)
+void state_amend(struct state *s, const struct state_op *op, struct state_rows *rows)
+{
+    const struct state_kv kv = {.key = op->key,
+                                .key_size = op->key_size,
+                                .value = op->value,
+                                .value_size = op->value_size,
+                                .create_revision = s->revision,
+                                .mod_revision = s->revision,
+                                .version = 1,
+                                .lease = op->lease};
+    const struct change change = {.before = kv_find(&s->map, op->key, op->key_size),
+                                  .after = op->type == STATE_OP_PUT ? kv_item_new(&kv) : NULL};
+
+    kv_replace(&s->map, change.before, change.after);
+    if (rows) {
+        write_row(&change, rows);
+    }
+    kv_unref(change.before);
+}
+
+void state_forget_origins(struct state *s)
 {
     window_set_done(&s->windows);
-    state_skip_revisions(s, revisions, NULL);
 }
 
 void state_data_rows(const struct state *s, struct state_rows *rows)

@@ -149,6 +149,8 @@ struct state_line {
     uint64_t length;
 };
 
+/* The size of NAME/ if the key is a contestant, else 0. It needs only the key and its lease. */
+uint16_t state_contestant_prefix(const struct state_kv *kv);
 /* The first line with this name or a higher one. False: there is none. */
 bool state_line_from(const struct state *s, const void *name, size_t name_size,
                      struct state_line *out);
@@ -170,7 +172,7 @@ uint64_t state_index(const struct state *s); /* last applied */
 uint64_t state_term(const struct state *s);  /* of that entry */
 /* keys, values and a fixed cost per key and lease, as limited by the quota */
 uint64_t state_bytes(const struct state *s);
-uint64_t state_keys(const struct state *s);
+uint64_t state_keys(const struct state *s); /* without those of own.h */
 /* hash of everything that is replicated: keys, leases, revision, windows. Equal on all nodes at the same
  * index */
 uint64_t state_digest(const struct state *s);
@@ -180,8 +182,10 @@ uint64_t state_digest(const struct state *s);
 /* The revision increases by `revisions`, so that no revision is used twice, and the history begins
  * there. `revisions` is above 0, and no watch is open (asserted). `rows` may be NULL. */
 void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows *rows);
-/* The same for a state that another cluster uses: all origins are forgotten, too. */
-void state_move_on(struct state *s, uint64_t revisions);
+/* Before that: carries out a plain put, or the deletion of a key that exists, without an entry. */
+void state_amend(struct state *s, const struct state_op *op, struct state_rows *rows);
+/* For a state that another cluster uses. */
+void state_forget_origins(struct state *s);
 
 /* Appends all rows except those of origins, in the order of the store. */
 void state_data_rows(const struct state *s, struct state_rows *rows);

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "state/own.h"
 
 int walk_enter(struct walk *w, const void *data, size_t size, const struct state_txn **txn)
 {
@@ -72,7 +73,8 @@ int state_txn_survey(const void *data, size_t size, struct state_survey *out)
     *out = (struct state_survey){0};
     while (err == 0 && (op = walk_next(&w)) != NULL) {
         out->writes |= op->type != STATE_OP_RANGE && op->type != STATE_OP_TXN;
-        out->grows |= op->type == STATE_OP_PUT || op->type == STATE_OP_GRANT;
+        out->grows |= (op->type == STATE_OP_PUT && !own_is_key(op->key, op->key_size)) ||
+                      op->type == STATE_OP_GRANT;
         out->revokes |= op->type == STATE_OP_REVOKE;
         if (op->type == STATE_OP_TXN) {
             err = enter_counted(&w, op->value, op->value_size, &elements);

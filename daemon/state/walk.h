@@ -23,7 +23,7 @@ void walk_done(struct walk *w);
 
 struct state_survey { /* what a transaction may do, in any branch */
     bool writes;
-    bool grows; /* it may make the state larger */
+    bool grows; /* it may make the state larger, by more than the few keys of own.h */
     bool revokes;
 };
 

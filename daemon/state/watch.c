@@ -182,7 +182,8 @@ static bool is_wanted(const struct watch *w, const struct change *change)
     const struct kv_item *item = change_key(change);
     uint16_t size = w->group->is_line ? line_of(change) : item->key_size;
 
-    return passes_filters(w, change) && span_has(&w->group->span, item->key, size);
+    return passes_filters(w, change) && !kv_is_own(item) &&
+           span_has(&w->group->span, item->key, size);
 }
 
 void watch_skip(struct watch *w, uint64_t revision)

@@ -11,4 +11,9 @@ fill_fn fill_holder;
 render_fn render_holder;
 run_fn holders_watch;
 
+call_fn holders_evict;
+render_fn render_evict;
+/* After a write: says so if it has removed the holder of a lock. */
+void holders_advise(struct ctl *ctl, const struct invocation *inv, const struct buf *answer);
+
 #endif

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/jw.h"
 #include "base/mem.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
@@ -151,6 +152,7 @@ int export_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 
 struct tally {
     uint64_t count, revision;
+    struct buf released; /* the first lock whose holder was removed */
 };
 
 static int take_answer(void *arg, int failed, struct buf *text, struct ctl_error *e)
@@ -165,8 +167,24 @@ static int take_answer(void *arg, int failed, struct buf *text, struct ctl_error
 
     t->count += answer_number(answer, "deleted", 0);
     t->revision = revision > t->revision ? revision : t->revision;
+    if (t->released.size == 0) {
+        (void)answer_bytes(answer, "released", &t->released);
+    }
     json_decref(answer);
     return 0;
+}
+
+static void put_tally(const struct tally *t, struct buf *out)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_u64(&j, "deleted", t->count);
+    jw_u64(&j, "revision", t->revision);
+    if (t->released.size > 0) {
+        jw_bytes(&j, "released", t->released.data, t->released.size);
+    }
+    jw_object_end(&j);
 }
 
 static int delete_pairs(struct pipeline *p, const json_t *pairs, struct ctl_error *e)
@@ -210,7 +228,7 @@ int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, 
     }
     pipeline_free(pipeline);
     pages_done(&pages);
-    buf_printf(out, "{\"deleted\":%" PRIu64 ",\"revision\":%" PRIu64 "}", tally.count,
-               tally.revision);
+    put_tally(&tally, out);
+    buf_done(&tally.released);
     return code;
 }

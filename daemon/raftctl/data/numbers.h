@@ -7,6 +7,11 @@
 
 #include "raftctl/client/command.h"
 
+/* The last line of both commands. */
+#define NUMBERS_EVICTED                                                                            \
+    "\nEach holder of a lock is evicted. A holder that this data does not know can run for one "   \
+    "more TTL."
+
 struct numbers {
     uint64_t revision; /* the microseconds since 1970, or --revision */
     uint64_t term;     /* the hundredths of a second since 1970, or --term */

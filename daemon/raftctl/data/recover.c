@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/units.h"
+#include "node/eviction.h"
 #include "raftctl/client/changes.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
@@ -223,7 +224,7 @@ static int write_snapshot(struct store_offline *o, const struct asked *a, const 
                           struct replay *r)
 {
     replay_membership(r, &p->after);
-    state_skip_revisions(r->state, a->numbers.revision - state_revision(r->state), &r->rows);
+    eviction_after_loss(r->state, a->numbers.revision, &r->rows);
     struct store_row *rows = look_store_rows(&r->rows);
     const struct store_checkpoint state = {
         .format = state_level(r->state),
@@ -316,6 +317,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
              "  entry %" PRIu64 " of term %" PRIu64 " makes these the voters, and all members: %s",
              p->after.index, a->numbers.term, buf_str(&stay));
     ctl_note(ctl, "  the revision becomes %" PRIu64, a->numbers.revision);
+    ctl_note(ctl, "  each holder of a lock is evicted, and waiting clients lose their places");
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
     int code =
         gone.size
@@ -367,6 +369,7 @@ static int print(const struct ctl *ctl, const struct numbers *numbers, const str
         buf_put_str(&out, removed ? "\nStart raftd on them, then add the others again, with empty "
                                     "data (raftctl add-server)."
                                   : "\nStart raftd on them.");
+        buf_put_str(&out, NUMBERS_EVICTED);
     }
     int code = ctl_write_line(&out, e);
     buf_done(&out);

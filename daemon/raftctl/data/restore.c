@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "node/eviction.h"
 #include "raft/membership.h"
 #include "raftctl/client/changes.h"
 #include "raftctl/client/ctl.h"
@@ -108,7 +109,8 @@ static int fill_beginning(struct plan *p, struct numbers numbers, struct ctl_err
     if (code != 0) {
         return code;
     }
-    state_move_on(p->backup.state, numbers.revision - head->revision);
+    state_forget_origins(p->backup.state);
+    eviction_after_loss(p->backup.state, numbers.revision, NULL);
     state_data_rows(p->backup.state, &p->rows);
     p->store_rows = look_store_rows(&p->rows);
     *b = (struct store_beginning){.id = p->self.id,
@@ -158,7 +160,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
                    "\ncluster %s, new: node %" PRIu32
                    " at %s is its only voter, and goes on with revision %" PRIu64 ", term %" PRIu64
                    "\nStart raftd with this data_dir, then add the other nodes, with empty ones "
-                   "(raftctl add-server).",
+                   "(raftctl add-server)." NUMBERS_EVICTED,
                    p->data_dir, state_keys(p->backup.state),
                    state_keys(p->backup.state) == 1 ? "" : "s", p->file, b->mark.at.index, cluster,
                    b->id, p->self.address, b->mark.revision, b->mark.at.term);

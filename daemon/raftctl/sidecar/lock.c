@@ -20,7 +20,7 @@ enum {
     RETRY_MS = 100,
     RELEASE_MS = 3000, /* outlasts an election or a restart of raftd */
     LEAVE_MS = 1000,   /* instead, if the lock is not held */
-    EVICTED_MS = 100,  /* from SIGTERM to SIGKILL if the next holder may be starting */
+    REPLACED_MS = 100, /* from SIGTERM to SIGKILL if the next holder may be starting */
 };
 
 /* ---- Answers. Each returns the verdict ---- */
@@ -88,7 +88,8 @@ static enum step step_of(const struct holder_lock *lock)
 static int ask(struct holder *h, struct ctl_error *e)
 {
     const struct holder_lock *lock = &h->lock;
-    struct admin_request stream = {.command = "watch-holder", .key = lock->name};
+    struct admin_request stream = {
+        .command = "watch-holder", .key = lock->name, .lease = lock->lease};
     struct admin_request questions[] = {
         [GRANT] = {.command = "add-lease", .ttl_ms = lock->ttl_ms},
         [ENTER] = {.command = "enter-lock",
@@ -103,6 +104,16 @@ static int ask(struct holder *h, struct ctl_error *e)
         code = holder_send(h, &stream, &h->watch_id, e);
     }
     return code;
+}
+
+/* Then the lease still has the time of its last renewal. */
+static bool is_eviction(const struct admin_reply *reply)
+{
+    json_t *facts = client_json(reply);
+    bool is_evicted = json_is_true(json_object_get(facts, "evicted"));
+
+    json_decref(facts);
+    return is_evicted;
 }
 
 static int take_answer(struct holder *h, const struct admin_reply *reply,
@@ -121,9 +132,9 @@ static int take_answer(struct holder *h, const struct admin_reply *reply,
     } else {
         return reply->code;
     }
-    if (*out == DEADLINE_LOST) {
+    if (*out == DEADLINE_LOST && !is_eviction(reply)) {
         h->deadline.ends_at = mono_earlier(
-            h->deadline.ends_at, ctl_deadline(EVICTED_MS + deadline_margin_ms(&h->deadline)));
+            h->deadline.ends_at, ctl_deadline(REPLACED_MS + deadline_margin_ms(&h->deadline)));
     }
     return 0;
 }

@@ -523,7 +523,8 @@ static void a_state_continues_in_another_cluster(void **unused)
 {
     (void)unused;
     make_golden_state();
-    state_move_on(world.state, 1000);
+    state_forget_origins(world.state);
+    state_skip_revisions(world.state, 1000, NULL);
     assert_int_equal(state_history(world.state).oldest, 1004);
     restart();
     assert_int_equal(world.rows.count, 3); /* the new revision deleted nothing */

@@ -740,7 +740,8 @@ static void a_state_continues_in_another_cluster(void **state)
     put_as(f, id, "key");
     world_put(&f->w, "other", "2");
     uint64_t bytes = state_bytes(f->w.state);
-    state_move_on(f->w.state, 1000);
+    state_forget_origins(f->w.state);
+    state_skip_revisions(f->w.state, 1000, NULL);
     assert_int_equal(state_revision(f->w.state), 1002);
     assert_int_equal(state_bytes(f->w.state), bytes);
     assert_false(state_recall(f->w.state, &id, &r));

@@ -1,0 +1,74 @@
+#include "node/eviction.h"
+
+#include "node/contest.h"
+#include "state/own.h"
+
+static struct state_op put_of(const struct own_key *key, uint64_t lease)
+{
+    return (struct state_op){
+        .type = STATE_OP_PUT, .key = key->bytes, .key_size = key->size, .lease = lease};
+}
+
+struct blob *eviction_txn(const struct state_kv *holder)
+{
+    const struct own_key key = own_eviction_key(holder->lease);
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    contest_require(holder, &txn);
+    txn.ops[txn.ops_count++] = put_of(&key, holder->lease);
+    return state_txn_blob(&txn);
+}
+
+/* ---- After a loss of entries ---- */
+
+struct survey { /* of one lease */
+    const struct state *state;
+    bool contests;
+    struct buf waiting; /* its keys that hold nothing, each after its size */
+};
+
+static bool survey_key(void *survey, const struct state_kv *kv)
+{
+    struct survey *s = survey;
+    struct state_kv ahead;
+
+    s->contests |= state_contestant_prefix(kv) > 0;
+    if (state_ahead(s->state, kv->key, kv->key_size, &ahead)) {
+        buf_put_u16(&s->waiting, kv->key_size);
+        buf_put(&s->waiting, kv->key, kv->key_size);
+    }
+    return true;
+}
+
+static void evict_if_it_contests(struct state *state, uint64_t lease, struct state_rows *rows)
+{
+    struct survey s = {.state = state};
+
+    state_each_leased(state, lease, survey_key, &s);
+    for (struct cursor keys = cursor_over(s.waiting.data, s.waiting.size); keys.left > 0;) {
+        struct state_op delete = {.type = STATE_OP_DELETE, .key_size = cursor_u16(&keys)};
+
+        delete.key = cursor_bytes(&keys, delete.key_size);
+        state_amend(state, &delete, rows);
+    }
+    if (s.contests) {
+        const struct own_key key = own_eviction_key(lease);
+        const struct state_op put = put_of(&key, lease);
+
+        state_amend(state, &put, rows);
+    }
+    buf_done(&s.waiting);
+}
+
+void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *rows)
+{
+    for (const struct state_lease *lease = state_lease_from(s, 0); lease;
+         lease = state_lease_from(s, lease->id + 1)) {
+        evict_if_it_contests(s, lease->id, rows);
+    }
+    if (state_leases(s) > 0) {
+        own_note_loss(s, rows);
+    }
+    state_skip_revisions(s, revision - state_revision(s), rows);
+}

@@ -1,0 +1,75 @@
+#include "state/own.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "state/internal.h"
+
+#define PREFIX "\0raftd/"
+
+static const char loss_key[] = PREFIX "lost-after"; /* its value is an index, as u64 */
+
+bool own_is_key(const void *key, size_t size)
+{
+    return size >= sizeof PREFIX - 1 && memcmp(key, PREFIX, sizeof PREFIX - 1) == 0;
+}
+
+uint64_t own_count_in(const struct state *s, const struct span *span)
+{
+    uint8_t end[STATE_KEY_MAX];
+    struct span own = span_of_prefix((const uint8_t *)PREFIX, sizeof PREFIX - 1, end);
+
+    if (span &&
+        (!span->end_size || span_order(span->key, span->key_size, own.key, own.key_size) > 0)) {
+        return 0; /* no client may name one of them */
+    }
+    if (span && !span_has(span, own.end, own.end_size)) {
+        own.end = span->end;
+        own.end_size = span->end_size;
+    }
+    return kv_count_in(&s->map, &own);
+}
+
+struct own_key own_eviction_key(uint64_t lease)
+{
+    struct own_key key = {sizeof PREFIX - 1, PREFIX};
+
+    key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
+                                   "evicted/%" PRIx64, lease);
+    return key;
+}
+
+bool own_is_evicted(const struct state *s, uint64_t lease)
+{
+    const struct own_key key = own_eviction_key(lease);
+
+    return kv_find(&s->map, key.bytes, key.size) != NULL;
+}
+
+void own_note_loss(struct state *s, struct state_rows *rows)
+{
+    struct buf index = BUF_INIT;
+
+    buf_put_u64(&index, s->index);
+    state_amend(s,
+                &(struct state_op){.type = STATE_OP_PUT,
+                                   .key = (const uint8_t *)loss_key,
+                                   .key_size = sizeof loss_key - 1,
+                                   .value = index.data,
+                                   .value_size = (uint32_t)index.size},
+                rows);
+    buf_done(&index);
+}
+
+bool own_is_outdated(const struct state *s, uint64_t lease)
+{
+    const struct state_lease *found = state_lease(s, lease);
+    struct state_kv loss;
+
+    if (!found || !state_get(s, loss_key, sizeof loss_key - 1, &loss)) {
+        return false;
+    }
+    struct cursor index = cursor_over(loss.value, loss.value_size);
+    return found->granted <= cursor_u64(&index);
+}

@@ -1,0 +1,29 @@
+/* own.h - the keys that raftd keeps for itself. They begin with a zero byte and "raftd/".
+ *
+ * They are written, stored and replicated like all keys, so they need no new level. Lists, ranges,
+ * watches, counts and the keys of a lease leave them out. Only state_get() finds them.
+ *
+ * Threads: that of the state. */
+#ifndef RAFTD_STATE_OWN_H
+#define RAFTD_STATE_OWN_H
+
+#include "state/state.h"
+
+struct own_key {
+    uint16_t size;
+    uint8_t bytes[38];
+};
+
+bool own_is_key(const void *key, size_t size);
+uint64_t own_count_in(const struct state *s, const struct span *span); /* NULL: all of them */
+
+/* It has the lease, so it ends with it. The leader renews no lease that has one. */
+struct own_key own_eviction_key(uint64_t lease);
+bool own_is_evicted(const struct state *s, uint64_t lease);
+
+/* Notes that the entries after the last applied one are lost. `rows` may be NULL. */
+void own_note_loss(struct state *s, struct state_rows *rows);
+/* Was it granted before such a loss? Then its client may rely on keys that no longer exist. */
+bool own_is_outdated(const struct state *s, uint64_t lease);
+
+#endif
