@@ -308,13 +308,14 @@ static int open_monitor(struct server *s)
     return monitor_open(s->base, &config, &ops, &s->monitor);
 }
 
+/* Without libevent's change list: it would remove a descriptor from epoll after its close(), when
+ * another thread may have opened a file with the same number. */
 static void open_loop(struct server *s)
 {
     struct event_config *config = event_config_new();
 
     rd_assert(config);
     (void)event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
-    (void)event_config_set_flag(config, EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
     s->base = event_base_new_with_config(config);
     event_config_free(config);
     rd_assert(s->base);
