@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "raftctl/client/error.h"
 #include "store/offline.h"
 
@@ -40,6 +41,7 @@ static _Noreturn void run(const char *data_dir, child_job *job, const void *arg,
         _exit(1);
     }
     become_owner(data_dir);
+    log_set_level(LOG_ERROR); /* a warning is not the reason of a failure */
     store_offline_begin();
     shared->code = job(arg, shared->answer);
     shared->done = true;
@@ -164,7 +166,8 @@ int child_run(const char *data_dir, child_job *job, const void *arg, void *answe
         run(data_dir, job, arg, shared, log_fd);
     }
     int status = wait_for(pid);
-    int code = shared->done ? shared->code : -RD_ECORRUPT;
+    bool is_full = WIFEXITED(status) && WEXITSTATUS(status) == RD_EXIT_DISK_FULL;
+    int code = shared->done ? shared->code : is_full ? -RD_EDISK_FULL : -RD_ECORRUPT;
     read_reason(log_fd, shared, status, reason);
     if (answer_size) {
         memcpy(answer, shared->answer, answer_size);

@@ -1,7 +1,7 @@
 /* child.h - work on a data directory in a child process.
  *
  * LMDB may end the process (by a signal or an assertion) when it reads a damaged file. In a child
- * this becomes an error here. The reason shown is the first line that the store logged. Threads:
+ * this becomes an error here. The reason shown is the first error that the store logged. Threads:
  * one. */
 #ifndef RAFTD_RAFTCTL_DATA_CHILD_H
 #define RAFTD_RAFTCTL_DATA_CHILD_H
@@ -15,7 +15,7 @@
  * explained by the store's log or in the answer. */
 typedef int child_job(const void *arg, void *answer);
 
-/* Run the job. 0 or its code; -RD_ECORRUPT also if the child died. `reason` gets the first line
+/* Run the job. 0 or its code; -RD_ECORRUPT also if the child died. `reason` gets the first error
  * that the store logged, "" if there was none. If raftctl runs as root, the child becomes the owner
  * of the directory, so that raftd can open the files that it makes. */
 int child_run(const char *data_dir, child_job *job, const void *arg, void *answer,
