@@ -110,7 +110,7 @@ def many_descriptors():
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-@pytest.fixture(params=sorted(small_disk.KINDS))
+@pytest.fixture(params=small_disk.USUAL_KINDS)
 def small_disks(request, tmp_path):
     """Makes small file systems. They are unmounted after the cluster on them has ended."""
     if os.geteuid() != 0:

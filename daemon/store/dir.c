@@ -274,7 +274,7 @@ static int take_lock(struct store_dir *dir)
     }
     /* The pid is only for the message of a second raftd, so a failure to write it is no error. */
     int size = snprintf(text, sizeof text, "%" PRIdMAX "\n", (intmax_t)getpid());
-    if (ftruncate(dir->lock_fd, 0) != 0 || pwrite(dir->lock_fd, text, (size_t)size, 0) != size) {
+    if (pwrite(dir->lock_fd, text, (size_t)size, 0) != size || ftruncate(dir->lock_fd, size) != 0) {
         log_warning("store", "the lock file cannot be written", LOG_STR("path", dir->path),
                     LOG_ERR(-errno));
     }

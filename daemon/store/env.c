@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -15,7 +16,11 @@
 
 #define NAME_SIZE 32
 
-enum { DATABASES_MAX = 4 };
+enum {
+    DATABASES_MAX = 4,
+    LOCK_FILE_BYTES = 8192, /* as LMDB makes it */
+    LOCK_FILE_USED = 4096,  /* enough for the few readers of raftd */
+};
 
 /* LMDB found that its own structures are broken. To continue could damage them further. */
 static void env_assert(MDB_env *mdb, const char *message)
@@ -57,6 +62,26 @@ static int open_named(MDB_env *mdb, MDB_dbi *named)
     return store_env_commit(&txn);
 }
 
+/* rc. LMDB writes its lock file through a map, where a lack of space is a signal without a cause.
+ * So the file gets its blocks from a write that changes nothing. */
+static int rewrite_lock_file(const struct store_env *env)
+{
+    uint8_t bytes[LOCK_FILE_BYTES] = {0};
+    struct buf path = BUF_INIT;
+
+    buf_printf(&path, "%s/lock.mdb", env->path);
+    int fd = open(buf_str(&path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    ssize_t size =
+        fd < 0 || pread(fd, bytes, sizeof bytes, 0) < 0 ? -1 : pwrite(fd, bytes, sizeof bytes, 0);
+    int rc = size < 0 ? errno : size < LOCK_FILE_USED ? ENOSPC : 0;
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    buf_done(&path);
+    return rc;
+}
+
 static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned flags)
 {
     MDB_env *mdb = env->mdb;
@@ -68,6 +93,9 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
     }
     if (rc == 0) {
         rc = mdb_env_set_mapsize(mdb, map_size / page * page);
+    }
+    if (rc == 0 && !(flags & MDB_NOLOCK)) {
+        rc = rewrite_lock_file(env);
     }
     if (rc == 0) {
         rc = mdb_env_open(mdb, env->path, MDB_NOTLS | flags, 0600);

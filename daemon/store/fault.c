@@ -1,6 +1,7 @@
 #include "store/fault.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <lmdb.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -20,6 +21,13 @@ static bool is_offline;
 void store_fault_offline(void)
 {
     is_offline = true;
+}
+
+/* The file system lacks an operation: locks, shared maps, the sync of a directory, links. */
+static bool is_unsupported(int error)
+{
+    return error == EINVAL || error == ENOSYS || error == EOPNOTSUPP || error == ENODEV ||
+           error == ENOLCK;
 }
 
 /* For the errno of a system call while the store is being opened. */
@@ -43,7 +51,7 @@ static int code_of_errno(int error, uint64_t free_bytes)
     case ENOMEM: /* mmap: map_size is more than the system allows */
         return -RD_ECONFIG;
     default:
-        return -RD_EDISK;
+        return is_unsupported(error) ? -RD_ECONFIG : -RD_EDISK;
     }
 }
 
@@ -73,8 +81,17 @@ int store_fault_code_running(int rc, uint64_t free_bytes)
     return code == -RD_ECONFIG ? -RD_EDISK : code;
 }
 
-static const char *advice(int code)
+static const char *advice(int rc, int code)
 {
+    if (code == -RD_ECONFIG && is_unsupported(rc)) {
+        return "this file system does not support the operation; put the data directory on "
+               "another one, such as ext4 or XFS";
+    }
+    if (code == -RD_ECONFIG && rc == EROFS) {
+        return is_offline ? "mount the file system for writing"
+                          : "mount the file system for writing; under systemd, add data_dir to "
+                            "ReadWritePaths, as in raftd(8)";
+    }
     switch (-code) {
     case RD_EDISK_FULL:
         return is_offline ? "free space on this file system, then run the command again"
@@ -101,10 +118,11 @@ static void report(const char *what, const char *path, int rc, uint64_t free_byt
 
     if (free_bytes == FREE_UNKNOWN) {
         log_error("store", what, LOG_STR("path", path), LOG_STR("cause", cause), LOG_ERR(code),
-                  LOG_STR("do", advice(code)));
+                  LOG_STR("do", advice(rc, code)));
     } else {
         log_error("store", what, LOG_STR("path", path), LOG_STR("cause", cause),
-                  LOG_U64("free_bytes", free_bytes), LOG_ERR(code), LOG_STR("do", advice(code)));
+                  LOG_U64("free_bytes", free_bytes), LOG_ERR(code),
+                  LOG_STR("do", advice(rc, code)));
     }
 }
 
@@ -126,16 +144,39 @@ int store_fault_report_running(const char *what, const char *path, int rc)
     return code;
 }
 
-/* ---- Pages that cannot be read ---- */
+/* ---- Mapped pages that cannot be read or written ---- */
 
-static char guard_words[1280]; /* prepared, because a signal handler may only write it */
+enum { WORDS_SIZE = 1280 };
 
+static struct { /* prepared, because a signal handler cannot format text */
+    char dir[PATH_MAX];
+    char unreadable[WORDS_SIZE], unwritable[WORDS_SIZE], full[WORDS_SIZE];
+} guard;
+
+/* A system call returns EFAULT for a page that would give this process a signal. */
+static bool is_readable(const void *address)
+{
+    return access(address, F_OK) == 0 || errno != EFAULT;
+}
+
+static _Noreturn void end_with(const char *words, int status)
+{
+    last_words_say(words);
+    _exit(status);
+}
+
+/* If the page can be read, a write has failed. Only LMDB's lock files are mapped for writing. */
 static void on_sigbus(int number, siginfo_t *info, void *context)
 {
     (void)context;
     if (info->si_code == BUS_ADRERR || info->si_code == BUS_OBJERR) {
-        last_words_say(guard_words);
-        _exit(RD_EXIT_IO);
+        if (!is_readable(info->si_addr)) {
+            end_with(guard.unreadable, RD_EXIT_IO);
+        }
+        if (store_free_bytes(guard.dir) < FULL_BELOW_BYTES) {
+            end_with(guard.full, RD_EXIT_DISK_FULL);
+        }
+        end_with(guard.unwritable, RD_EXIT_IO);
     }
     (void)signal(number, SIG_DFL); /* sent by a process, or a bug: let it end this process */
     (void)raise(number);
@@ -145,8 +186,16 @@ void store_fault_guard(const char *data_dir)
 {
     struct sigaction action = {.sa_sigaction = on_sigbus, .sa_flags = SA_SIGINFO};
 
+    (void)snprintf(guard.dir, sizeof guard.dir, "%s", data_dir);
+    (void)snprintf(guard.full, sizeof guard.full,
+                   "store: a file in %s cannot be written: the file system is full; %s", data_dir,
+                   advice(ENOSPC, -RD_EDISK_FULL));
+    (void)snprintf(guard.unwritable, sizeof guard.unwritable,
+                   "store: a file in %s cannot be written: a disk quota is used up or the file "
+                   "system has failed; check the quota, the disk and the kernel log",
+                   data_dir);
     (void)snprintf(
-        guard_words, sizeof guard_words,
+        guard.unreadable, sizeof guard.unreadable,
         "store: a page of the files in %s cannot be read: a file was cut short or the disk "
         "has a bad sector; check the disk and the kernel log; raftd ends",
         data_dir);

@@ -12,7 +12,8 @@
 #define STORE_FAULT_DAMAGED "check the disk; " RD_REBUILD_NODE
 
 /* The negative RD_E... code for `rc` while a store is being opened. Causes that an operator can
- * correct (permissions, a read-only file system, no memory for the map) are -RD_ECONFIG.
+ * correct (permissions, a read-only or unsuitable file system, no memory for the map) are
+ * -RD_ECONFIG.
  * `free_bytes` is the free space of the file system. LMDB reports EIO if a full file system cut
  * a write short, so EIO without free space means "full". */
 int store_fault_code(int rc, uint64_t free_bytes);
@@ -32,9 +33,10 @@ void store_fault_offline(void);
  * again. */
 _Noreturn void store_fault_die(const char *what, const char *path, int rc);
 
-/* From now on a page of the mapped files that cannot be read (truncated file, bad sector:
- * SIGBUS) ends the process with exit status 81 and one line that names the directory. Call it on
- * the loop thread before the files are mapped. The line names the directory of the last call. */
+/* From now on a page of the mapped files that cannot be read (truncated file, bad sector) or
+ * written ends the process with one line that names the directory. The exit status is 81, or 80
+ * for a write to a full file system. Call it on the loop thread before the files are mapped. The
+ * line names the directory of the last call. */
 void store_fault_guard(const char *data_dir);
 
 #endif

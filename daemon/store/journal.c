@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "store/blocks.h"
 #include "store/fault.h"
 #include "store/long_work.h"
 #include "store/reserve.h"
@@ -162,12 +163,13 @@ static int fill(int fd, size_t size)
     return rc;
 }
 
-/* A crash while the file was made may have left holes, in which a write could find no space. */
-static bool has_holes(int fd)
+/* A write could find no space in a hole, which a crash or a copy may have left, or in a block that
+ * a copy shares. */
+static bool lacks_blocks(int fd)
 {
     struct stat st;
 
-    return fstat(fd, &st) != 0 || st.st_blocks * 512 < st.st_size;
+    return fstat(fd, &st) != 0 || st.st_blocks * 512 < st.st_size || store_blocks_are_shared(fd);
 }
 
 /* rc */
@@ -181,7 +183,7 @@ static int prepare(struct store_journal *j, const struct store_dir *dir, bool is
     if (j->fd < 0) {
         return errno;
     }
-    if (!is_sound || pages != at->pages || has_holes(j->fd)) {
+    if (!is_sound || pages != at->pages || lacks_blocks(j->fd)) {
         at->pages = pages;
         at->page = 0;
         rc = has_space ? fill(j->fd, bytes_of(pages)) : ENOSPC;

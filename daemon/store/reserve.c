@@ -5,7 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <unistd.h>
+
+#include "store/blocks.h"
 
 #define MIB (UINT64_C(1) << 20)
 
@@ -57,21 +58,33 @@ void store_reserve_record(uint64_t key_and_value, struct store_need *need)
 
 /* ---- The file system ---- */
 
+/* ramfs, a tmpfs without a limit and some FUSE file systems report a size of 0. */
+static bool has_size(const char *path, struct statvfs *fs)
+{
+    return statvfs(path, fs) == 0 && fs->f_blocks != 0;
+}
+
+/* Not f_bfree, even for root: on a full btrfs it counts the space for metadata. */
 uint64_t store_free_bytes(const char *path)
 {
     struct statvfs fs;
 
-    if (statvfs(path, &fs) != 0) {
-        return UINT64_MAX;
-    }
-    return (uint64_t)fs.f_frsize * (geteuid() == 0 ? fs.f_bfree : fs.f_bavail);
+    return has_size(path, &fs) ? (uint64_t)fs.f_frsize * fs.f_bavail : UINT64_MAX;
 }
 
 uint64_t store_file_system_bytes(const char *path)
 {
     struct statvfs fs;
 
-    return statvfs(path, &fs) == 0 ? (uint64_t)fs.f_frsize * fs.f_blocks : UINT64_MAX;
+    return has_size(path, &fs) ? (uint64_t)fs.f_frsize * fs.f_blocks : UINT64_MAX;
+}
+
+static int file_of(const struct store_reserve *r)
+{
+    int fd = -1;
+
+    (void)mdb_env_get_fd(r->env->mdb, &fd);
+    return fd;
 }
 
 struct measures {
@@ -94,27 +107,20 @@ static struct measures measure(const struct store_reserve *r)
  * nothing. */
 static int allocate(const struct store_reserve *r, uint64_t to)
 {
-    int fd;
-    int rc = mdb_env_get_fd(r->env->mdb, &fd);
-
-    while (rc == 0 && fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)to) != 0) {
+    while (fallocate(file_of(r), FALLOC_FL_KEEP_SIZE, 0, (off_t)to) != 0) {
         if (errno != EINTR) {
             return -errno;
         }
     }
-    return -rc;
+    return 0;
 }
 
 /* Blocks that an earlier run has allocated. Needed after a restart on a full file system. */
 static uint64_t allocated_before(const struct store_reserve *r)
 {
     struct stat file;
-    int fd;
 
-    if (mdb_env_get_fd(r->env->mdb, &fd) != 0 || fstat(fd, &file) != 0) {
-        return 0;
-    }
-    return (uint64_t)file.st_blocks * STAT_BLOCK;
+    return fstat(file_of(r), &file) == 0 ? (uint64_t)file.st_blocks * STAT_BLOCK : 0;
 }
 
 /* ---- Keeping the reservation ---- */
@@ -122,6 +128,11 @@ static uint64_t allocated_before(const struct store_reserve *r)
 void store_reserve_init(struct store_reserve *r, const struct store_env *env)
 {
     *r = (struct store_reserve){.env = env};
+}
+
+int store_reserve_unshare(const struct store_reserve *r)
+{
+    return store_blocks_unshare(file_of(r), store_free_bytes(r->env->path) / 2);
 }
 
 static void publish(struct store_reserve *r, uint64_t used, bool low, bool *news)
@@ -137,24 +148,24 @@ static void publish_free(struct store_reserve *r, uint64_t free_bytes)
 }
 
 /* The free space is shared by two environments, so each counts half of it. */
-static void look(struct store_reserve *r, uint64_t used)
+static void look(struct store_reserve *r, uint64_t used, uint64_t target)
 {
     uint64_t free_bytes = store_free_bytes(r->env->path);
 
     publish_free(r, free_bytes);
-    r->end = used + min_of(free_bytes / 2, r->step);
+    r->end = min_of(used + free_bytes / 2, target);
 }
 
 /* Returns true if the reservation ends at `target` now. */
 static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
 {
-    int code = allocate(r, target);
+    int code = r->looks ? -EOPNOTSUPP : allocate(r, target);
 
     if (code == 0) {
         r->end = target;
     } else if (code != -ENOSPC && code != -EDQUOT) {
         r->looks = true;
-        look(r, used);
+        look(r, used, target);
     } else if (r->end == 0) {
         r->end = min_of(allocated_before(r), target);
     }
@@ -162,7 +173,7 @@ static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
     return r->end >= target;
 }
 
-/* Reads the size of the file system once, and what other processes may have changed. */
+/* Examines the file system once, and reads what other processes may have changed. */
 static struct measures begin(struct store_reserve *r)
 {
     struct measures m = measure(r);
@@ -170,9 +181,11 @@ static struct measures begin(struct store_reserve *r)
     if (r->step == 0) {
         r->step = store_reserve_step(store_file_system_bytes(r->env->path));
         atomic_store(&r->wanted, r->step);
+        r->looks =
+            store_blocks_are_copied_on_write(file_of(r)) || store_blocks_are_shared(file_of(r));
     }
     if (r->looks) {
-        look(r, m.used);
+        look(r, m.used, m.used + r->step);
     }
     return m;
 }

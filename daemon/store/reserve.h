@@ -5,9 +5,9 @@
  * reservation is `low`: a quarter to a half of it is left for writes that must go on. The
  * allocation is repeated until it succeeds.
  *
- * On a file system that cannot allocate ahead, its free space is checked instead. (A file system
- * that copies on write, like btrfs, may still run full. Then the commit fails and ends the
- * process, as any failed write does.)
+ * If the file system cannot allocate ahead, or a write needs new blocks anyway (blocks.h), the
+ * free space is checked instead. Other programs can take that space. Then a commit may fail and
+ * end the process, as any failed write does.
  *
  * Threads:   the environment's worker, or the thread that opens the environment before there is
  *            a worker; store_reserve_get() any. */
@@ -24,9 +24,9 @@ enum { STORE_RESERVE_AGAIN_MS = 1000 }; /* time between two attempts while it is
 
 struct store_reserve {
     const struct store_env *env;
-    uint64_t end;  /* the file has blocks up to here; 0: not known yet */
-    uint64_t step; /* bytes to reserve; 0: not known yet */
-    bool looks;    /* cannot allocate ahead: `end` comes from the free space */
+    uint64_t end;                         /* the file has blocks up to here; 0: not known yet */
+    uint64_t step;                        /* bytes to reserve; 0: not known yet */
+    bool looks;                           /* allocates nothing: `end` comes from the free space */
     _Atomic uint64_t ahead, wanted, free; /* see store_reserve_state */
     _Atomic bool low;
 };
@@ -39,6 +39,9 @@ struct store_reserve_state {
 };
 
 void store_reserve_init(struct store_reserve *r, const struct store_env *env);
+/* Call this at a start, before the functions below: copies the blocks that the file shares with
+ * another, if there is space. Returns 0, or the code of a stop (long_work.h). */
+int store_reserve_unshare(const struct store_reserve *r);
 /* Call this after a commit. It extends the reservation if half of it is used; usually there is
  * nothing to do. Returns in how many milliseconds it has to be called again, 0: after the next
  * commit. `news`: `low` has changed. */
@@ -53,7 +56,7 @@ bool store_reserve_covers(struct store_reserve *r, const struct store_need *need
 uint64_t store_reserve_room(const struct store_reserve *r);
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out);
 
-/* Bytes that this process could still write there. UINT64_MAX: the file system does not say. */
+/* The available bytes, as df(1) shows them. UINT64_MAX: the file system does not say. */
 uint64_t store_free_bytes(const char *path);
 uint64_t store_file_system_bytes(const char *path); /* its size */
 

@@ -155,8 +155,10 @@ int store_verify(struct store *s, const struct raft_point *applied, store_entry_
 
 int store_start(struct store *s)
 {
-    int code = store_committer_open_journal(&s->committer, &s->files.dir);
+    int code = store_reserve_unshare(&s->committer.writer.reserve);
 
+    code = code ? code : store_reserve_unshare(&s->rows.reserve);
+    code = code ? code : store_committer_open_journal(&s->committer, &s->files.dir);
     if (code != 0) {
         return code;
     }

@@ -49,7 +49,12 @@ int store_unfinished_begin(const struct store_dir *dir, const char *what, raft_i
     if (unlinkat(dir->fd, STORE_UNFINISHED_NAME, 0) != 0 && errno != ENOENT) {
         return synced(dir, errno);
     }
-    return synced(dir, symlinkat(text, dir->fd, STORE_UNFINISHED_NAME) == 0 ? 0 : errno);
+    if (symlinkat(text, dir->fd, STORE_UNFINISHED_NAME) != 0) {
+        /* Here EPERM means that the file system has no symbolic links. */
+        return store_fault_report("a symbolic link cannot be made in the data directory", dir->path,
+                                  errno == EPERM ? EOPNOTSUPP : errno);
+    }
+    return synced(dir, 0);
 }
 
 int store_unfinished_end(const struct store_dir *dir)

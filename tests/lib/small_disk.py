@@ -1,16 +1,26 @@
 """Small file systems for nodes to fill. The fixture `small_disks` makes them."""
 import os
 import pathlib
+import shutil
 import subprocess
 
 import pytest
 
 SIZE_MIB = 32
+
+
+def in_image(mib, *mkfs):
+    return [["truncate", "-s", f"{mib}M", "{image}"], [*mkfs, "{image}"], ["mount", "-o", "loop", "{image}", "{at}"]]
+
+
 KINDS = {
-    "ext4": [["truncate", "-s", f"{SIZE_MIB}M", "{image}"], ["mkfs.ext4", "-q", "-F", "-m", "0", "{image}"],
-             ["mount", "-o", "loop", "{image}", "{at}"]],
+    "ext4": in_image(SIZE_MIB, "mkfs.ext4", "-q", "-F", "-m", "0"),
     "tmpfs": [["mount", "-t", "tmpfs", "-o", f"size={SIZE_MIB}m", "none", "{at}"]],
+    "xfs": in_image(300, "mkfs.xfs", "-q"),  # these two have a minimum size
+    "btrfs": in_image(128, "mkfs.btrfs", "-q"),
+    "ramfs": [["mount", "-t", "ramfs", "none", "{at}"]],  # has no limit: never fill it
 }
+USUAL_KINDS = ("ext4", "tmpfs")  # for a test that names none
 
 
 class SmallDisk:
@@ -22,6 +32,8 @@ class SmallDisk:
         self.filler = self.at / "filler"
         for words in KINDS[kind]:
             command = [w.format(image=path / "image", at=self.at) for w in words]
+            if not shutil.which(command[0]):
+                pytest.skip(f"cannot mount here: {command[0]} is not installed")
             done = subprocess.run(command, check=False, capture_output=True, text=True)
             if done.returncode:
                 pytest.skip(f"cannot mount here: {' '.join(command)}: {done.stderr.strip()}")
@@ -29,16 +41,21 @@ class SmallDisk:
     def fill(self):
         """Take all free space, also when other files grow at the same time."""
         with open(self.filler, "ab") as file:
-            for size in (1 << 20, 1 << 12):
+            for size in (1 << 20, 1 << 12, 1 << 12):
                 try:
                     while True:
                         os.posix_fallocate(file.fileno(), file.tell(), size)
                         file.seek(0, os.SEEK_END)
                 except OSError:
-                    pass
+                    self.sync()
 
     def empty(self):
         self.filler.unlink()
+        self.sync()
+
+    def sync(self):
+        """XFS and btrfs free some space only then."""
+        subprocess.run(["sync", "-f", self.at], check=True)
 
     def free(self):
         fs = os.statvfs(self.at)

@@ -2,7 +2,7 @@
 store_fixture = static_library('store_fixture', 'fixture.c',
   dependencies: [store, cmocka], include_directories: inc, c_args: warnings)
 store_test_sources = {'journal': files('rig.c'), 'commit': files('rig.c')}
-foreach file : ['base', 'dir', 'env', 'fault', 'files', 'journal', 'offline', 'offline_make', 'pages', 'preload',
+foreach file : ['base', 'blocks', 'dir', 'env', 'fault', 'files', 'journal', 'offline', 'offline_make', 'pages', 'preload',
   'record', 'reserve', 'ring', 'rlog', 'commit', 'rows', 'snapshot', 'stats', 'store', 'tail', 'unfinished', 'worker',
   'writer']
   test('store/' + file,

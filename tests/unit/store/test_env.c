@@ -174,9 +174,31 @@ static void long_names_are_refused(void **state)
 
 #define WITH_DIR(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
 
+static void open_on_a_full_disk(void *dir)
+{
+    struct store_env env;
+
+    fixture_small_disk(dir, "size=64k");
+    make(dir, "log");
+    fixture_fill_disk(dir);
+    assert_int_equal(store_env_open(dir, "log", FIXTURE_MAP_SIZE, &env), -RD_EDISK_FULL);
+}
+
+static void no_space_for_the_lock_file_is_no_signal(void **state)
+{
+    int status = fixture_child(open_on_a_full_disk, *state);
+
+    if (status == FIXTURE_NO_NAMESPACE) {
+        skip();
+    }
+    assert_int_equal(status, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(no_space_for_the_lock_file_is_no_signal, fixture_setup,
+                                        fixture_teardown),
         WITH_DIR(named_records_survive),
         WITH_DIR(descriptors_do_not_survive_exec),
         WITH_DIR(no_flag_weakens_a_commit),

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <lmdb.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +28,7 @@ static void codes_of_system_calls(void **state)
     assert_int_equal(store_fault_code(ENOSPC, PLENTY), -RD_EDISK_FULL);
     assert_int_equal(store_fault_code(EDQUOT, PLENTY), -RD_EDISK_FULL);
     assert_int_equal(store_fault_code(EFBIG, PLENTY), -RD_EDISK);
-    assert_int_equal(store_fault_code(EINVAL, PLENTY), -RD_EDISK);
+    assert_int_equal(store_fault_code(EINVAL, PLENTY), -RD_ECONFIG);
     assert_int_equal(store_fault_code(EACCES, PLENTY), -RD_ECONFIG);
     assert_int_equal(store_fault_code(EROFS, PLENTY), -RD_ECONFIG);
     assert_int_equal(store_fault_code(ENOTDIR, PLENTY), -RD_ECONFIG);
@@ -37,8 +38,8 @@ static void codes_of_system_calls(void **state)
 /* In a store that is open, no error is one of the configuration. */
 static void codes_of_a_store_that_runs(void **state)
 {
-    static const int config[] = {EACCES, EPERM,  EROFS, ENOENT,       ENOTDIR,
-                                 EISDIR, ENOMEM, ELOOP, ENAMETOOLONG, EIO};
+    static const int config[] = {EACCES, EPERM, EROFS,        ENOENT, ENOTDIR, EISDIR,
+                                 ENOMEM, ELOOP, ENAMETOOLONG, EIO,    EINVAL};
 
     (void)state;
     for (size_t i = 0; i < sizeof config / sizeof config[0]; i++) {
@@ -83,6 +84,8 @@ static void report_says_what_where_why_and_what_to_do(void **state)
                  {MDB_MAP_FULL, -RD_EMAP_FULL, "raise storage.map_size"},
                  {MDB_CORRUPTED, -RD_ECORRUPT, "remove-server, reset --force, add-server"},
                  {EACCES, -RD_ECONFIG, "data_dir in [node], map_size in [storage]"},
+                 {ENOSYS, -RD_ECONFIG, "this file system does not support"},
+                 {EROFS, -RD_ECONFIG, "mount the file system for writing"},
                  {EFBIG, -RD_EDISK, "kernel log"}};
     const char *dir = *state;
 
@@ -163,6 +166,42 @@ static void an_unreadable_page_ends_the_process(void **state)
     (void)rmdir(path);
 }
 
+/* The signal for a page that can be read, as after a write that the file system refused. */
+static void fail_a_write(void *dir)
+{
+    static char page[] = "";
+    siginfo_t info = {.si_code = BUS_ADRERR};
+    struct sigaction action;
+
+    info.si_addr = page;
+    store_fault_guard(dir);
+    assert_int_equal(sigaction(SIGBUS, NULL, &action), 0);
+    action.sa_sigaction(SIGBUS, &info, NULL);
+}
+
+static void fail_a_write_on_a_full_disk(void *dir)
+{
+    fixture_small_disk(dir, "size=64k");
+    fail_a_write(dir);
+}
+
+static void an_unwritable_page_is_no_bad_sector(void **state)
+{
+    fixture_capture_begin();
+    int status = fixture_child(fail_a_write, *state);
+    assert_non_null(strstr(fixture_capture_end(), "cannot be written: a disk quota"));
+    assert_int_equal(status, RD_EXIT_IO);
+
+    fixture_capture_begin();
+    status = fixture_child(fail_a_write_on_a_full_disk, *state);
+    const char *text = fixture_capture_end();
+    if (status == FIXTURE_NO_NAMESPACE) {
+        skip();
+    }
+    assert_non_null(strstr(text, "the file system is full; free space"));
+    assert_int_equal(status, RD_EXIT_DISK_FULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +214,8 @@ int main(void)
         cmocka_unit_test(an_unknown_free_space_is_left_out),
         cmocka_unit_test(die_ends_with_the_documented_status),
         cmocka_unit_test(an_unreadable_page_ends_the_process),
+        cmocka_unit_test_setup_teardown(an_unwritable_page_is_no_bad_sector, fixture_setup,
+                                        fixture_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
