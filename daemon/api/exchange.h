@@ -15,6 +15,8 @@ struct exchange {
     struct call *call;                /* NULL: it has not begun */
     bool is_streaming;
     bool is_raw, is_ndjson; /* under /v1/ */
+    bool has_etag;          /* the answer names a revision of one key */
+    bool has_precondition;  /* its if_revision comes from a header */
     int status;
     struct buf body; /* of the answer, or the next part of the stream */
 };

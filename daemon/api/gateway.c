@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "api/headers.h"
 #include "api/json.h"
 #include "api/v1.h"
 #include "base/err.h"
@@ -131,7 +132,8 @@ static void start(struct gateway *g, struct exchange *x, const struct sink *sink
     if (!identify(g, x, sink, &user)) {
         return;
     }
-    int code = read(x, &requests, &why);
+    int code = headers_read(x->request, NULL, &why);
+    code = code ? code : read(x, &requests, &why);
     if (code == 0) {
         x->call = call_new(g->entrance, &x->method->method, sink, x);
         x->call->user = user;

@@ -1,5 +1,6 @@
 /* The sink of the paths under /v1/. A stream has Server-Sent Events, or lines of JSON. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "api/v1.h"
 #include "base/err.h"
@@ -114,10 +115,21 @@ static void put_error(struct exchange *x, const struct call_error *error)
         return;
     }
     x->is_raw = false;
-    x->status = v1_put_error(error, &x->body);
+    int status = v1_put_error(error, &x->body);
+    x->status = x->has_precondition && error->code == -RD_ECONFLICT ? 412 : status;
     buf_put_u8(&x->body, '\n');
     if (error->code == -RD_ENO_USER) {
         http_put_header(x->request, "WWW-Authenticate", "Basic realm=\"raftd\"");
+    }
+}
+
+static void put_etag(const struct exchange *x)
+{
+    char etag[24];
+
+    if (x->has_etag) {
+        (void)snprintf(etag, sizeof etag, "\"%" PRIu64 "\"", x->call->result.revision);
+        http_put_header(x->request, "ETag", etag);
     }
 }
 
@@ -133,6 +145,7 @@ static void end(void *exchange, const void *answer, const struct call_error *err
         exchange_count(x, &told);
         put_error(x, &told);
     } else if (text) {
+        put_etag(x);
         buf_put(&x->body, text->data, text->size);
         buf_put_str(&x->body, x->is_raw ? "" : "\n");
     }

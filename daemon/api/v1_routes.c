@@ -1,6 +1,7 @@
 /* The table of the paths under /v1/. Makes calls of their requests. */
 #include <string.h>
 
+#include "api/headers.h"
 #include "api/v1.h"
 #include "api/v1_query.h"
 #include "base/err.h"
@@ -192,11 +193,44 @@ static int read_value(struct http_request *r, struct v1_query *out)
     return 0;
 }
 
-static int read_request(const struct route *route, struct http_request *r, struct v1_query *out)
+/* `curl -X DELETE -d if_revision=7` would delete without its condition. */
+static int refuse_parameters_in_body(struct http_request *r, struct v1_query *out)
 {
+    struct buf body = BUF_INIT;
+
+    http_take_body(r, &body);
+    bool has_some = strpbrk(buf_str(&body), "=:") != NULL;
+    buf_done(&body);
+    return has_some
+               ? v1_query_refuse(out, -RD_EINVALID,
+                                 "DELETE reads no body: put its parameters after a ? in the path")
+               : 0;
+}
+
+static int read_headers(const struct route *route, struct exchange *x, struct v1_query *out)
+{
+    bool had_revision = out->request.if_revision_set;
+    struct buf why = BUF_INIT;
+    int code =
+        headers_read(x->request, route->parameters & P(IF_REVISION) ? &out->request : NULL, &why);
+
+    x->has_precondition = out->request.if_revision_set && !had_revision;
+    x->has_etag = route->op == NATIVE_GET || route->op == NATIVE_PUT;
+    code = code ? v1_query_refuse(out, code, "%s", buf_str(&why)) : 0;
+    buf_done(&why);
+    return code;
+}
+
+static int read_request(const struct route *route, struct exchange *x, struct v1_query *out)
+{
+    struct http_request *r = x->request;
     const char *last = http_header(r, "Last-Event-ID");
     int code = v1_query_read(http_query(r), route->parameters, out);
 
+    if (code == 0 && http_has_fragment(r)) {
+        code = v1_query_refuse(out, -RD_EINVALID, "the path has a #: write it as %%23");
+    }
+    code = code ? code : read_headers(route, x, out);
     if (code == 0 && route->argument) {
         code = read_text(arguments[route->argument].parameter, argument_of(route, r), out);
     }
@@ -206,6 +240,9 @@ static int read_request(const struct route *route, struct http_request *r, struc
     if (code == 0 && (route->verb == HTTP_PUT || route->verb == HTTP_POST)) {
         code = read_value(r, out);
     }
+    if (code == 0 && route->verb == HTTP_DELETE) {
+        code = refuse_parameters_in_body(r, out);
+    }
     const char *wrong = code == 0 && route->check ? route->check(&out->request) : NULL;
     return wrong ? v1_query_refuse(out, -RD_EINVALID, "%s", wrong) : code;
 }
@@ -213,7 +250,7 @@ static int read_request(const struct route *route, struct http_request *r, struc
 void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user)
 {
     struct v1_query query = {.request.progress = true, .options.beat_ms = BEAT_MS};
-    int code = read_request(find(x->request, false), x->request, &query);
+    int code = read_request(find(x->request, false), x, &query);
     const struct method *method = &native_methods[find(x->request, query.is_watch)->op];
 
     if (code == 0 && method->flags & METHOD_STREAM && !http_wants_body(x->request)) {

@@ -1,5 +1,6 @@
 /* One request: what it says, its answer or stream, and its end if the client leaves. */
 #include <ctype.h>
+#include <event2/keyvalq_struct.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,6 +83,23 @@ const char *http_query(const struct http_request *r)
 const char *http_header(const struct http_request *r, const char *name)
 {
     return evhttp_find_header(evhttp_request_get_input_headers(r->req), name);
+}
+
+bool http_header_next(const struct http_request *r, struct http_field *field)
+{
+    const struct evkeyval *last = field->place;
+    const struct evkeyval *h =
+        last ? TAILQ_NEXT(last, next) : TAILQ_FIRST(evhttp_request_get_input_headers(r->req));
+
+    if (h) {
+        *field = (struct http_field){h->key, h->value, h};
+    }
+    return h != NULL;
+}
+
+bool http_has_fragment(const struct http_request *r)
+{
+    return evhttp_uri_get_fragment(evhttp_request_get_evhttp_uri(r->req)) != NULL;
 }
 
 void http_take_body(struct http_request *r, struct buf *out)

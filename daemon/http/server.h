@@ -115,6 +115,11 @@ enum http_method {
     HTTP_DELETE
 };
 
+struct http_field {
+    const char *name, *value;
+    const void *place;
+};
+
 bool http_is_gone(const struct http_request *r);
 enum http_method http_method(const struct http_request *r);
 bool http_wants_body(const struct http_request *r); /* false for HEAD and OPTIONS */
@@ -123,6 +128,9 @@ const char *http_query(const struct http_request *r);                    /* afte
 const char *http_header(const struct http_request *r, const char *name); /* NULL: none */
 void http_take_body(struct http_request *r, struct buf *out);            /* appends it */
 void http_unescape(const char *text, struct buf *out);                   /* appends, without %XX */
+/* Moves to the next header, from a zeroed field to the first. False: there is none. */
+bool http_header_next(const struct http_request *r, struct http_field *field);
+bool http_has_fragment(const struct http_request *r); /* a '#' has ended its path or query */
 /* Does the Accept header list this media type, and not with q=0? */
 bool http_accepts(const struct http_request *r, const char *type);
 /* Reads the next NAME or NAME=VALUE of a query into the buffers, and moves `query` behind it.

@@ -37,6 +37,7 @@ static void reply_key(struct call *call)
         call_fail(call, -RD_ENOT_FOUND, "there is no such key");
         return;
     }
+    call->result.revision = kv.mod_revision;
     if (native_of(call)->options.is_raw) {
         buf_put(call_text(call), kv.value, kv.value_size);
     } else {

@@ -6,7 +6,7 @@ import urllib.request
 
 from gateway import Client, Stream
 from harness import CALM, SLOWDOWN, WITH_PARENT
-from test_api import examples_of_the_manual, is_cut, until_metric
+from test_api import examples_of_the_manual, exchange, is_cut, until_metric
 from test_api_access import _guarded, _users, line, log_in  # noqa: F401
 
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -102,6 +102,62 @@ def test_refusals_change_nothing(api_node):
         for request in ("GET keys", "POST locks/a", "GET changes?prefix="):
             assert error(ask(Client(api_node.api, header), request)) == (403, "permission_denied")
     assert (ok(client, "GET keys")["kvs"], ok(client, "GET leases")["leases"]) == ([], [])
+
+
+def test_conditions_in_headers(api_node):
+    def given(header, request, body=b""):
+        with Client(api_node.api, dict([header.split(": ")])) as own:
+            return ask(own, request, body)
+
+    client = Client(api_node.api)
+    first = given("If-None-Match: *", "PUT keys/k", b"one")
+    ok(client, "PUT keys/other")
+    etag = f'"{first.obj["revision"]}"'
+    reads = [ask(client, request) for request in ("GET keys/k", "GET keys/k?raw&stale", "HEAD keys/k")]
+    assert {answer.headers["ETag"] for answer in (first, *reads)} == {etag}
+    for request in ("PUT keys/k", "PUT keys/k?ttl=1h", "DELETE keys/k"):
+        for header in ("If-None-Match: *", 'if-match: "999"'):
+            assert error(given(header, request)) == (412, "conflict"), (header, request)
+    assert error(given(f"If-Match: {etag}", "PUT keys/new")) == (412, "conflict")
+    assert error(given(f"If-Match: {etag}", "PUT keys/k?fence=99")) == (409, "stale_fence")
+    assert error(given(f"If-Match: {etag}", "PUT keys/k?if_revision=0")) == (400, "invalid")
+    assert given('If-Match: "999"', "GET keys/k?raw").text == given("Range: bytes=1-", "GET keys/k?raw").text == "one"
+    second = given(f"If-Match: {etag}", "PUT keys/k", b"two")
+    assert [given(f"If-Match: {tag}", "DELETE keys/k").status for tag in (etag, second.headers["ETag"])] == [412, 200]
+    assert given("Content-Encoding: identity", "PUT keys/k").status == 200
+
+
+NOT_HONOURED = [
+    "If-Match: *", "If-Match: 2", 'If-Match: "0"', 'If-Match: ""', 'If-Match: "', 'If-Match: W/"2"', "If-Match:",
+    'If-Match: "2", "3"', f'If-Match: "{"2" * 30}"', 'If-Match: "2"\r\nIf-Match: "9"', 'If-Match : "9"',
+    'If-None-Match: "2"', "If-Unmodified-Since: Thu, 01 Jan 1970 00:00:00 GMT", 'If-Range: "9"', 'If: (["9"])',
+    "Content-Range: bytes 2-3/4", "Range: bytes=2-3", "Content-Encoding: gzip", "content-encoding: \xff",
+    "Content-Encoding: identity\r\nContent-Encoding: br", "X-HTTP-Method-Override: DELETE", "Content-Length: 1"]
+
+
+def test_a_write_refuses_what_it_would_ignore(api_node):
+    def status(request, headers, body="v"):
+        length = "" if "Transfer-Encoding" in headers else f"Content-Length: {len(body)}\r\n"
+        text = f"{request} HTTP/1.1\r\nConnection: close\r\n{length}{headers}\r\n\r\n{body}"
+        return int(exchange(api_node, text.encode("latin-1")).split()[1])
+
+    client = Client(api_node.api)
+    lease = ok(client, "POST locks/k?ttl=1h")["lease"]
+    ok(client, "PUT keys/k")
+    before = ok(client, "GET keys")
+    of_keys = ["PUT /v1/keys/k", "DELETE /v1/keys/k"]
+    others = ["POST /v1/leases?ttl=1h", f"POST /v1/leases/{lease}", f"DELETE /v1/leases/{lease}", "POST /v1/locks/b",
+              f"DELETE /v1/locks/k?lease={lease}", "POST /v3/kv/put", "POST /v3/kv/deleterange", "POST /v3/kv/txn"]
+    for request in of_keys + others:
+        body = '{"key":"aw=="}' if "/v3/" in request else "{}"
+        for header in NOT_HONOURED + ["If-None-Match: *", 'If-Match: "2"'] * (request in others):
+            assert status(request, header, body) == 400, (request, header)
+    for coding in ("gzip, chunked", "identity"):
+        assert status("PUT /v1/keys/k", f"Transfer-Encoding: {coding}", "1\r\nv\r\n0\r\n\r\n") == 400, coding
+    assert status("PUT /v1/keys/k#1?if_revision=0", "Host: x") == 400
+    assert {status("DELETE /v1/keys/k", "Host: x", body) for body in ("if_revision=9", '{"if_revision":9}')} == {400}
+    assert ok(client, "GET keys") == before and len(ok(client, "GET leases")["leases"]) == 1
+    assert status("DELETE /v1/keys/k", "Host: x", "{}") == 200
 
 
 def test_limits(make_cluster):
