@@ -267,20 +267,18 @@ static void on_gone(void *exchange)
     }
 }
 
-static int put_refusal(enum http_excess excess, const char *begin, struct buf *out)
+static int put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out)
 {
-    static const struct call_error large = {.code = -RD_ETOO_LARGE,
-                                            .why = "the value is above the limit of 1 MiB"};
-    static const struct call_error many = {.code = -RD_ETOO_MANY,
-                                           .why = "too many large requests are open: try again"};
-    const struct call_error *error = excess == HTTP_TOO_LARGE ? &large : &many;
+    const struct call_error error = {.code = refusal->code,
+                                     .why = refusal->why,
+                                     .detail = refusal->code == -RD_EINVALID ? ETCD_MALFORMED : 0};
 
     if (!after(" " V1_PATHS, strchr(begin, ' '))) {
-        return exchange_put_error(etcd_translate(error), out);
+        return exchange_put_error(etcd_translate(&error), out);
     }
-    int status = v1_put_error(error, out);
+    (void)v1_put_error(&error, out);
     buf_put_u8(out, '\n');
-    return status;
+    return refusal->status;
 }
 
 int gateway_open(struct gateway *g, struct event_base *base, struct entrance *entrance,

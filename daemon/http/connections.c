@@ -8,8 +8,10 @@
 #include "http/internal.h"
 
 #include <string.h>
+#include <sys/socket.h>
 
 #include "base/check.h"
+#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/tunnel.h"
@@ -18,7 +20,7 @@ enum {
     READ_AHEAD_MAX = 2 * HTTP_HEADERS_MAX, /* bytes of pipelined requests */
     UNPARSED_MAX = 2 * READ_AHEAD_MAX,     /* no valid request needs that much */
     TAKES_MAX = 2 * HTTP_LINES_MAX,        /* libevent reads a line, and then its end */
-    BYTES_PER_TAKE = 8,                    /* beyond TAKES_MAX, for the chunks of a body */
+    BYTES_PER_TAKE = 8,                    /* beyond TAKES_MAX, if requests may have a body */
     PIECE_TURNS = 4,                       /* that one piece may take through a tunnel */
 };
 
@@ -78,6 +80,18 @@ static void notice_http2(struct http_server *h, const char *begin)
     }
 }
 
+/* libevent takes a chunk as it takes two lines of headers, but keeps only its bytes. Among headers,
+ * it refuses a line that has only a number. */
+static bool is_at_chunk(struct evbuffer *input)
+{
+    char line[24] = "";
+
+    (void)evbuffer_copyout(input, line, sizeof line - 1);
+    size_t digits = strspn(line, "0123456789abcdefABCDEF");
+    const char *end = line + digits + strspn(line + digits, " ");
+    return digits > 0 && (*end == '\r' || *end == '\n');
+}
+
 static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info, void *conn)
 {
     struct http_conn *c = conn;
@@ -98,6 +112,9 @@ static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info
         c->http->turns_needed = PIECE_TURNS;
     }
     c->takes += info->n_deleted > 0;
+    if (c->takes > 0 && c->http->config.body_max && is_at_chunk(input)) {
+        c->takes = 1;
+    }
     c->excess = excess_of(c, evbuffer_get_length(input));
     c->http->sweep_now |= c->excess != HTTP_WITHIN_LIMITS;
 }
@@ -180,8 +197,8 @@ void conn_asks(struct http_conn *c)
 void conn_waits(struct http_conn *c)
 {
     enter(c, CONN_WAITS, 0);
+    c->excess = HTTP_WITHIN_LIMITS;
     if (c->http->config.body_max) {
-        c->excess = HTTP_WITHIN_LIMITS;
         rd_assert(bufferevent_disable(c->bev, EV_READ) == 0);
     }
 }
@@ -259,6 +276,56 @@ void conn_hang_up(struct http_conn *c)
     conn_free(c);
 }
 
+/* ---- Refusals ---- */
+
+int conn_put_refusal(const struct http_conn *c, struct buf *out)
+{
+    static const struct http_refusal refusals[] = {
+        [HTTP_TOO_LARGE] = {413, -RD_ETOO_LARGE,
+                            "the value is above the limit of 1 MiB, or has too many small chunks"},
+        [HTTP_TOO_MANY] = {429, -RD_ETOO_MANY, "too many large requests are open: try again"},
+        [HTTP_TOO_GREEDY] = {400, -RD_EINVALID,
+                             "the request has more than 128 lines of headers, or broken chunks"},
+        [HTTP_TOO_FAR_AHEAD] = {400, -RD_EINVALID,
+                                "16 KiB were sent after a request that waits: use another "
+                                "connection for further requests"},
+        [HTTP_TOO_SLOW] = {408, -RD_ETIMEOUT,
+                           "the request was not complete within 10 s: send it again"},
+        [HTTP_NO_ROOM] = {503, -RD_ENOT_READY, "too many connections are open: try again"},
+        [HTTP_STOPPING] = {503, -RD_ENOT_READY, "this raftd is stopping: ask again"},
+    };
+
+    return c->http->config.put_refusal(&refusals[c->excess], c->begin, out);
+}
+
+/* With its head, because libevent has no request to answer yet. */
+static void queue_refusal(const struct http_conn *c)
+{
+    struct buf json = BUF_INIT;
+    int status = conn_put_refusal(c, &json);
+
+    (void)evbuffer_add_printf(bufferevent_get_output(c->bev),
+                              "HTTP/1.1 %d %s\r\nContent-Type: " HTTP_TYPE_JSON
+                              "\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
+                              status, http_reason(status), json.size, buf_str(&json));
+    buf_done(&json);
+}
+
+/* Frees the connection at once, because its memory or its place is needed. A client within a
+ * request learns why, unless it still sends and fails at the reset before it reads. */
+static void turn_away(struct http_conn *c, enum http_excess why)
+{
+    if (c->phase == CONN_WAITS || (c->phase == CONN_ASKS && c->begin[0])) {
+        c->excess = why;
+        if (unsent_of(c) == 0) { /* otherwise libevent has answered */
+            queue_refusal(c);
+        }
+        (void)send(bufferevent_getfd(c->bev), evbuffer_pullup(bufferevent_get_output(c->bev), -1),
+                   unsent_of(c), MSG_DONTWAIT | MSG_NOSIGNAL);
+    }
+    conn_hang_up(c);
+}
+
 static void discard_cb(struct bufferevent *bev, void *arg)
 {
     (void)arg;
@@ -271,24 +338,20 @@ static void discard_cb(struct bufferevent *bev, void *arg)
 static void refuse_body(struct http_conn *c)
 {
     size_t unparsed = evbuffer_get_length(bufferevent_get_input(c->bev));
-    struct buf json = BUF_INIT;
-    int status = c->http->config.put_refusal(c->excess, c->begin, &json);
     bufferevent_event_cb event_cb;
     void *arg;
 
+    queue_refusal(c);
     enter(c, CONN_TAKES, HTTP_STALL_MS);
     c->excess = HTTP_WITHIN_LIMITS;
     set_received(c, c->received > unparsed ? c->received - unparsed : 0);
     discard_cb(c->bev, NULL);
     bufferevent_getcb(c->bev, NULL, NULL, &event_cb, &arg);
     bufferevent_setcb(c->bev, discard_cb, NULL, event_cb, arg);
-    (void)evbuffer_add_printf(bufferevent_get_output(c->bev),
-                              "HTTP/1.1 %d %s\r\nContent-Type: " HTTP_TYPE_JSON
-                              "\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
-                              status, http_reason(status), json.size, buf_str(&json));
     rd_assert(bufferevent_enable(c->bev, EV_READ | EV_WRITE) == 0);
-    buf_done(&json);
 }
+
+/* ---- The sweep ---- */
 
 static bool is_in_the_way(struct http_conn *c)
 {
@@ -337,13 +400,13 @@ static void sweep_one(struct http_conn *c)
         conn_free(c);
     } else if (c->excess == HTTP_TOO_GREEDY || hides_its_end(c)) {
         h->refused++;
-        conn_hang_up(c);
+        turn_away(c, c->excess == HTTP_TOO_GREEDY ? HTTP_TOO_GREEDY : HTTP_TOO_FAR_AHEAD);
     } else if (excess_of(c, 0) && c->excess) { /* earlier refusals may have made room */
         h->refused++;
         refuse_body(c);
     } else if (is_overdue(c) || is_in_the_way(c) || is_drained(c)) {
         h->cut_off += c->phase != CONN_ASKS;
-        conn_hang_up(c);
+        turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
     }
 }
 
@@ -374,7 +437,7 @@ void conns_sweep(struct http_server *h)
     struct http_conn *c;
     while (h->conns_count > h->config.connections_max && (c = slowest(h)) != NULL) {
         h->refused++;
-        conn_hang_up(c);
+        turn_away(c, HTTP_NO_ROOM);
     }
     h->sweep_now = false;
     h->sweep_at = h->conns_count ? h->now + HTTP_SWEEP_MS : UINT64_MAX;

@@ -33,6 +33,17 @@ enum conn_phase {
     CONN_STREAMS, /* it takes a stream, and has to go on reading */
 };
 
+enum http_excess {
+    HTTP_WITHIN_LIMITS,
+    HTTP_TOO_LARGE, /* after these two the rest of the body is read */
+    HTTP_TOO_MANY,
+    HTTP_TOO_GREEDY,
+    HTTP_TOO_FAR_AHEAD,
+    HTTP_TOO_SLOW,
+    HTTP_NO_ROOM,
+    HTTP_STOPPING,
+};
+
 struct http_conn {
     RB_ENTRY(http_conn) link;
     TAILQ_ENTRY(http_conn) entering; /* http->entering, while is_entering */
@@ -43,7 +54,7 @@ struct http_conn {
     enum conn_phase phase;
     uint32_t patience_ms;
     mono_ms due;             /* 0: patience_ms after the next sweep */
-    uint32_t takes;          /* how often libevent has taken bytes for the present request */
+    uint32_t takes;          /* how often libevent has taken bytes of this request or chunk */
     size_t received;         /* bytes of the present request */
     mono_ms behind_since;    /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
     enum http_excess excess; /* the next sweep refuses it */
@@ -98,6 +109,7 @@ void conn_takes(struct http_conn *c); /* after the answer was sent */
 void conn_streams(struct http_conn *c);
 /* Notices when the client leaves while it waits. Nothing else reads from the connection then. */
 void conn_watch_end(struct http_conn *c);
+int conn_put_refusal(const struct http_conn *c, struct buf *out); /* of its excess; the status */
 void conn_entered(struct http_conn *c); /* removes it from http->entering */
 void conn_hang_up(struct http_conn *c); /* frees it; do not call it from its own callbacks */
 

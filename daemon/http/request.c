@@ -26,6 +26,19 @@ static void closed_cb(struct evhttp_connection *connection, void *request)
     r->conn->http->config.on_gone(r->owner);
 }
 
+/* It became complete before a sweep could turn it away. */
+static void refuse_greedy(struct http_request *r)
+{
+    struct buf json = BUF_INIT;
+    int status = conn_put_refusal(r->conn, &json);
+
+    r->conn->http->refused++;
+    conn_waits(r->conn);
+    http_put_header(r, "Connection", "close");
+    http_reply(r, status, HTTP_TYPE_JSON, &json);
+    buf_done(&json);
+}
+
 void request_cb(struct evhttp_request *req, void *server)
 {
     struct http_server *h = server;
@@ -34,6 +47,10 @@ void request_cb(struct evhttp_request *req, void *server)
     h->requests++;
     r->req = req;
     r->conn = conns_find(h, req);
+    if (r->conn->excess == HTTP_TOO_GREEDY) {
+        refuse_greedy(r);
+        return;
+    }
     conn_waits(r->conn);
     evhttp_connection_set_closecb(evhttp_request_get_connection(req), closed_cb, r);
     r->owner = h->config.on_request(h->config.user, r);

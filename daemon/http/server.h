@@ -11,7 +11,8 @@
  *            While open requests have more than HTTP_MEMORY_MAX bytes, one above HTTP_SMALL_MAX is
  *            refused. While unsent answers have more, a client that leaves HTTP_UNREAD_MAX bytes
  *            unread for HTTP_CROWDED_MS is disconnected.
- * Errors:    libevent itself answers bytes that are not HTTP, headers that are too large, unknown
+ * Errors:    a client that is disconnected within a request gets a refusal first.
+ *            libevent itself answers bytes that are not HTTP, headers that are too large, unknown
  *            methods, and a body if `body_max` is 0. It sends an HTML page (400, 413, 417, 501)
  *            and disconnects. A client that has closed its sending side still gets its answer,
  *            unless http_watch_end() was called.
@@ -59,7 +60,11 @@ struct http_listen {
     struct unix_socket_config file; /* without a path. Its option also names TCP addresses */
 };
 
-enum http_excess { HTTP_WITHIN_LIMITS, HTTP_TOO_LARGE, HTTP_TOO_MANY, HTTP_TOO_GREEDY };
+struct http_refusal { /* of a request that the server's user has not seen, or cannot answer */
+    int status;
+    int code; /* negative RD_E... */
+    const char *why;
+};
 
 struct http_server_config {
     struct http_listen listen;
@@ -72,9 +77,9 @@ struct http_server_config {
      * request's owner, which on_gone() gets when the connection ends. */
     void *(*on_request)(void *user, struct http_request *r);
     void (*on_gone)(void *owner);
-    /* With a `body_max`: appends the JSON that refuses a body, and returns the status. `begin` has
-     * the first bytes of the request, as in "PUT /v1/keys/a". */
-    int (*put_refusal)(enum http_excess excess, const char *begin, struct buf *out);
+    /* Appends the JSON of a refusal, and returns the status to send. `begin` has the first bytes
+     * of the request, as in "PUT /v1/keys/a". */
+    int (*put_refusal)(const struct http_refusal *refusal, const char *begin, struct buf *out);
 };
 
 /* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */

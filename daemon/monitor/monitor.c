@@ -37,7 +37,8 @@ int monitor_open(struct event_base *base, const struct monitor_config *config,
         .tls = config->tls,
         .user = m,
         .on_request = on_request,
-        .on_gone = on_gone};
+        .on_gone = on_gone,
+        .put_refusal = monitor_put_refusal};
 
     memcpy(server.listen.addresses, config->listen, sizeof config->listen);
     m->ops = *ops;

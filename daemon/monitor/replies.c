@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/err.h"
 #include "base/jw.h"
 #include "base/mem.h"
 #include "monitor/internal.h"
@@ -44,20 +45,32 @@ void monitor_reply_json(struct monitor_call *call, int status)
     monitor_reply(call, status, HTTP_TYPE_JSON, &call->monitor->body);
 }
 
-void monitor_reply_error(struct monitor_call *call, int status, const char *code,
-                         const char *message)
+static void put_error(struct buf *out, const char *code, const char *message)
 {
-    struct buf *body = &call->monitor->body;
+    struct jw j = jw_begin(out);
 
-    body->size = 0;
-    struct jw j = jw_begin(body);
     jw_object(&j, NULL);
     jw_object(&j, "error");
     jw_str(&j, "code", code);
     jw_str(&j, "message", message);
     jw_object_end(&j);
     jw_object_end(&j);
+}
+
+void monitor_reply_error(struct monitor_call *call, int status, const char *code,
+                         const char *message)
+{
+    call->monitor->body.size = 0;
+    put_error(&call->monitor->body, code, message);
     monitor_reply_json(call, status);
+}
+
+int monitor_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out)
+{
+    (void)begin;
+    put_error(out, err_name(refusal->code), refusal->why);
+    buf_put_u8(out, '\n');
+    return refusal->status;
 }
 
 static void put_etag(struct monitor_call *call)

@@ -5,6 +5,7 @@ import json
 import os
 import random
 import resource
+import select
 import socket
 import threading
 
@@ -15,7 +16,7 @@ from harness import CALM, SLOWDOWN, wait_until
 from peer import is_closed, send
 from test_api import contestant, dial, grant, request, stored, until_metric
 from test_bounds import cut, flip, has_ended, insert
-from test_http_limits import metrics
+from test_http_limits import metrics, read_all, status_of
 
 pytestmark = pytest.mark.usefixtures("many_descriptors")
 
@@ -71,6 +72,31 @@ def test_sizes_of_requests(api_node):
     assert metrics(api_node)["raftd_api_refused_total"] == 8
     for body in (txn("txn", [{}] * 129), txn("txn", [txn("txn", [{}] * 40)] * 25)):
         assert failure(client.call("kv/txn", body)) == (400, "too many operations in txn request")
+
+
+def test_small_chunks_are_read_and_broken_ones_answered(api_node):
+    def chunks(body, size, form=b"%x"):
+        parts = (body[at:at + size] for at in range(0, len(body) + size, size))
+        return b"".join(form % len(part) + b"\r\n" + part + b"\r\n" for part in parts)
+
+    def answer(first, rest):
+        with crowd(api_node, 1, first + b" HTTP/1.1\r\nConnection: close\r\n" + rest) as (s,):
+            return read_all(s)
+
+    chunked, client = b"Transfer-Encoding: chunked\r\n\r\n", Client(api_node.api)
+    for value, size, form in ((b"v" * 5000, 1, b"%x"), (b"a:\r\n" * 12500, 10, b"%08X "), (b"1\n" * 5000, 2, b"%x")):
+        for first, body in ((b"PUT /v1/keys/k", value),
+                            (b"POST /v3/kv/put", json.dumps(named("k", value=b64(value))).encode())):
+            client.ok("kv/deleterange", named("k"))
+            assert status_of(answer(first, chunked + chunks(body, size, form))) == 200, (first, size)
+            assert stored(client, "k")["value"] == b64(value)
+    for rest in (b"a:\r\n" * 300 + b"\r\n", b"a:\r\n" * 2000, chunked + b"\r\n" * 2000,
+                 chunked + b"1\r\nv\r\n0\r\n" + b"a:\n" * 2000):
+        for first in (b"PUT /v1/keys/broken", b"POST /v3/kv/put"):
+            said = answer(first, rest)
+            assert status_of(said) == 400 and b"128 lines" in said, (first, rest[:40])
+    client.ok("/v1/locks/a?ttl=1h")
+    assert b"after a request that waits" in answer(b"POST /v1/locks/a?wait=1h", b"\r\n" + bytes(20000))
 
 
 def test_numbers_of_keys(api_node):
@@ -196,8 +222,9 @@ def test_s4_slow_clients_are_closed_and_idle_ones_stay(api_node):
         def are_closed():
             send(dripping, b" ")
             cost.sample()
-            return has_ended(silent) and has_ended(dripping)
+            return has_ended(silent) and select.select([dripping], [], [], 0)[0]
         wait_until(are_closed, 60, "the slow requests are closed")
+        assert b"request timed out" in read_all(dripping)
         until_metric(api_node, "streams", 1)
     idle.ok("kv/put", named("quiet"))
     assert stored(idle, "quiet") == quiet.next()["result"]["events"][0]["kv"]

@@ -139,7 +139,7 @@ def test_slow_loris(leader):
             for s in open_ones:
                 send(s, b"G")
         for key, _ in selector.select(0.1):
-            assert not read_all(key.fileobj)
+            assert status_of(read_all(key.fileobj)) == 408
             selector.unregister(key.fileobj)
             open_ones.remove(key.fileobj)
     assert time.monotonic() - began > REQUEST_S - 1

@@ -27,6 +27,7 @@ static void test_slow_loris(void **state)
         assert_true(f->now - began <= HTTP_REQUEST_MS + HTTP_SWEEP_MS);
     }
     assert_true(f->now - began >= HTTP_REQUEST_MS);
+    expect_status(&c, 408);
     client_expect_end(&c);
     client_close(&c);
 }
@@ -44,6 +45,7 @@ static void test_idle_connections_are_kept_longer(void **state)
     expect_status(&c, 200);
     fixture_pass(f, MONITOR_IDLE_MS + 2 * HTTP_SWEEP_MS);
     client_expect_end(&c);
+    assert_int_equal(c.in.size, 0); /* the next request would take a refusal for its answer */
     client_close(&c);
 }
 
@@ -106,6 +108,29 @@ static void test_limit_of_connections(void **state)
     assert_int_equal(fixture_stats(f).refused, ended);
 }
 
+static void test_a_request_that_has_to_make_room_is_answered(void **state)
+{
+    struct fixture *f = *state;
+    struct client slow = client_open(f);
+
+    client_send(&slow, "GET /livez HT");
+    fixture_pass(f, 2 * (mono_ms)HTTP_SWEEP_MS);
+    f->monitor->server->config.connections_max = 1;
+    struct client c = client_open(f);
+    client_send(&c, GET);
+    expect_status(&c, 200);
+    expect_status(&slow, 503);
+    client_expect_end(&slow);
+    client_close(&slow);
+
+    client_send(&c, "GET /livez HT");
+    fixture_settle(f);
+    http_server_drain(f->monitor->server);
+    fixture_pass(f, 2 * (mono_ms)HTTP_SWEEP_MS);
+    client_until(&c, "this raftd is stopping");
+    client_close(&c);
+}
+
 /* libevent allocates three times for each line. */
 static void test_too_many_lines(void **state)
 {
@@ -116,6 +141,7 @@ static void test_too_many_lines(void **state)
     for (int i = 0; i < 2000; i++) {
         client_write(&c, ":\n", 2);
     }
+    expect_status(&c, 400);
     client_expect_end(&c);
     assert_int_equal(fixture_stats(f).refused, 1);
     client_close(&c);
@@ -128,6 +154,31 @@ static void test_too_many_lines(void **state)
     client_send(&c, "\r\n");
     expect_status(&c, 200);
     client_close(&c);
+}
+
+/* One read makes the request complete, before a sweep sees its lines. */
+static void expect_many_lines(struct fixture *f, const char *end, int status)
+{
+    struct client c = client_open(f);
+    struct buf text = BUF_INIT;
+
+    buf_put_str(&text, "GET /livez HTTP/1.1\r\n");
+    for (int i = 0; i < 2 * HTTP_LINES_MAX; i++) {
+        buf_put_str(&text, "a: b\r\n");
+    }
+    buf_put_str(&text, end);
+    client_send(&c, buf_str(&text));
+    expect_status(&c, status);
+    client_expect_end(&c);
+    client_close(&c);
+    buf_done(&text);
+}
+
+static void test_too_many_lines_at_once(void **state)
+{
+    expect_many_lines(*state, "\r\n", 400);
+    assert_int_equal(fixture_stats(*state).refused, 1);
+    expect_many_lines(*state, "Content-Length: 1\r\n\r\nx", 413); /* libevent's own answer */
 }
 
 /* With a read watermark, bufferevent would call its reader without end while this is not taken. */
@@ -145,6 +196,7 @@ static void test_the_line_of_a_chunk_that_does_not_end(void **state)
         fixture_turn(f);
         assert_true(++sent < 100);
     }
+    expect_status(&c, 400);
     assert_int_equal(fixture_stats(f).refused, 1);
     client_close(&c);
 }
@@ -161,6 +213,7 @@ static void test_empty_lines_instead_of_chunks(void **state)
         fixture_turn(f);
         assert_true(++sent < 1000);
     }
+    expect_status(&c, 400);
     client_close(&c);
 }
 
@@ -280,7 +333,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_deadline_while_the_daemon_is_asked, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_limit_of_connections, fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_a_request_that_has_to_make_room_is_answered,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_too_many_lines, fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_too_many_lines_at_once, fixture_setup,
+                                        fixture_teardown),
         cmocka_unit_test_setup_teardown(test_the_line_of_a_chunk_that_does_not_end, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_empty_lines_instead_of_chunks, fixture_setup,
