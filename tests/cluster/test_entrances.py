@@ -17,7 +17,7 @@ MIB = bytes(1 << 20)
 ROUTES = {"get": "GET keys/{key}", "list": "GET keys", "put": "PUT keys/{key}", "put-leased": "PUT keys/{key}",
           "put-locked": "PUT keys/{key}", "del": "DELETE keys/{key}", "del-locked": "DELETE keys/{key}",
           "add-lease": "POST leases", "leases": "GET leases", "renew-lease": "POST leases/{lease}",
-          "remove-lease": "DELETE leases/{lease}", "holder": "GET locks/{key}"}
+          "remove-lease": "DELETE leases/{lease}", "holder": "GET locks/{key}", "evict": "POST evictions/{key}"}
 
 
 class ThroughSocket:
@@ -117,6 +117,7 @@ REQUESTS = [
     ("put-leased", {"key": "leased", "value": b"v", "lease": LEASE}, failed("write", "lease_not_found")),
     ("put-leased", {"key": "leased", "value": b"v", "ttl_ms": 3600000}, WRITE),
 
+    ("evict", {"key": "free"}, failed("write", "not_found")),
     ("holder", {"key": "free"}, failed("read", "not_found")),
     ("holder", {"key": "n" * 464}, failed(None, "invalid")),
     ("put-locked", {"key": "k", "value": b"", "lock": "free", "fence": 1}, failed("write", "stale_fence")),

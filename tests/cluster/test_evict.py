@@ -1,0 +1,74 @@
+"""raftctl evict, and the locks of data that is restored or recovered."""
+import pytest
+from exec_jobs import LOST
+from gateway import Client, b64
+from harness import CALM, wait_until
+from test_lock import _node, _start, holding, waiting  # noqa: F401 (fixtures)
+
+
+def test_the_holder_has_its_grace_and_ends_before_the_next_one(node, start):
+    stops_slowly = f"trap 'sleep 0.5; touch {node.dir}/stopped; exit' TERM; touch {node.dir}/runs; sleep 1d & wait"
+    first = holding(start(node, command=("sh", "-c", stops_slowly)))
+    second = waiting(start(node, command=("sh", "-c", f"test -e {node.dir}/stopped && exec sleep 1d")))
+    wait_until((node.dir / "runs").exists, 10, "the trap is set")
+    assert node.ctl("evict", "m", "--fence", first.fence + 1).error == "stale_fence"
+    answer = node.ok("evict", "m", timeout="30s")
+    assert first.wait() == LOST and "evicted" in first.err
+    assert (answer["fence"], answer["next"]["fence"]) == (first.fence, holding(second).fence)
+    done = node.run("evict", "m", timeout="30s", text=True)
+    assert done.stdout == f"evicted {answer['next']['value']} (fence {second.fence}); the lock is free\n"
+    assert second.wait() == LOST and node.ctl("evict", "m").code == 7
+
+
+def test_a_holder_that_does_not_listen_keeps_the_lock_for_its_ttl(make_cluster):
+    """Also when the quota is used up."""
+    node = make_cluster(1, api=True, options={**CALM, "storage.state_max_bytes": "1M"}).formed()[1]
+    with Client(node.api) as client:
+        lease = client.ok("/v1/locks/m?ttl=1h", b"v")["lease"]
+        for number, size in enumerate((1 << 20) >> shift for shift in range(1, 21)):
+            client.call(f"/v1/keys/{number}", bytes(size), "PUT")
+        assert node.ctl("put", "one more", "").error == "no_space"
+        assert client.ok("/v1/evictions/m")["lease"] == lease
+        refused = client.call(f"/v1/leases/{lease}")
+        assert refused.status == 404 and "evicted" in refused.obj["error"]["message"]
+        assert "TTL" not in client.ok("lease/keepalive", {"ID": int(lease, 16)})["result"]
+    assert node.ctl("evict", "m", timeout="200ms").error == "timeout"
+    assert "it may hold the lock for another 1h" in node.run("evict", "m", "--no-wait", text=True).stdout
+    assert node.run("holder", "m", text=True).stdout.endswith(", evicted\n")
+
+
+def test_a_command_that_removes_a_holder_names_evict(api_node):
+    with Client(api_node.api) as client:
+        for words in (["remove-lease", "{}"], ["del", "m/{}"], ["del", "--prefix", "m/"], ["put", "m/{}", "v"]):
+            lease = client.ok("/v1/locks/m?ttl=1h")["lease"]
+            done = api_node.run(*(word.format(lease) for word in words), text=True)
+            assert done.returncode == 0 and "holder of the lock m." in done.stderr and "raftctl evict" in done.stderr
+    assert not api_node.run("del", "--prefix", "m/", text=True).stderr
+
+
+@pytest.mark.parametrize("command", ["restore", "recover"])
+def test_outdated_data_makes_no_second_holder(api_node, command):
+    """In the data that remains, A holds, B waits, and C has only a lease. Later B and C have won."""
+    node, old = api_node, api_node.dir / "old"
+    with Client(node.api) as client:
+        a = client.ok("/v1/locks/m?ttl=1h")["lease"]
+        b, c = (client.ok("/v1/leases?ttl=1h")["lease"] for _ in "bc")
+        client.ok("kv/put", {"key": b64(f"m/{b}"), "lease": int(b, 16)})
+    node.ok("backup", node.dir / "backup")
+    node.stop()
+    if command == "restore":
+        node.data.rename(old)
+        done = node.run("restore", node.dir / "backup", "--data-dir", node.data, text=True)
+    else:
+        done = node.run("recover", "--members", 1, "--force", "--data-dir", node.data, text=True)
+    assert done.returncode == 0 and "can run for one more TTL" in done.stdout
+    node.start().ok("wait", "--for", "leader", timeout="30s")
+    with Client(node.api) as client:
+        for path in (f"/v1/locks/m?lease={a}", f"/v1/leases/{a}", f"/v1/leases/{b}"):
+            assert client.call(path).status == 404, path
+        assert client.call("/v1/locks/m").status == 409, "the lease of A has not expired"
+        assert client.ok(f"/v1/leases/{c}")["keys"] == []
+        assert "TTL" not in client.ok("lease/keepalive", {"ID": int(c, 16)})["result"]
+        new = client.ok("lease/grant", {"TTL": 60})["ID"]
+        assert client.ok("lease/keepalive", {"ID": new})["result"]["TTL"] == "60"
+    assert [kv["key"] for kv in node.ok("list")["kvs"]] == [f"m/{a}"]

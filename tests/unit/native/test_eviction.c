@@ -1,0 +1,196 @@
+/* Evictions, by hand and after a loss of entries, and raftd's own keys, which no client sees. */
+#include <stdio.h>
+
+#include "../call/desk.h"
+#include "node/eviction.h"
+#include "state/own.h"
+
+#define NONE ((struct admin_request){0})
+#define LEASE(id) ((struct admin_request){.lease = (id)})
+
+enum { HOUR_MS = 3600000 };
+
+static struct client holder, waiter, c;
+
+static const struct state *state_now(void)
+{
+    return state_at(desk.rig, desk.id);
+}
+
+static struct client *ask(enum native_op op, const char *key, struct admin_request request)
+{
+    desk_native(&c, desk.port, op, key, NULL, request, 0);
+    return &c;
+}
+
+/* The holder has lease 1, and the waiter lease 2. Node 2 follows. */
+static void open_line(void **state, uint64_t ttl_ms)
+{
+    const struct admin_request request = {.ttl_ms = ttl_ms};
+
+    desk_open(state, 3, 2);
+    desk_native(&holder, desk.port, NATIVE_LOCK, "a", "first", request, 0);
+    (void)desk_answer(&holder);
+    desk_native(&waiter, desk.port, NATIVE_LOCK, "a", "second", request, HOUR_MS);
+    desk_until(state_keys(state_now()) == 2);
+}
+
+static void the_lock_moves_when_the_last_renewal_has_expired(void **state)
+{
+    open_line(state, TTL_MS);
+    mono_ms renewed = desk.rig->now;
+    (void)desk_answer(ask(NATIVE_RENEW, NULL, LEASE(1)));
+    assert_has(desk_answer(ask(NATIVE_EVICT, "a", NONE)), "\"value\":\"first\",\"lease\":\"1\"");
+    assert_has(desk_answer(ask(NATIVE_HOLDER, "a", NONE)), "\"evicted\":true");
+    for (int i = 0; waiter.call; i++) {
+        assert_true(i < 1000);
+        assert_int_equal(desk_failure(ask(i % 2 ? NATIVE_RENEW : NATIVE_HOLD, "a", LEASE(1))),
+                         -RD_ENO_LEASE);
+        assert_true(i > 1 || strcmp(c.text, "{\"evicted\":true}") == 0);
+        desk_run(10);
+    }
+    assert_has(desk_answer(&waiter), "\"lease\":\"2\"");
+    assert_true(desk.rig->now > renewed + TTL_MS);
+}
+
+static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
+{
+    struct client stream;
+    struct state_kv key;
+
+    open_line(state, HOUR_MS);
+    assert_true(state_get(state_now(), "a/1", 3, &key));
+    const struct admin_request fence = {.fence_set = true, .fence = key.create_revision};
+    desk_native(&stream, desk.socket, NATIVE_WATCH_HOLDER, "a", NULL, LEASE(1), 0);
+    desk_until(stream.messages == 1);
+    assert_int_equal(desk_failure(ask(NATIVE_EVICT, "b", NONE)), -RD_ENOT_FOUND);
+    assert_int_equal(desk_failure(ask(NATIVE_EVICT, "a",
+                                      (struct admin_request){.fence_set = true, .fence = 999})),
+                     -RD_ESTALE_FENCE);
+    (void)desk_answer(ask(NATIVE_EVICT, "a", fence));
+    desk_until(stream.messages == 2);
+    desk_native(&c, desk.port, NATIVE_LOCK, "a", "again", LEASE(1), 0);
+    assert_int_equal(desk_failure(&c), -RD_ENO_LEASE);
+
+    struct admin_request locked = fence;
+    locked.lock = blob_copy("a", 1);
+    desk_native(&c, desk.port, NATIVE_PUT, "k", "v", locked, 0);
+    (void)desk_answer(&c);
+    assert_non_null(waiter.call);
+    assert_has(desk_answer(ask(NATIVE_REVOKE, NULL, LEASE(1))), "\"deleted\":1,");
+    assert_has(c.text, "\"released\":\"a\"");
+    (void)desk_answer(&waiter);
+    assert_int_equal(own_count_in(state_now(), NULL), 0);
+}
+
+static struct state_answer *range_of_all(struct state_query query)
+{
+    const struct state_op all = {.type = STATE_OP_RANGE,
+                                 .key = (const uint8_t *)"",
+                                 .key_size = 1,
+                                 .end = (const uint8_t *)"",
+                                 .end_size = 1,
+                                 .query = query};
+    struct state_answer *found = mem_zalloc(sizeof *found);
+    struct blob *txn = state_txn_of(NULL, &all);
+    struct state_result result;
+
+    state_read(state_now(), txn->data, txn->size, &result, found);
+    assert_int_equal(result.code, 0);
+    blob_unref(txn);
+    return found;
+}
+
+static void no_client_sees_the_key_of_an_eviction(void **state)
+{
+    const struct own_key own = own_eviction_key(1);
+    struct client stream;
+
+    open_line(state, HOUR_MS);
+    const struct state_query queries[] = {
+        {0}, {.limit = 2}, {.revision = state_revision(state_now())}};
+    desk_native(&stream, desk.socket, NATIVE_WATCH, "", NULL,
+                (struct admin_request){.prefix = true}, 0);
+    (void)desk_answer(ask(NATIVE_EVICT, "a", NONE));
+    assert_int_equal(own_count_in(state_now(), NULL), 1);
+    assert_int_equal(state_keys(state_now()), 2);
+    assert_null(strstr(desk_answer(ask(NATIVE_LIST, NULL, NONE)), "raftd"));
+    assert_has(desk_answer(ask(NATIVE_LEASES, NULL, LEASE(1))), "\"keys\":[\"a/1\"]");
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        struct state_answer *found = range_of_all(queries[i]);
+
+        assert_true(found->keys_count == 2 && found->steps[0].count == 2 && !found->steps[0].more);
+        answer_free(found);
+    }
+    for (enum native_op op = NATIVE_GET; op <= NATIVE_DELETE; op++) {
+        struct admin_request request = {.key = blob_copy(own.bytes, own.size)};
+
+        desk_start(&c, native_call(desk.port, &native_methods[op], &request,
+                                   &(struct native_options){0}, desk_sink(NULL), &c));
+        assert_int_equal(desk_failure(&c), -RD_EPERMISSION);
+    }
+    assert_null(strstr(stream.text, "  ")); /* an event whose key begins with a zero byte */
+}
+
+/* ---- After a loss of entries ---- */
+
+static void apply(struct state *s, struct state_op op)
+{
+    struct blob *txn = state_txn_of(NULL, &op);
+    struct buf entry = BUF_INIT;
+    struct state_result result;
+
+    state_command_encode(
+        &(struct state_command){.quota = 1 << 30, .txn = txn->data, .txn_size = txn->size}, &entry);
+    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
+    assert_int_equal(result.code, 0);
+    buf_done(&entry);
+    blob_unref(txn);
+}
+
+static void a_loss_evicts_all_contestants_and_drops_those_that_wait(void **state)
+{
+    static const struct {
+        const char *key;
+        uint64_t lease;
+        bool stays;
+    } keys[] = {{"a/2", 2, true},  {"a/1", 1, false}, {"a/3", 3, false}, {"b/3", 3, true},
+                {"b/2", 2, false}, {"a/5", 4, true},  {"other", 1, true}};
+    enum { KEYS = sizeof keys / sizeof *keys };
+    struct state *s = state_new();
+    struct state_kv kv;
+
+    (void)state;
+    for (uint64_t id = 1; id <= 5; id++) {
+        apply(s, (struct state_op){.type = STATE_OP_GRANT, .lease = id, .ttl_s = 9});
+    }
+    for (size_t i = 0; i < KEYS; i++) {
+        apply(s, (struct state_op){.type = STATE_OP_PUT,
+                                   .key = (const uint8_t *)keys[i].key,
+                                   .key_size = (uint16_t)strlen(keys[i].key),
+                                   .lease = keys[i].lease});
+    }
+    eviction_after_loss(s, 1000, NULL);
+    assert_true(state_revision(s) == 1000 && state_keys(s) == 4);
+    for (size_t i = 0; i < KEYS; i++) {
+        assert_int_equal(state_get(s, keys[i].key, strlen(keys[i].key), &kv), keys[i].stays);
+    }
+    apply(s, (struct state_op){.type = STATE_OP_GRANT, .lease = 6, .ttl_s = 9});
+    for (uint64_t id = 1; id <= 6; id++) {
+        assert_int_equal(own_is_evicted(s, id), id <= 3);
+        assert_int_equal(own_is_outdated(s, id), id <= 5);
+    }
+    state_free(s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        desk_test(the_lock_moves_when_the_last_renewal_has_expired),
+        desk_test(an_evicted_holder_is_told_and_may_write_and_release),
+        desk_test(no_client_sees_the_key_of_an_eviction),
+        cmocka_unit_test(a_loss_evicts_all_contestants_and_drops_those_that_wait),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
