@@ -167,6 +167,9 @@ static raft_index agreed_to(const struct sim *s, const struct sim_host *h,
 
 void check_turn_begins(const struct sim *s, struct sim_host *h)
 {
+    if (s->outage) {
+        return;
+    }
     struct raft_view v;
 
     view_get(h, &v);
@@ -290,6 +293,9 @@ static void take_membership(struct sim *s, struct sim_host *h)
 
 void check_turn(struct sim *s, struct sim_host *h)
 {
+    if (s->outage) {
+        return;
+    }
     const struct sim_members before = h->force;
     struct raft_view v;
 
@@ -391,6 +397,9 @@ static void check_pre_vote(struct sim *s, struct sim_host *h, const struct raft_
 
 void check_send(struct sim *s, struct sim_host *h, const struct node_send *send)
 {
+    if (s->outage) {
+        return;
+    }
     const struct raft_msg *m = &send->msg.raft;
 
     h->spoke_at = s->now;
@@ -455,6 +464,9 @@ void check_send(struct sim *s, struct sim_host *h, const struct node_send *send)
 
 void check_save_taken(struct sim *s, struct sim_host *h, const struct raft_save *save)
 {
+    if (s->outage) {
+        return;
+    }
     bool leading = h->view.state == RAFT_LEADER;
 
     if (save->first == 0) {
@@ -508,6 +520,9 @@ static void check_base(struct sim *s, struct sim_host *h, const struct raft_save
 
 void check_before_write(struct sim *s, struct sim_host *h, const struct raft_save *save)
 {
+    if (s->outage) {
+        return;
+    }
     const struct vdisk *d = &h->store->disk;
 
     if (save->hard_set && (save->term < d->term ||

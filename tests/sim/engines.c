@@ -1,6 +1,7 @@
 /* The engine of a host, driven as in raftd/turn.c. Each request of a call to the node becomes an
- * operation of the model, and its answer passes the checks of client.c. */
+ * operation of the model, and its answer passes the checks of client.c. An outage has no model. */
 #include "contestants.h"
+#include "outage.h"
 
 #include "base/check.h"
 
@@ -26,12 +27,15 @@ static uint64_t draw_lease(void *host)
 {
     const struct sim_host *h = host;
 
+    if (h->sim->outage) {
+        return ++h->sim->outage->leases;
+    }
     return attempt_of(h, h->calls->running->token)->lease;
 }
 
 void engine_start(struct sim *s, struct sim_host *h)
 {
-    if (s->contest) {
+    if (s->contest || s->outage) {
         h->calls = mem_alloc(sizeof *h->calls);
         calls_init(h->calls, &(struct calls_config){.node = h->node,
                                                     .id = h->id,
@@ -51,6 +55,9 @@ void engine_stop(struct sim *s, struct sim_host *h)
     calls_done(h->calls);
     mem_free(h->calls);
     h->calls = NULL;
+    if (s->outage) {
+        return;
+    }
     for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + SIM_ATTEMPTS; a++) {
         a->host = a->host == h ? NULL : a->host;
     }
@@ -138,7 +145,8 @@ void engine_ask(struct sim *s, struct sim_host *h)
         return;
     }
     calls_begin(h->calls, host_clock(s, h));
-    for (struct call *call = TAILQ_FIRST(&h->calls->asking); call; call = TAILQ_NEXT(call, link)) {
+    for (struct call *call = TAILQ_FIRST(&h->calls->asking); call && !s->outage;
+         call = TAILQ_NEXT(call, link)) {
         open_op(s, attempt_of(h, call->token));
     }
     calls_ask(h->calls);
@@ -146,6 +154,10 @@ void engine_ask(struct sim *s, struct sim_host *h)
 
 void engine_answer(struct sim *s, struct sim_host *h, struct node_answer *answer)
 {
+    if (s->outage) {
+        calls_answer(h->calls, answer);
+        return;
+    }
     struct attempt *a = attempt_of(h, answer->token);
     struct node_answer for_model = *answer;
 
@@ -174,9 +186,23 @@ static void follow(struct sim *s, struct attempt *a)
     }
 }
 
+static void run_without_model(struct sim_host *h)
+{
+    uint64_t token;
+
+    while (watch_take_ready(state_watches(node_state(h->node)), &token)) {
+        calls_wake(h->calls, token);
+    }
+    calls_run(h->calls);
+}
+
 void engine_run(struct sim *s, struct sim_host *h)
 {
     if (!h->calls) {
+        return;
+    }
+    if (s->outage) {
+        run_without_model(h);
         return;
     }
     calls_run(h->calls);

@@ -98,6 +98,9 @@ static void note_asked(struct sim *s, const struct sim_host *h, const struct pee
 
 void expiry_hears(struct sim *s, struct sim_host *h, const struct peer_leases *m)
 {
+    if (s->outage) {
+        return;
+    }
     if (m->is_reply) {
         note_asked(s, h, m);
         return;
@@ -300,6 +303,9 @@ static void check_sends(struct sim *s, struct sim_host *h, const struct node_out
 
 void expiry_turn(struct sim *s, struct sim_host *h, const struct node_out *out)
 {
+    if (s->outage) {
+        return;
+    }
     check_sends(s, h, out, false);
     check_asking(s, h, out);
     if (h->view.state == RAFT_LEADER && state_term(node_state(h->node)) == h->view.term) {

@@ -81,6 +81,9 @@ static bool has_version_2(const struct sim *s, const struct sim_host *h, raft_in
 /* A follower notices an entry when it begins to save it. */
 void gate_check_hello(struct sim *s, const struct sim_host *h, const struct peer_hello *own)
 {
+    if (s->outage) {
+        return;
+    }
     bool insists = own->protocol_min >= PEER_PROTOCOL_LEVEL_2;
     bool proposed = h->view.state == RAFT_LEADER && s->version_2_at[h->view.term];
 
@@ -93,6 +96,9 @@ void gate_check_hello(struct sim *s, const struct sim_host *h, const struct peer
 /* Old processes are rare at level 2, so each hello that passes is also tried as an old one. */
 void gate_check_passed(struct sim *s, const struct sim_host *h, const struct peer_hello *hello)
 {
+    if (s->outage) {
+        return;
+    }
     if (!has_version_2(s, h, h->view.saved)) {
         return;
     }

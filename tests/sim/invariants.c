@@ -58,4 +58,9 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "the holder's key. An attempt that does not win revokes its new lease.",
     [27] = "A follower whose disk hangs or is full does not block a name. If it cannot apply, it "
            "stops renewing leases and ends its waiting calls, and the next contestant wins.",
+    [28] = "An evicted holder never works beside its successor. Its lease is not renewed, so the "
+           "lock moves within one TTL of a steady leader.",
+    [29] = "After `recover` or `restore`, fences grow, no contestant of the outdated line wins or "
+           "is renewed, and a client gets the lock. Only a holder that the data does not know may "
+           "work beside a later one, until its last renewal ends.",
 };

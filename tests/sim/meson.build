@@ -2,8 +2,9 @@
 sim_sources = files(
   'check.c', 'claims.c', 'client.c', 'contestants.c', 'disks.c', 'engines.c', 'execs.c', 'expiry.c', 'gate.c',
   'grants.c', 'heap.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'model.c', 'nemesis.c',
-  'network.c', 'operator.c', 'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sickness.c', 'sim.c',
-  'states.c', 'watchers.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c',
+  'network.c', 'operator.c', 'outage.c', 'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sickness.c', 'sim.c',
+  'states.c', 'tenants.c',
+  'watchers.c', '../lib/msgs.c', '../lib/vdisk.c', '../../daemon/raftd/server/holders.c',
   '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
 sim = executable('sim', sim_sources,

@@ -1,6 +1,7 @@
 /* One simulation: the settings of a seed, the loop of events, and the end. */
 #include "sim.h"
 #include "contestants.h"
+#include "outage.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -492,7 +493,9 @@ bool sim_run_until(struct sim *s, sim_us until, bool (*goal)(struct sim *s))
         }
         s->now = e.at > s->now ? e.at : s->now;
         s->stats.events++;
-        dispatch(s, &e);
+        if (!s->outage || !outage_takes(s, &e)) {
+            dispatch(s, &e);
+        }
         if (goal && s->now >= next_look) {
             if (goal(s)) {
                 return true;
@@ -554,6 +557,8 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->watched += from->watched;
     to->cancellations += from->cancellations;
     to->wins += from->wins;
+    to->evictions += from->evictions;
+    to->recoveries += from->recoveries;
 }
 
 /* A long log that is sent in small pieces to one new member after the other needs time. That is no
@@ -623,7 +628,30 @@ static void outlast_leases(struct sim *s, sim_us grace)
     }
 }
 
-void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
+static void run_outage(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
+{
+    struct sim *s = mem_zalloc(sizeof *s);
+
+    s->seed = seed;
+    s->verbose = options->verbose;
+    prng_seed(&s->level_2_prng, seed ^ UINT64_C(0x07a6e) << 40);
+    prng_seed(&s->prng, seed);
+    current = s;
+    limits_usual(&s->config);
+    outage_setup(s);
+    setup_hosts(s);
+    (void)sim_run_until(s, SIM_NEVER, outage_is_over);
+    add_stats(total, &s->stats);
+    finish(s);
+    vdisk_done(&s->outage->backup.disk);
+    states_done(&s->outage->backup.rows);
+    mem_free(s->outage);
+    current = NULL;
+    mem_free(s);
+}
+
+static void run_with_model(uint64_t seed, const struct sim_options *options,
+                           struct sim_stats *total)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
@@ -665,4 +693,13 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     finish(s);
     current = NULL;
     mem_free(s);
+}
+
+void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
+{
+    run_with_model(seed, options, total);
+    /* One seed in four, so that it takes less than a twentieth of the time. */
+    if (!options->level_1 && !options->no_contests && seed % 4 == 0) {
+        run_outage(seed, options, total);
+    }
 }

@@ -438,7 +438,7 @@ struct sim_stats {
     uint64_t events, turns, messages, crashes, elections, entries, ops_done, reads_done;
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
-    uint64_t leases, expiries, keepalives, watched, cancellations, wins;
+    uint64_t leases, expiries, keepalives, watched, cancellations, wins, evictions, recoveries;
 };
 
 struct sim_options {
@@ -509,6 +509,7 @@ struct sim {
     uint32_t edits_count, edits_capacity;
     struct sim_watcher watchers[SIM_WATCHERS];
     struct sim_contest *contest; /* NULL: there are no contestants */
+    struct outage *outage;       /* outage.h: the model does not apply. NULL: it does */
 };
 
 /* ---- sim.c: one simulation ---- */
@@ -539,7 +540,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 27 };
+enum { SIM_INVARIANTS = 29 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */

@@ -1,5 +1,6 @@
 /* The rows of the state on a host's disk. They are written after the log, all together or not at
  * all. */
+#include "outage.h"
 #include "sim.h"
 
 #include <string.h>
@@ -82,7 +83,7 @@ static void write_row(struct sim_rows *rows, const struct state_rows *from, uint
                          .hash = hash64(0, bytes + row->key_at, row->key_size)};
 }
 
-static void write_checkpoint(struct sim_rows *rows, const struct node_checkpoint *checkpoint)
+void states_write(struct sim_rows *rows, const struct node_checkpoint *checkpoint)
 {
     if (checkpoint->anew) {
         rows_clear(rows);
@@ -139,7 +140,7 @@ void states_checkpointed(struct sim *s, struct sim_host *h)
     sim_trace(s, h, "its state %s on disk as of %llu", fits ? "is" : "does not fit",
               (unsigned long long)h->checkpoint->mark.at.index);
     if (fits) {
-        write_checkpoint(&h->store->rows, h->checkpoint);
+        states_write(&h->store->rows, h->checkpoint);
         note_installed(s, h);
     }
     h->checkpoint = NULL;
@@ -152,7 +153,7 @@ void states_checkpointed(struct sim *s, struct sim_host *h)
 void states_crash(struct sim *s, struct sim_host *h)
 {
     if (h->checkpoint && sim_chance(s, 500000)) {
-        write_checkpoint(&h->store->rows, h->checkpoint);
+        states_write(&h->store->rows, h->checkpoint);
     }
     h->checkpoint = NULL;
 }
@@ -187,6 +188,31 @@ raft_index states_durable(const struct sim_store *store)
 
     return mark->installed && !holds && mark->at.index > d->base.index ? mark->at.index
                                                                        : vdisk_last(d);
+}
+
+struct state *states_replay(const struct sim_store *store, raft_index last)
+{
+    const struct node_mark *mark = &store->rows.mark;
+    struct state *state = state_new();
+    struct state_result result;
+
+    for (uint32_t i = 0; i < store->rows.count; i++) {
+        const struct sim_row *row = &store->rows.items[i];
+        rd_assert(state_load_row(state, row->key->data, row->key->size, row->value->data,
+                                 row->value->size) == 0);
+    }
+    if (mark->at.index) {
+        rd_assert(state_load_done(state, mark->at.index, mark->at.term, mark->revision,
+                                  mark->digest) == 0);
+    }
+    for (raft_index index = mark->at.index + 1; index <= last; index++) {
+        const struct raft_entry *e = vdisk_entry(&store->disk, index);
+
+        if (e->type == RAFT_ENTRY_COMMAND) {
+            state_apply(state, index, e->term, e->data->data, e->data->size, &result, NULL, NULL);
+        }
+    }
+    return state;
 }
 
 /* ---- Snapshots of them ---- */

@@ -273,6 +273,9 @@ void watcher_act(struct sim *s, uint64_t number)
 
 void watchers_turn(struct sim *s, struct sim_host *h)
 {
+    if (s->outage) {
+        return;
+    }
     const struct state *state = node_state(h->node);
     struct sim_history *own = &h->history;
     bool installed = h->told_state != own->snapshot;
