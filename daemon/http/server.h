@@ -86,7 +86,8 @@ struct http_server_config {
 int http_server_open(struct event_base *base, const struct http_server_config *config,
                      struct http_server **out);
 void http_server_close(struct http_server *h); /* NULL is allowed. No request may be open */
-/* New HTTPS connections use these certificates. Does nothing without HTTPS. */
+/* New HTTPS connections use these certificates, and those whose client they do not accept are
+ * closed. Does nothing without HTTPS. */
 void http_server_set_tls(struct http_server *h, struct tls_context *tls);
 bool http_server_is_local(const struct http_server *h); /* only this host can connect */
 /* Stops accepting, and closes each connection as soon as it has no request. */

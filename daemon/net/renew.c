@@ -6,7 +6,7 @@
  * queue, and waits until the one before is up again. Then connections that others dialled are
  * closed, unless their node has dialled again in the meantime. So if the others refuse the new
  * certificates, each NET_RENEWED_MS costs one link, which leaves time to restore the old ones. A
- * peer whose certificate is not accepted any more does not come back. */
+ * peer whose authority is not accepted any more loses its connections without that wait. */
 #include <inttypes.h>
 
 #include "base/log.h"
@@ -90,12 +90,34 @@ static bool renew_inbound(struct inbound_list *list)
     return false;
 }
 
+static void review_inbound(struct inbound_list *list)
+{
+    for (struct inbound *in = TAILQ_FIRST(list), *next; in; in = next) {
+        next = TAILQ_NEXT(in, entry);
+        conn_review_peer(in->conn);
+    }
+}
+
+static void review_peers(struct net *n)
+{
+    struct link *l;
+
+    TAILQ_FOREACH (l, &n->links, entry) {
+        if (l->conn) {
+            conn_review_peer(l->conn);
+        }
+    }
+    review_inbound(&n->accepted);
+    review_inbound(&n->strangers);
+}
+
 void net_renew(evutil_socket_t fd, short what, void *arg)
 {
     struct net *n = arg;
 
     (void)fd;
     (void)what;
+    review_peers(n);
     if (waits(n) || renew_link(n) || renew_inbound(&n->accepted) || renew_inbound(&n->strangers)) {
         renew_later(n);
     } else {

@@ -340,3 +340,9 @@ int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size)
     }
     return tls_name_check(uri, t->context->prefix, id, why, why_size);
 }
+
+bool tls_is_accepted_by(const struct tls *t, const struct tls_context *x)
+{
+    return t->context == x || !SSL_is_init_finished(t->ssl) ||
+           tls_context_accepts(x, t->ssl, t->end);
+}

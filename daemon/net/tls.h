@@ -42,7 +42,7 @@ struct tls_files {
     raft_id id;            /* of this node */
 };
 
-enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA };
+enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA, TLS_FILES };
 
 struct tls_times { /* seconds since 1970 */
     /* Of this node's certificate and of those between it and the authority. */
@@ -60,6 +60,8 @@ struct tls_context *tls_context_ref(struct tls_context *x);
 void tls_context_unref(struct tls_context *x); /* NULL is allowed */
 /* Was it created from the same certificates? (The key follows from the certificate.) */
 bool tls_context_equals(const struct tls_context *a, const struct tls_context *b);
+/* Differs if the content of the file does. 0: `x` is NULL, or has no such file. */
+uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file);
 struct tls_times tls_context_times(const struct tls_context *x);
 /* Would peers with the same authorities refuse the certificate now? Returns the reason, or NULL. */
 const char *tls_context_refused_now(const struct tls_context *x);
@@ -106,5 +108,8 @@ bool tls_is_plain(const struct tls *t);
 /* After the handshake: does the certificate name this node of our cluster? 0; or
  * -RD_EWRONG_CLUSTER, -RD_EINVALID, with a phrase that follows the peer's name. */
 int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size);
+/* Does another context accept the peer's certificate, too? True before the end of the handshake.
+ * Expiry counts only for HTTP clients, so that a reload does not cut off all members at once. */
+bool tls_is_accepted_by(const struct tls *t, const struct tls_context *x);
 
 #endif

@@ -74,7 +74,7 @@ static int file_digest(const char *path, uint64_t *digest, struct buf *why)
 
 static int load_cert(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    if (file_digest(files->cert, &x->digest, why)) {
+    if (file_digest(files->cert, &x->digests[TLS_CERT], why)) {
         return -RD_ECONFIG;
     }
     if (SSL_CTX_use_certificate_chain_file(x->ctx, files->cert) != 1) {
@@ -82,6 +82,8 @@ static int load_cert(struct tls_context *x, const struct tls_files *files, struc
                    openssl_reason());
         return -RD_ECONFIG;
     }
+    const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr(SSL_CTX_get0_certificate(x->ctx));
+    x->digests[TLS_KEY] = hash64(0, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key));
     return 0;
 }
 
@@ -140,9 +142,9 @@ static int load_key(struct tls_context *x, const struct tls_files *files, struct
     return why->size == 0 ? 0 : -RD_ECONFIG;
 }
 
-static int trust(struct tls_context *x, SSL_CTX *ctx, const char *path, struct buf *why)
+static int trust(SSL_CTX *ctx, const char *path, uint64_t *digest, struct buf *why)
 {
-    if (file_digest(path, &x->digest, why)) {
+    if (file_digest(path, digest, why)) {
         return -RD_ECONFIG;
     }
     if (SSL_CTX_load_verify_file(ctx, path) != 1) {
@@ -154,25 +156,20 @@ static int trust(struct tls_context *x, SSL_CTX *ctx, const char *path, struct b
 
 static int load_ca(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    return trust(x, x->ctx, files->ca, why);
+    return trust(x->ctx, files->ca, &x->digests[TLS_CA], why);
 }
 
 /* ---- Checks ---- */
 
-/* Verifies our certificate as a peer does. `now`: checks the expiry, too. At the start it is not
- * checked: with a wrong clock or an expired certificate raftd starts all the same, and can get
- * another one later. */
-static int verify_as(const struct tls_context *x, int purpose, bool now)
+static int verify_chain(const SSL_CTX *ctx, X509 *cert, STACK_OF(X509) * chain, int purpose,
+                        bool now)
 {
     X509_STORE_CTX *verify = X509_STORE_CTX_new();
-    STACK_OF(X509) *chain = NULL;
     int error = X509_V_ERR_OUT_OF_MEM;
 
-    (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
-    if (verify && X509_STORE_CTX_init(verify, SSL_CTX_get_cert_store(x->ctx),
-                                      SSL_CTX_get0_certificate(x->ctx), chain) == 1) {
+    if (verify && X509_STORE_CTX_init(verify, SSL_CTX_get_cert_store(ctx), cert, chain) == 1) {
         X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(verify);
-        X509_VERIFY_PARAM_set_auth_level(rules, SSL_CTX_get_security_level(x->ctx));
+        X509_VERIFY_PARAM_set_auth_level(rules, SSL_CTX_get_security_level(ctx));
         X509_VERIFY_PARAM_set_depth(rules, TLS_DEPTH_MAX);
         X509_STORE_CTX_set_flags(verify, now ? 0 : X509_V_FLAG_NO_CHECK_TIME);
         (void)X509_STORE_CTX_set_purpose(verify, purpose);
@@ -180,6 +177,53 @@ static int verify_as(const struct tls_context *x, int purpose, bool now)
     }
     X509_STORE_CTX_free(verify);
     return error;
+}
+
+static bool is_authority(const SSL_CTX *ctx, const X509 *cert)
+{
+    STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
+
+    for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
+        const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
+        if (ca && X509_cmp(ca, cert) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Signatures are verified again only if the chain has lost an authority or has expired. Those of
+ * thousands of connections would block the loop. */
+bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_end end)
+{
+    const SSL_CTX *ctx = end == TLS_SERVES ? x->web : x->ctx;
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
+    bool is_intact = true;
+
+    for (int i = 0; is_intact && i < sk_X509_num(chain); i++) {
+        const X509 *cert = sk_X509_value(chain, i);
+        is_intact = X509_cmp_current_time(X509_get0_notAfter(cert)) > 0 &&
+                    (is_authority(ctx, cert) || !is_authority(SSL_get_SSL_CTX(ssl), cert));
+    }
+    if (is_intact) {
+        return true;
+    }
+    int error = verify_chain(ctx, SSL_get0_peer_certificate(ssl), SSL_get_peer_cert_chain(ssl),
+                             end == TLS_DIALS ? X509_PURPOSE_SSL_SERVER : X509_PURPOSE_SSL_CLIENT,
+                             end == TLS_SERVES);
+    ERR_clear_error();
+    return error == X509_V_OK;
+}
+
+/* Verifies our certificate as a peer does. `now`: checks the expiry, too. At the start it is not
+ * checked: with a wrong clock or an expired certificate raftd starts all the same, and can get
+ * another one later. */
+static int verify_as(const struct tls_context *x, int purpose, bool now)
+{
+    STACK_OF(X509) *chain = NULL;
+
+    (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
+    return verify_chain(x->ctx, SSL_CTX_get0_certificate(x->ctx), chain, purpose, now);
 }
 
 static int verify(const struct tls_context *x, bool now)
@@ -337,7 +381,7 @@ static int load_client_ca(struct tls_context *x, const char *path, struct buf *w
     }
     SSL_CTX_set_verify(x->web, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_verify_depth(x->web, TLS_DEPTH_MAX);
-    return trust(x, x->web, path, why);
+    return trust(x->web, path, &x->digests[TLS_CLIENT_CA], why);
 }
 
 static int load_all(struct tls_context *x, const struct tls_files *files, enum tls_file *which,
@@ -399,7 +443,12 @@ void tls_context_unref(struct tls_context *x)
 
 bool tls_context_equals(const struct tls_context *a, const struct tls_context *b)
 {
-    return a->digest == b->digest;
+    return memcmp(a->digests, b->digests, sizeof a->digests) == 0;
+}
+
+uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file)
+{
+    return x ? x->digests[file] : 0;
 }
 
 struct tls_times tls_context_times(const struct tls_context *x)

@@ -13,11 +13,14 @@ struct tls_context {
     SSL_CTX *ctx; /* between members */
     SSL_CTX *web; /* the same certificate, for TLS_SERVES */
     uint32_t refs;
-    uint64_t digest; /* of the files `cert` and `ca` */
+    uint64_t digests[TLS_FILES]; /* of `key`: that of its public half */
     struct tls_times times;
     raft_id id;
     char prefix[TLS_URI_SIZE]; /* the beginning of all names in this cluster: "raftd://CLUSTER/" */
 };
+
+/* Would a session of this context accept the certificate that the peer of `ssl` has shown? */
+bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_end end);
 
 /* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
 void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);

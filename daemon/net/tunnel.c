@@ -172,6 +172,17 @@ static void tunnel_refuse(struct tunnel *t)
     tunnel_linger(t);
 }
 
+/* False: the tunnel is closed. */
+static bool is_still_accepted(struct tunnel *t)
+{
+    if (tls_is_accepted_by(t->tls, t->all->tls)) {
+        return true;
+    }
+    log_refused(t, "has a certificate that has expired, or whose authority has left api.client_ca");
+    tunnel_close(t);
+    return false;
+}
+
 static void tunnel_fail(struct tunnel *t, int code)
 {
     if (code == -RD_ETLS) {
@@ -314,6 +325,9 @@ static void shake(struct tunnel *t)
     t->is_waiting = false;
     int code = tls_handshake(t->tls);
     t->wants_write = code == -EAGAIN && tls_wants_write(t->tls);
+    if (code == 0 && !is_still_accepted(t)) { /* a reload came during the handshake */
+        return;
+    }
     if (code == 0) {
         t->state = TUNNEL_OPEN;
         (void)event_del(&t->deadline);
@@ -456,6 +470,10 @@ void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls)
 {
     tls_context_unref(ts->tls);
     ts->tls = tls_context_ref(tls);
+    for (struct tunnel *t = TAILQ_FIRST(&ts->open), *next; t; t = next) {
+        next = TAILQ_NEXT(t, link);
+        (void)is_still_accepted(t);
+    }
 }
 
 void tunnels_turn(struct tunnels *ts)

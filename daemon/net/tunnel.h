@@ -45,7 +45,8 @@ struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
 /* NULL is allowed. The server must have let go of all tunnels. Those that still deliver are
  * closed. */
 void tunnels_free(struct tunnels *ts);
-void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls); /* for new tunnels */
+/* For new tunnels. Closes the open ones whose client it does not accept. */
+void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls);
 
 /* From now on the connection on `fd` (non-blocking) begins with a handshake, and `fd` is the
  * server's end of the tunnel. No event of libevent may be pending on it. 0; or -errno after one

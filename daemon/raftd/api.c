@@ -34,6 +34,7 @@ bool raftd_access_take(struct server *s, struct raftd_access *access)
 
     access->users = NULL;
     api_set_tls(s->api, access->tls);
+    s->client_ca_digest = tls_context_digest(access->tls, TLS_CLIENT_CA);
     raftd_access_done(access);
     return changed;
 }
@@ -73,6 +74,7 @@ int raftd_api_open(struct server *s)
     }
     config.users = access.users;
     config.tls = access.tls;
+    s->client_ca_digest = tls_context_digest(access.tls, TLS_CLIENT_CA);
     int code = api_open(s->base, &s->calls, &config, &s->api);
     tls_context_unref(access.tls);
     return code;

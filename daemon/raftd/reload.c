@@ -10,6 +10,7 @@
 struct reload {
     const struct config *old, *fresh;
     bool certs_changed; /* the content of the files in [tls] changed */
+    bool file_changed[TLS_FILES];
     bool users_changed; /* the content of [api] users */
     /* TLS was switched on or off. This needs a restart, because the other members would refuse
      * this node */
@@ -43,12 +44,26 @@ static void change_cb(void *arg, const struct config_option_info *info)
     }
 }
 
-/* Did only the content of the files change, not their names? */
-static bool only_files_changed(const struct reload *r)
+/* Files with a new content. A file with a new name is listed as an option. */
+static void put_files(const struct reload *r, struct changes *taken)
 {
-    return r->certs_changed && strcmp(r->old->tls_cert, r->fresh->tls_cert) == 0 &&
-           strcmp(r->old->tls_key, r->fresh->tls_key) == 0 &&
-           strcmp(r->old->tls_ca, r->fresh->tls_ca) == 0;
+    const struct {
+        const char *section, *key;
+        bool changed;
+    } files[] = {
+        {"tls", "cert",
+         r->file_changed[TLS_CERT] && strcmp(r->old->tls_cert, r->fresh->tls_cert) == 0},
+        {"tls", "key", r->file_changed[TLS_KEY] && strcmp(r->old->tls_key, r->fresh->tls_key) == 0},
+        {"tls", "ca", r->file_changed[TLS_CA] && strcmp(r->old->tls_ca, r->fresh->tls_ca) == 0},
+        {"api", "client_ca", r->file_changed[TLS_CLIENT_CA]},
+        {"api", "users", r->users_changed},
+    };
+
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        if (files[i].changed) {
+            put_key(taken, files[i].section, files[i].key);
+        }
+    }
 }
 
 /* Compares all options of the table, so none can be forgotten. */
@@ -61,12 +76,7 @@ static void tell_changes(const struct reload *r, struct buf *said)
     jw_object(&json, NULL);
     jw_array(&json, "changed");
     config_each_change(r->old, r->fresh, change_cb, &taken);
-    if (only_files_changed(r)) {
-        put_key(&taken, "tls", "cert");
-    }
-    if (r->users_changed) {
-        put_key(&taken, "api", "users");
-    }
+    put_files(r, &taken);
     jw_array_end(&json);
     jw_array(&json, "needs_restart");
     config_each_change(r->old, r->fresh, change_cb, &left);
@@ -105,6 +115,12 @@ static void reload(struct server *s, struct config *fresh, struct tls_context *c
                        .fresh = fresh,
                        .tls_switched = (s->certs != NULL) != (fresh->tls_cert[0] != 0)};
 
+    for (enum tls_file file = TLS_CERT; certs && file <= TLS_CA; file++) {
+        r.file_changed[file] =
+            tls_context_digest(certs, file) != tls_context_digest(s->certs, file);
+    }
+    r.file_changed[TLS_CLIENT_CA] =
+        tls_context_digest(access->tls, TLS_CLIENT_CA) != s->client_ca_digest;
     r.certs_changed = raftd_certs_take(s, certs);
     r.users_changed = raftd_access_take(s, access);
     tell_changes(&r, said);

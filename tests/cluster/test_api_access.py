@@ -221,3 +221,31 @@ def test_client_certificates(make_cluster, tmp_path):
         until_metric(node, "tls_refused_total", refused)
         assert not stored(secure_client(node, clients.client(1, members.path("ca.crt"), alpn=None)), "k")
         node.ok("reload")
+
+
+def test_a_reload_names_its_files_and_closes_what_they_refuse(make_cluster, tmp_path):
+    members, old, new = (Certs(tmp_path / name, ids="1") for name in ("members", "old", "new"))
+    trusted = tmp_path / "clients.crt"
+    trusted.write_text(old.path("ca.crt").read_text() + new.path("ca.crt").read_text())
+    node = make_cluster(1, api=True, options={**CALM, **members.options(1), "api.https": "yes",
+                                              "api.client_ca": trusted}).formed()[1]
+    removed, waiter, kept = (secure_client(node, certs.client(1, members.path("ca.crt"), alpn=None))
+                             for certs in (old, old, new))
+    kept.ok("/v1/locks/m?ttl=1h")
+    waiter.send("/v1/locks/m?ttl=1h&wait=1h")
+    until_metric(node, "streams", 1)
+    assert node.ok("reload")["changed"] == []
+    removed.ok("kv/put", named("k"))
+
+    trusted.write_text(new.path("ca.crt").read_text())
+    changed = node.ok("reload")["changed"]
+    with pytest.raises(FAILURES):
+        removed.call("kv/put", named("k"))
+    until_metric(node, "streams", 0)
+    assert changed == ["api.client_ca"] and stored(kept, "k")["version"] == "1"
+
+    members.make("1")
+    assert node.ok("reload")["changed"] == ["tls.cert", "tls.key"]
+    members.path("ca.crt").write_text(members.path("ca.crt").read_text() + new.path("ca.crt").read_text())
+    assert node.ok("reload")["changed"] == ["tls.ca"]
+    kept.ok("kv/put", named("k"))

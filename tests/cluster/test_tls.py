@@ -470,8 +470,8 @@ def test_all_certificates_are_changed_under_load(secure, certs):
 
 
 def test_a_node_without_a_new_certificate_loses_its_links(secure, certs):
-    """A node has no certificate of the new authority. The others wait 30 s for it, then close its
-    links, without any restart."""
+    """A node has no certificate of the new authority. The others close its links in both directions,
+    and do not wait 30 s for it to return."""
     shutil.copy(certs.path("ca.crt"), certs.path("trusted.crt"))
     if secure.leader() is secure[3]:
         secure[3].ok("step-down")
@@ -487,4 +487,5 @@ def test_a_node_without_a_new_certificate_loses_its_links(secure, certs):
     for node in (secure[1], secure[2]):
         wait_until(lambda n=node: not {m["id"]: m for m in n.status()["members"]}[3]["connected"], 20, "no link to n3")
     wait_until(lambda: not any(m["connected"] for m in secure[3].status()["members"] if m["id"] != 3), 90, "n3 is out")
+    assert not any("a link does not come back" in secure[i].log_text() for i in (1, 2))
     assert secure[1].ok("put", "k", "v", timeout="20s")["revision"]

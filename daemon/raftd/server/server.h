@@ -96,6 +96,7 @@ struct server {
     struct server_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
     mono_ms certs_warn_at;     /* when to check next whether they expire */
+    uint64_t client_ca_digest; /* of the file that is in force */
     mono_ms started;
     uint64_t started_wall_ms; /* the same on the wall clock */
     mono_ms now;              /* the time of this turn */
