@@ -61,15 +61,21 @@ static void raise_level(struct api *a)
 
 /* ---- Users ---- */
 
-static enum etcd_failure log_in(void *api, const char *name, const char *secret, struct buf *token)
+static enum etcd_failure log_in(void *api, void *client, const char *name, const char *secret,
+                                struct buf *token)
 {
     const struct api *a = api;
+    const struct exchange *x = client;
     const struct users *users = a->gateway.users;
-    const struct user *user = users ? users_log_in(users, name, secret) : NULL;
     const struct uuid cluster = calls_cluster(a->entrance->calls);
 
+    if (!users) {
+        return ETCD_NO_AUTH;
+    }
+    const struct user *user = users_log_in(users, name, secret);
     if (!user) {
-        return users ? ETCD_WRONG_SECRET : ETCD_NO_AUTH;
+        http_log_wrong_secret(x->request, users_name(users, name));
+        return ETCD_WRONG_SECRET;
     }
     users_put_token(user, &cluster, token);
     return ETCD_OK;

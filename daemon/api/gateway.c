@@ -44,6 +44,10 @@ static bool identify(struct gateway *g, struct exchange *x, const struct sink *s
         is_public
             ? ETCD_OK
             : users_identify(g->users, http_header(x->request, "Authorization"), &cluster, out);
+    if (failure == ETCD_WRONG_SECRET || failure == ETCD_BAD_TOKEN) {
+        http_log_wrong_secret(x->request,
+                              users_name_in(g->users, http_header(x->request, "Authorization")));
+    }
     if (failure) {
         refuse(x, sink, failure);
     }

@@ -232,3 +232,25 @@ enum etcd_failure users_identify(const struct users *users, const char *credenti
     *out = by_token(users, credentials, cluster);
     return *out ? ETCD_OK : ETCD_BAD_TOKEN;
 }
+
+const char *users_name(const struct users *users, const char *name)
+{
+    const struct user *user = find(users, name, strcspn(name, ":"));
+
+    return user ? user->name : NULL;
+}
+
+const char *users_name_in(const struct users *users, const char *credentials)
+{
+    struct buf pair = BUF_INIT;
+    const char *last_word = strrchr(credentials, ' ');
+
+    last_word = last_word ? last_word + 1 : credentials;
+    if (strncasecmp(credentials, BASIC, strlen(BASIC)) != 0) {
+        return users_name(users, last_word);
+    }
+    (void)base64_decode(last_word, strlen(last_word), &pair);
+    const char *name = users_name(users, buf_str(&pair));
+    buf_done(&pair);
+    return name;
+}

@@ -29,5 +29,8 @@ void users_put_token(const struct user *user, const struct uuid *cluster, struct
 /* `credentials`: "Basic ...", a token, or NULL. */
 enum etcd_failure users_identify(const struct users *users, const char *credentials,
                                  const struct uuid *cluster, const struct user **out);
+/* For the log: the name, if a user has it. Otherwise NULL, because it may be a secret. */
+const char *users_name(const struct users *users, const char *name);
+const char *users_name_in(const struct users *users, const char *credentials);
 
 #endif

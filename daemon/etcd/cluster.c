@@ -92,7 +92,7 @@ void etcd_authenticate(struct call *call)
     const struct etcd_context *context = call->entrance->context;
     struct buf *token = call_text(call);
     enum etcd_failure failure =
-        context->log_in(context->arg, request->name, request->password, token);
+        context->log_in(context->arg, call->client, request->name, request->password, token);
     Etcd__AuthenticateResponse answer;
 
     if (failure) {

@@ -28,7 +28,8 @@ const struct etcd_method *etcd_find(const char *path); /* NULL: none */
 struct etcd_context {  /* the `context` of the entrance */
     int64_t compacted; /* the revision of the last compaction; -1: none */
     /* Appends the token of this user. */
-    enum etcd_failure (*log_in)(void *arg, const char *name, const char *secret, struct buf *token);
+    enum etcd_failure (*log_in)(void *arg, void *client, const char *name, const char *secret,
+                                struct buf *token);
     void *arg;
 };
 

@@ -17,6 +17,7 @@
 
 #include "http/server.h"
 #include "net/listener.h"
+#include "net/log_limit.h"
 
 enum {
     HTTP_SWEEP_MS = 100,
@@ -93,6 +94,7 @@ struct http_server {
     uint32_t turns_needed;   /* counts down after the last progress of a large transfer */
     bool is_draining, has_seen_http2;
     struct evbuffer *chunk;
+    struct log_limit log_limit;
     uint64_t requests, refused, cut_off;
 };
 

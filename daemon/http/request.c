@@ -7,8 +7,11 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "http/internal.h"
+#include "net/socket.h"
+#include "net/tunnel.h"
 
 enum { LITTLE_SEND_BUFFER = 16 << 10 };
 
@@ -343,4 +346,27 @@ void http_buffer_little(struct http_request *r)
 size_t http_unsent(const struct http_request *r)
 {
     return r->req ? evbuffer_get_length(bufferevent_get_output(r->conn->bev)) : 0;
+}
+
+/* Users share the rows of the limit, so no number of names or hosts can fill the log. */
+void http_log_wrong_secret(const struct http_request *r, const char *user)
+{
+    uint64_t row = user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
+    struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
+    socklen_t size = sizeof from;
+    char peer[SOCKET_TEXT_SIZE] = "unix", host[SOCKET_HOST_SIZE];
+    uint32_t suppressed;
+
+    if (http_is_gone(r) ||
+        !log_limit_allows(&r->conn->http->log_limit, row, mono_now_ms(), &suppressed)) {
+        return;
+    }
+    (void)getpeername(bufferevent_getfd(r->conn->bev), (struct sockaddr *)&from, &size);
+    if (from.ss_family != AF_UNIX) {
+        socket_text((struct sockaddr *)&from, peer, host);
+    }
+    log_warning("api", "a client has sent a wrong secret or token",
+                LOG_STR("user", user ? user : "(unknown)"),
+                LOG_STR("address", r->conn->tunnel ? tunnel_peer(r->conn->tunnel) : peer),
+                LOG_U64("suppressed", suppressed));
 }

@@ -146,6 +146,8 @@ bool http_query_has(const struct http_request *r, const char *name);
 
 /* ---- Answering. Nothing is sent to a client that is gone ---- */
 
+/* Logs a wrong secret or token, once a minute for each user. NULL: no user has the name. */
+void http_log_wrong_secret(const struct http_request *r, const char *user);
 const char *http_reason(int status); /* "Not Found" */
 void http_put_header(struct http_request *r, const char *name, const char *value);
 /* `type` and `body` are NULL for an answer without content. */

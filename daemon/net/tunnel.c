@@ -449,6 +449,11 @@ void tunnel_let_go(struct tunnel *t)
     }
 }
 
+const char *tunnel_peer(const struct tunnel *t)
+{
+    return t->peer;
+}
+
 /* ---- All of them ---- */
 
 struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,

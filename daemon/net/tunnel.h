@@ -55,6 +55,8 @@ int tunnels_enter(struct tunnels *ts, int fd, struct tunnel **out);
 /* Call this when the server closes `fd`. What it has written is still delivered. */
 void tunnel_let_go(struct tunnel *t);
 
+const char *tunnel_peer(const struct tunnel *t); /* the address of the client */
+
 /* Does steps of handshakes and frees closed tunnels. Call it once per turn, outside callbacks. */
 void tunnels_turn(struct tunnels *ts);
 bool tunnels_has_work(const struct tunnels *ts); /* the next turn has to begin at once */

@@ -4,6 +4,7 @@ import ctypes
 import hashlib
 import http.client
 import os
+import re
 import socket
 import stat
 
@@ -61,6 +62,19 @@ def test_credentials(guarded):
                    stranger.call("auth/authenticate", {"name": "root"})):
         assert failure(answer) == (400, "authentication failed, invalid user ID or password")
     assert metrics(guarded)["raftd_api_denied_total"] == len(paths) + 4
+
+
+def test_a_wrong_secret_is_logged(guarded):
+    stranger = Client(guarded.api)
+    stranger.call("kv/put")
+    for _ in range(3):
+        log_in(guarded, "root", "hunter2").call("/v1/keys", method="GET")
+        stranger.call("auth/authenticate", {"name": "app", "password": "hunter2"})
+        Client(guarded.api, {"Authorization": "hunter2"}).call("kv/put")
+    guarded.stop()
+    logged = re.findall(r"wrong secret or token user=(\S+) address=127.0.0.1:", guarded.log_text())
+    assert [name.strip('"') for name in logged] == ["root", "app", "(unknown)"]
+    assert "hunter2" not in guarded.log_text()
 
 
 def test_a_token_is_valid_on_every_member_of_its_cluster(make_cluster, users, guarded):
