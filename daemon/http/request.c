@@ -210,6 +210,18 @@ static void put_headers(struct http_request *r, const char *type)
     }
 }
 
+/* libevent frees a piece only when all of it is sent, and only the unsent bytes are counted. */
+static void add_in_pieces(struct evbuffer *to, const struct buf *from)
+{
+    enum { PIECE_BYTES = 63 << 10 }; /* with libevent's header, just below a power of two */
+
+    for (size_t at = 0; at < from->size; at += PIECE_BYTES) {
+        size_t rest = from->size - at;
+
+        rd_assert(evbuffer_add(to, from->data + at, rest < PIECE_BYTES ? rest : PIECE_BYTES) == 0);
+    }
+}
+
 /* libevent adds no Content-Length for HEAD or for HTTP/1.0, which nginx speaks by default. Without
  * it, a part of an answer would pass for the whole. */
 static void put_body(struct http_request *r, const struct buf *body)
@@ -217,8 +229,7 @@ static void put_body(struct http_request *r, const struct buf *body)
     char length[24];
 
     if (http_wants_body(r) && body->size > 0) {
-        rd_assert(evbuffer_add(evhttp_request_get_output_buffer(r->req), body->data, body->size) ==
-                  0);
+        add_in_pieces(evhttp_request_get_output_buffer(r->req), body);
     }
     if (http_method(r) != HTTP_OPTIONS) {
         (void)snprintf(length, sizeof length, "%zu", body->size);
@@ -317,7 +328,7 @@ void http_stream_begin(struct http_request *r, const char *type)
 void http_stream_put(struct http_request *r, const struct buf *chunk)
 {
     if (r->req) {
-        rd_assert(evbuffer_add(r->conn->http->chunk, chunk->data, chunk->size) == 0);
+        add_in_pieces(r->conn->http->chunk, chunk);
         evhttp_send_reply_chunk(r->req, r->conn->http->chunk);
     }
 }
