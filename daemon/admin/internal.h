@@ -22,8 +22,12 @@ enum {
     ADMIN_CONNECTIONS_PER_UID = 64,  /* connections of one user without it */
     ADMIN_OUTPUT_MAX = 8 << 20,      /* unread replies: above it, the client is disconnected */
     ADMIN_OUTPUT_PAUSE = 256 << 10,  /* unread replies: above it, no more requests are read */
-    ADMIN_ACCEPTS_MAX = 64,          /* per turn; the others wait for the next turn */
-    ADMIN_READ_SIZE = 64 << 10,      /* one recv */
+    /* Large output buffers of connections with streams. Above it, no events are sent, and such a
+     * connection is closed if its client reads nothing for ADMIN_CROWDED_MS. */
+    ADMIN_STREAM_BYTES_MAX = 64 << 20,
+    ADMIN_CROWDED_MS = 1000,
+    ADMIN_ACCEPTS_MAX = 64,     /* per turn; the others wait for the next turn */
+    ADMIN_READ_SIZE = 64 << 10, /* one recv */
     /* from users without permission for changes, whose requests are small */
     ADMIN_ASK_FRAME_MAX = 16 << 10,
     ADMIN_ENDING_MS = 3000,   /* time for a client to read why it is disconnected */
@@ -59,6 +63,7 @@ struct admin_conn {
     struct buf out;
     /* the part of `out` that was sent; always less than half of it while `blocked` */
     size_t out_sent;
+    size_t stream_bytes; /* its part of admin->stream_bytes */
     LIST_HEAD(, admin_call) calls;
     const struct admin_call *waits_for; /* no request is taken until this one is answered */
     uint32_t calls_open;                /* without watches */
@@ -95,6 +100,7 @@ struct admin {
     uint32_t conns_input_ended;
     uint32_t conns_doomed;
     uint32_t calls_open;
+    size_t stream_bytes; /* for ADMIN_STREAM_BYTES_MAX */
     struct {
         mono_ms since;
         uint32_t lines;
@@ -113,6 +119,7 @@ void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *m
 /* The input cannot be parsed further: send the reason, then close the connection. */
 void admin_conn_end(struct admin_conn *c, int code, const char *why);
 void admin_conn_doom(struct admin_conn *c);
+bool admin_is_crowded(const struct admin *a); /* see ADMIN_STREAM_BYTES_MAX */
 /* May a line on a client be logged now? The limit keeps a misbehaving client from filling the
  * log. True: `*dropped` lines before it were suppressed. */
 bool admin_may_log(struct admin *a, uint64_t *dropped);

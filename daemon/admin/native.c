@@ -58,7 +58,9 @@ static void end(void *client, const void *answer, const struct call_error *error
 
 static bool has_room(void *client)
 {
-    return admin_call_unsent(client) < UNSENT_BYTES;
+    const struct admin_call *call = client;
+
+    return admin_call_unsent(call) < UNSENT_BYTES && !admin_is_crowded(call->conn->admin);
 }
 
 /* The connection takes no more requests while many replies are unread. */

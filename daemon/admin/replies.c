@@ -114,11 +114,28 @@ static void log_closed(struct admin_conn *c, const char *why)
     }
 }
 
+/* A buffer keeps its memory until all of it is sent. */
+static void count_stream_bytes(struct admin_conn *c)
+{
+    bool counts = !c->doomed && c->out.capacity > ADMIN_OUTPUT_PAUSE &&
+                  (c->streams_open > 0 || c->stream_bytes > 0);
+
+    c->admin->stream_bytes -= c->stream_bytes;
+    c->stream_bytes = counts ? c->out.capacity : 0;
+    c->admin->stream_bytes += c->stream_bytes;
+}
+
+bool admin_is_crowded(const struct admin *a)
+{
+    return a->stream_bytes > ADMIN_STREAM_BYTES_MAX;
+}
+
 void admin_conn_doom(struct admin_conn *c)
 {
     if (!c->doomed) {
         c->doomed = true;
         c->admin->conns_doomed++;
+        count_stream_bytes(c);
     }
 }
 
@@ -135,6 +152,7 @@ static void conn_put(struct admin_conn *c, uint64_t id, int code, bool more, uin
                                   "the result does not fit into one reply: ask for less", NULL, 0);
         rd_assert(put == 0);
     }
+    count_stream_bytes(c);
     if (c->out.size - c->out_sent > ADMIN_OUTPUT_MAX) {
         log_closed(c, "8 MiB of replies are not read");
         admin_conn_doom(c);
@@ -178,15 +196,11 @@ static void conn_wait_writable(struct admin_conn *c)
     mono_ms now = mono_now_ms();
 
     c->blocked = true;
-    if (!c->ending) {
-        (void)event_add(c->write_event, NULL);
-        return;
-    }
-    if (now >= c->ends_at) {
+    if (c->ending && now >= c->ends_at) {
         admin_conn_doom(c);
         return;
     }
-    uint64_t left = c->ends_at - now;
+    uint64_t left = c->ending ? c->ends_at - now : ADMIN_CROWDED_MS;
     const struct timeval wait = {.tv_sec = (time_t)(left / 1000),
                                  .tv_usec = (suseconds_t)(left % 1000 * 1000)};
     (void)event_add(c->write_event, &wait);
@@ -200,7 +214,7 @@ void admin_conn_end(struct admin_conn *c, int code, const char *why)
     c->ends_at = mono_now_ms() + ADMIN_ENDING_MS;
     (void)event_del(c->read_event);
     if (c->blocked) {
-        conn_wait_writable(c); /* it waits already, but without a time limit */
+        conn_wait_writable(c); /* it waits already, but with another time limit */
     }
 }
 
@@ -236,6 +250,7 @@ static void conn_send(struct admin_conn *c)
     c->out_sent = 0;
     if (c->out.capacity > ADMIN_OUTPUT_PAUSE) {
         buf_done(&c->out);
+        count_stream_bytes(c);
     }
     if (c->ending) {
         admin_conn_doom(c);
@@ -251,11 +266,14 @@ void replies_write_cb(evutil_socket_t fd, short what, void *arg)
     if (c->doomed) {
         return;
     }
-    if (what & EV_TIMEOUT) {
+    if (what & EV_TIMEOUT && c->ending) {
         admin_conn_doom(c);
-        return;
+    } else if (!(what & EV_WRITE) && c->stream_bytes > 0 && admin_is_crowded(c->admin)) {
+        log_closed(c, "its events are not read, and all unread events take 64 MiB");
+        admin_conn_doom(c);
+    } else {
+        conn_send(c);
     }
-    conn_send(c);
 }
 
 void replies_flush(struct admin *a)

@@ -44,6 +44,9 @@ static void refuse_held(struct call *call)
     const struct state_kv holder = holder_of(call);
     struct buf *json = call_text(call);
 
+    if (!call->sink->fits(call->client, holder.value_size) && call_blocks(call, refuse_held)) {
+        return;
+    }
     buf_put_str(json, "{\"holder\":");
     lock_report(json, native_request(call)->key, &holder);
     buf_put_u8(json, '}');
