@@ -106,9 +106,8 @@ const struct command command_table[] = {
      .group = GROUP_STATE,
      .options = OPTIONS(OPT_END),
      .help = "the locks and their holders",
-     .details =
-         "HOLDER is the start of the holder's value. The list is this node's copy, which "
-         "may be out of date. A note says if the list is cut, or if this node has no leader.",
+     .details = "HOLDER is the start of the holder's value. The list is this node's copy, which "
+                "may be out of date. A note says if this node has no leader.",
      .call = locks_list,
      .render = render_locks},
     {.name = "members",

@@ -224,3 +224,7 @@ def test_locks(node):
     lease = hold(node, {"mailer": "host-a"})
     assert re.fullmatch(rf"LOCK .*\nmailer +host-a +\d+ +0 +10m00s +{lease}\n", node.run("locks", text=True).stdout)
     assert [lock["name"] for lock in node.ok("locks")["locks"]] == ["mailer"]
+    names = sorted(f"job{i}" for i in range(210))
+    hold(node, dict.fromkeys(names, "host-b"))
+    every = node.ok("locks")
+    assert ([lock["name"] for lock in every["locks"]], every["locks_count"]) == (names + ["mailer"], 211)

@@ -122,29 +122,85 @@ int top_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 
 /* ---- locks ---- */
 
+/* An earlier raftd does not know the request, and has only the first locks in its overview. */
+static json_t *ask_first_locks(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    json_t *overview = ask(ctl, inv, e);
+    json_t *part =
+        overview ? json_pack("{s:O?, s:O?, s:O?, s:b}", "locks", json_object_get(overview, "locks"),
+                             "locks_count", json_object_get(overview, "locks_count"),
+                             "locks_partial", json_object_get(overview, "locks_partial"),
+                             "leader_known", overview_has_leader(overview))
+                 : NULL;
+
+    json_decref(overview);
+    return part;
+}
+
+/* The page after `last`, or the first one for NULL. */
+static json_t *ask_page(struct ctl *ctl, const struct invocation *inv, const json_t *last,
+                        struct ctl_error *e)
+{
+    struct admin_request req = {.command = "locks", .timeout_ms = command_timeout(ctl, inv)};
+    struct buf from = BUF_INIT;
+
+    if (answer_bytes(last, "next", &from)) {
+        req.from = blob_copy(from.data, from.size);
+    }
+    json_t *page = command_ask_json(ctl, inv->command, &req, e);
+    admin_request_done(&req);
+    buf_done(&from);
+    return page;
+}
+
+static bool has_next(const json_t *page)
+{
+    return json_object_get(page, "next") || json_object_get(page, "next_base64");
+}
+
+/* The last page, with the locks of all. NULL: see the error. */
+static json_t *ask_locks(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    json_t *page = ask_page(ctl, inv, NULL, e);
+    json_t *locks = json_incref(json_object_get(page, "locks"));
+
+    if (!page && e->code == -RD_EINVALID) {
+        *e = (struct ctl_error){0};
+        return ask_first_locks(ctl, inv, e);
+    }
+    while (has_next(page)) {
+        json_t *last = page;
+
+        page = ask_page(ctl, inv, last, e);
+        json_decref(last);
+        (void)json_array_extend(locks, json_object_get(page, "locks"));
+    }
+    if (json_is_array(json_object_get(page, "locks"))) {
+        (void)json_object_set(page, "locks", locks);
+        (void)json_object_set_new(page, "locks_count",
+                                  json_integer((json_int_t)json_array_size(locks)));
+    }
+    json_decref(locks);
+    return page;
+}
+
 int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                struct ctl_error *e)
 {
-    json_t *overview = ask(ctl, inv, e);
-    json_t *locks = json_object_get(overview, "locks");
+    json_t *all = ask_locks(ctl, inv, e);
     int code = 0;
 
-    if (!overview) {
+    if (!all) {
         return e->code;
     }
-    if (json_is_array(locks)) {
-        json_t *part = json_pack("{s:O, s:O?, s:O?, s:b}", "locks", locks, "locks_count",
-                                 json_object_get(overview, "locks_count"), "locks_partial",
-                                 json_object_get(overview, "locks_partial"), "leader_known",
-                                 overview_has_leader(overview));
-        ctl_put_json(part, answer);
-        json_decref(part);
+    if (json_is_array(json_object_get(all, "locks"))) {
+        ctl_put_json(all, answer);
     } else {
         code = ctl_fail(e, -RD_EPERMISSION,
                         "raftd shows locks only to root, its own user and the group in [admin] "
                         "group, unless [http] show_locks = yes");
     }
-    json_decref(overview);
+    json_decref(all);
     return code;
 }
 

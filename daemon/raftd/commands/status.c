@@ -104,7 +104,7 @@ void commands_web_members(void *server, struct monitor_call *call)
     ask_from_web(server, call, answer_members);
 }
 
-/* ---- `overview` and `history` ---- */
+/* ---- `overview`, `locks` and `history` ---- */
 
 static void answer_shared(struct server *s, struct slot *slot, struct buf *shown,
                           void (*put)(void *server, struct buf *out))
@@ -138,6 +138,16 @@ static void run_overview(void *server, struct admin_call *call, struct admin_req
     commands_query(server, call, answer_overview);
 }
 
+/* At once, so that a client that does not read its pages cannot ask for more. */
+static void run_locks(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct buf json = BUF_INIT;
+
+    show_locks(server, admin_call_may(call, ADMIN_CHANGE), r->from, &json);
+    admin_answer(call, 0, 0, NULL, json.data, json.size);
+    buf_done(&json);
+}
+
 static void run_history(void *server, struct admin_call *call, struct admin_request *r)
 {
     (void)r;
@@ -146,6 +156,7 @@ static void run_history(void *server, struct admin_call *call, struct admin_requ
 
 const struct admin_command commands_overview_table[] = {
     {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, run_overview, NULL},
+    {"locks", ADMIN_ASK, ADMIN_ONCE, NULL, run_locks, NULL},
     {"history", ADMIN_ASK, ADMIN_ONCE, NULL, run_history, NULL},
     {0},
 };

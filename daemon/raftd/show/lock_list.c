@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/jw.h"
 #include "native/report.h"
 
 static const struct state_lease *lease_after(const struct state *state, const struct state_lease *l)
@@ -53,26 +52,43 @@ static void put_lock(struct jw *j, const struct state *state, const struct state
     jw_object_end(j);
 }
 
-static uint32_t put_locks(struct jw *j, const struct state *state, bool with_ids)
+/* With `tells_next`, the field `next` has the name of the first lock that is left out. */
+static uint32_t put_locks(struct jw *j, const struct state *state, enum lock_list_access access,
+                          struct cursor from, bool tells_next)
 {
-    size_t end = j->out->size + LOCK_LIST_BYTES_MAX, from_size = 0;
-    uint8_t from[STATE_KEY_MAX];
+    size_t end = j->out->size + LOCK_LIST_BYTES_MAX;
+    uint8_t after[STATE_KEY_MAX];
     struct state_line line;
     uint32_t rows = 0;
 
+    if (access == LOCK_LIST_NOTHING) {
+        jw_null(j, "locks");
+        jw_null(j, "locks_count");
+        jw_bool(j, "locks_partial", false);
+        return 0;
+    }
+    bool has_more = state_line_from(state, from.data, from.left, &line);
+
     jw_array(j, "locks");
-    for (; rows < LOCK_LIST_ROWS_MAX && j->out->size < end &&
-           state_line_from(state, from, from_size, &line);
-         rows++) {
-        put_lock(j, state, &line, with_ids);
-        memcpy(from, line.first.key, line.name_size);
-        from[line.name_size] = 0; /* the lowest name after it */
-        from_size = line.name_size + 1U;
+    for (; has_more && rows < LOCK_LIST_ROWS_MAX && j->out->size < end; rows++) {
+        put_lock(j, state, &line, access == LOCK_LIST_ALL);
+        memcpy(after, line.first.key, line.name_size);
+        after[line.name_size] = 0; /* the lowest name after it */
+        has_more = state_line_from(state, after, line.name_size + 1U, &line);
     }
     jw_array_end(j);
     jw_u64(j, "locks_count", state_lines(state));
     jw_bool(j, "locks_partial", false);
+    if (has_more && tells_next) {
+        jw_bytes(j, "next", line.first.key, line.name_size);
+    }
     return rows;
+}
+
+void lock_list_put_page(struct jw *j, const struct state *state, enum lock_list_access access,
+                        struct cursor from)
+{
+    (void)put_locks(j, state, access, from, true);
 }
 
 /* ---- Leases ---- */
@@ -110,15 +126,8 @@ static uint32_t put_leases(struct jw *j, const struct state *state)
 uint32_t lock_list_put(struct buf *out, const struct state *state, enum lock_list_access access)
 {
     struct jw j = jw_begin(out);
-    uint32_t steps = 0;
+    uint32_t steps = put_locks(&j, state, access, cursor_over(NULL, 0), false);
 
-    if (access == LOCK_LIST_NOTHING) {
-        jw_null(&j, "locks");
-        jw_null(&j, "locks_count");
-        jw_bool(&j, "locks_partial", false);
-    } else {
-        steps += put_locks(&j, state, access == LOCK_LIST_ALL);
-    }
     if (access == LOCK_LIST_ALL) {
         steps += put_leases(&j, state);
     } else {

@@ -4,6 +4,7 @@
 #ifndef RAFTD_RAFTD_SHOW_LOCK_LIST_H
 #define RAFTD_RAFTD_SHOW_LOCK_LIST_H
 
+#include "base/jw.h"
 #include "state/state.h"
 
 enum {
@@ -22,5 +23,8 @@ enum lock_list_access {
 
 /* Appends fields of an object, without braces. Returns the number of steps that it took. */
 uint32_t lock_list_put(struct buf *out, const struct state *state, enum lock_list_access access);
+/* Only the locks, from this name on. If there are more, the field `next` has the next name. */
+void lock_list_put_page(struct jw *j, const struct state *state, enum lock_list_access access,
+                        struct cursor from);
 
 #endif

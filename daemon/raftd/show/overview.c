@@ -1,4 +1,4 @@
-/* `overview` and `history`, on the admin socket and over HTTP. They answer from what this node
+/* `overview`, `locks` and `history`, on the admin socket and over HTTP. They answer from what this node
  * knows, and have no claim: a successor never waits because of them. */
 #include "base/crc.h"
 #include "raftd/show/lock_list.h"
@@ -37,16 +37,32 @@ static void put_overview(struct server *s, enum lock_list_access access, struct 
                                                    .leader_history = &s->history.leaders});
 }
 
+static enum lock_list_access public_access(const struct server *s)
+{
+    return s->config->http_show_locks ? LOCK_LIST_LOCKS : LOCK_LIST_NOTHING;
+}
+
 void show_overview(void *server, struct buf *out)
 {
-    struct server *s = server;
-
-    put_overview(s, s->config->http_show_locks ? LOCK_LIST_LOCKS : LOCK_LIST_NOTHING, out);
+    put_overview(server, public_access(server), out);
 }
 
 void show_overview_all(struct server *s, struct buf *out)
 {
     put_overview(s, LOCK_LIST_ALL, out);
+}
+
+void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out)
+{
+    struct jw j = jw_begin(out);
+    struct node_public view;
+
+    node_public_get(s->node, s->now, &view);
+    jw_object(&j, NULL);
+    lock_list_put_page(&j, node_state(s->node), has_rights ? LOCK_LIST_ALL : public_access(s),
+                       cursor_over(from ? from->data : NULL, from ? from->size : 0));
+    jw_bool(&j, "leader_known", view.leader != 0);
+    jw_object_end(&j);
 }
 
 void show_history(void *server, struct buf *out)

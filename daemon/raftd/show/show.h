@@ -23,6 +23,8 @@ void show_overview(void *server, struct buf *out);
 void show_history(void *server, struct buf *out);
 uint64_t show_overview_mark(void *server);
 void show_overview_all(struct server *s, struct buf *out); /* for a client with rights */
+/* One page of the locks. `from` is the first name, or NULL. */
+void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out);
 
 /* notes.c: once at the start, and after each turn. */
 void show_notes_begin(struct server *s);

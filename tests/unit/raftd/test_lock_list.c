@@ -158,6 +158,25 @@ static void test_no_lock_is_lost_among_100000_leases(void **state)
                            "'waiting':1}],'locks_count':1,'locks_partial':false"));
 }
 
+static void test_pages_continue_at_the_next_name(void **state)
+{
+    char name[32];
+
+    (void)state;
+    for (unsigned i = 0; i <= LOCK_LIST_ROWS_MAX; i++) {
+        (void)snprintf(name, sizeof name, "%03u/", i);
+        put(name, 1, "v");
+    }
+    assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "next"));
+    struct jw j = jw_begin(&json);
+    lock_list_put_page(&j, s, LOCK_LIST_LOCKS, cursor_over(NULL, 0));
+    assert_non_null(strstr(buf_str(&json), "\"next\":\"100\""));
+    json.size = 0;
+    lock_list_put_page(&j, s, LOCK_LIST_LOCKS, cursor_over("100", 3));
+    assert_non_null(strstr(buf_str(&json), "[{\"name\":\"100\""));
+    assert_null(strstr(buf_str(&json), "next"));
+}
+
 static void test_one_lease_with_many_long_names(void **state)
 {
     char name[STATE_KEY_MAX];
@@ -183,6 +202,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_value_is_cut_between_characters, setup, teardown),
         cmocka_unit_test_setup_teardown(test_100000_leases, setup, teardown),
         cmocka_unit_test_setup_teardown(test_no_lock_is_lost_among_100000_leases, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_pages_continue_at_the_next_name, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_lease_with_many_long_names, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -234,7 +234,7 @@ static void test_each_command_checks_its_request(void **state)
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
          "holder, enter-lock, hold-lock, watch-key, watch-holder, backup, "
-         "log-level, reload, overview, history"},
+         "log-level, reload, overview, locks, history"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
@@ -278,7 +278,7 @@ static void connect_as_another_user(struct process *p)
 static bool is_for_every_user(const char *command)
 {
     static const char *const names[] = {"status",    "members", "overview", "history", "leader",
-                                        "is-leader", "hold",    "release",  "watch"};
+                                        "is-leader", "hold",    "release",  "watch",   "locks"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(names[i], command) == 0) {
