@@ -45,6 +45,7 @@ static void refuse_held(struct call *call)
     struct buf *json = call_text(call);
 
     if (!call->sink->fits(call->client, holder.value_size) && call_blocks(call, refuse_held)) {
+        call->sink->hold(call->client);
         return;
     }
     buf_put_str(json, "{\"holder\":");

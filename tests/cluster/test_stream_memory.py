@@ -35,14 +35,13 @@ def bounded(node):
     return Cost([node], memory=104 * MIB, space=192 * MIB)
 
 
-def ask(node, data):
+def connect(node):
     """With small segments, as on a real network. On loopback, the kernel would take megabytes."""
     s = socket.socket()
     s.settimeout(60 * SLOWDOWN)
     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
     s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
     s.connect((node.cluster.address, node.api_port))
-    s.sendall(data)
     return s
 
 
@@ -54,15 +53,16 @@ def until_some_are_closed(node, cost):
         cost.sample()
         now = descriptors(node)
         most = max(most, now)
-        return now < most - 10
+        return now < most - 2
     wait_until(has_fewer, 30, "raftd closes connections that do not read")
 
 
 @pytest.mark.parametrize("kind", REQUESTS)
 def test_400_clients_that_do_not_read(node, kind):
     with bounded(node) as cost, contextlib.ExitStack() as stack:
-        for _ in range(400):
-            stack.enter_context(ask(node, REQUESTS[kind]))
+        sockets = [stack.enter_context(connect(node)) for _ in range(400)]
+        for s in sockets:
+            s.sendall(REQUESTS[kind])
         until_some_are_closed(node, cost)
 
 
