@@ -149,6 +149,7 @@ def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, ol
                 for node in cluster:
                     assert node.ok("holder", "m")["fence"] == held[0].fence
                     assert node.ok("renew-lease", lease)["ttl_ms"] == 3600000
+                    assert [each["name"] for each in node.ok("locks")["locks"]] == ["m"]
             holder.process.terminate()
             assert waiter.running(seconds=30)[0].fence > held[0].fence
     assert cluster[3].ok("remove-lease", lease)["deleted"] == 1
