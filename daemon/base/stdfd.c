@@ -10,9 +10,8 @@ int stdfd_ensure(void)
         if (fcntl(fd, F_GETFD) >= 0) {
             continue;
         }
-        /* The lowest free number is taken: this one. Programs we start inherit it, as they should.
-         * NOLINTNEXTLINE(android-cloexec-open) */
-        if (open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) < 0) {
+        /* The lowest free number is taken: this one. */
+        if (open("/dev/null", (fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC) < 0) {
             return -errno;
         }
     }

@@ -6,8 +6,8 @@
 #define RAFTD_BASE_STDFD_H
 
 /* Opens /dev/null for those that are closed: for writing as standard input, for reading as the
- * others. So their use still fails, as it would with a closed descriptor. 0; -errno: one is
- * still closed. */
+ * others. So their use still fails, as it would with a closed descriptor. A program that this
+ * process executes finds them closed. 0; -errno: one is still closed. */
 int stdfd_ensure(void);
 
 #endif

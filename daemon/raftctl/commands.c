@@ -161,21 +161,23 @@ const struct command command_table[] = {
      .options = OPTIONS(OPT_WAIT_TIMEOUT, OPT_GRACE, OPT_END),
      .help = "run a command only while this node leads",
      .details =
-         "Waits until this node may act as leader, then runs CMD without a shell, in a process "
-         "group of its own. Its environment has RAFTD_FENCE, RAFTD_TERM, RAFTD_NODE_ID and "
-         "RAFTD_CLUSTER_ID. A service that CMD writes to should refuse a fence that is lower "
-         "than the highest it has seen.\n\nWhen this node no longer leads, CMD and all processes "
-         "that it has started get SIGTERM, and SIGKILL after --grace, but never later than the "
-         "end of the lease. The lease ends 0.8 of the election timeout (400ms by default) after "
-         "raftd last confirmed it. Leadership also counts as lost if raftd does not answer, or "
-         "if raftctl is stopped. If raftctl is killed, CMD is killed at once. Processes that CMD "
-         "leaves behind when it ends are ended in the same way.\n\nThe signals HUP, INT, QUIT, "
-         "USR1, USR2, ALRM, TERM, CONT and WINCH are passed on to CMD, and TSTP as STOP. This "
-         "user has to be allowed to signal CMD, so sudo does not work. If CMD is missing at the "
-         "start, raftctl prints a warning and looks for it again when this node leads.\n\nThe "
-         "exit status is that of CMD, or 128+N if signal N ended it. It is 75 if leadership was "
-         "lost; 124 if --wait-timeout passed; 125 if raftctl failed or its command line is bad "
-         "(2 could be the status of CMD); 126 if CMD cannot be run; 127 if it is not found.",
+         "Waits until this node may act as leader, then runs CMD without a shell, as flock(1) "
+         "does. Its environment has RAFTD_FENCE, RAFTD_TERM, RAFTD_NODE_ID and RAFTD_CLUSTER_ID. A "
+         "service that CMD writes to should refuse a fence that is lower than the highest it has "
+         "seen.\n\nWhen this node no longer leads, CMD and all processes that it has started get "
+         "SIGTERM, and SIGKILL after --grace, but never later than the end of the lease. The lease "
+         "ends 0.8 of the election timeout (400ms by default) after raftd last confirmed it. "
+         "Leadership also counts as lost if raftd does not answer, or if SIGSTOP keeps raftctl "
+         "from asking. If raftctl is killed, CMD is killed at once. Processes that CMD leaves "
+         "behind when it ends are ended in the same way.\n\nThe signals HUP, INT, QUIT, USR1, "
+         "USR2, ALRM, TERM and WINCH are passed on to CMD. If ^Z stops CMD, raftctl keeps the "
+         "lease. Without a terminal, TSTP is passed on as STOP, and CONT as it is. This user has "
+         "to be allowed to signal CMD, so sudo does not work. If CMD is missing at the start, "
+         "raftctl prints a warning and looks for it again when this node leads.\n\nThe exit status "
+         "is that of CMD, or 128+N if signal N ended it. It is 75 if leadership was lost; 124 if "
+         "--wait-timeout passed and another node leads; 125 if it passed and none is known to "
+         "lead, if raftctl failed, or if its command line is bad (2 could be the status of CMD); "
+         "126 if CMD cannot be run; 127 if it is not found.",
      .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl exec --wait-timeout 5s -- ./nightly || test $? = 124\n",
      .run = exec_run},
@@ -214,13 +216,13 @@ const struct command command_table[] = {
      .help = "run a command only while it holds a lock",
      .details =
          "Waits for the lock NAME, then runs CMD as exec does, with the same signals and exit "
-         "statuses: 75 if the lock was lost, 124 if --wait-timeout passed. The environment of CMD "
-         "also has RAFTD_LOCK and RAFTD_LEASE. RAFTD_FENCE is higher for each new holder. An "
-         "election is a lock with a --value.\n\nraftctl renews a lease with --ttl (default 10s). "
-         "CMD goes on while the cluster elects a leader or raftd restarts, for at least 0.4 of the "
-         "TTL. Without a renewal, CMD is ended before the lease is. When CMD ends, the next holder "
-         "starts at once. If raftctl is killed, the next one waits for the lease to "
-         "end.",
+         "statuses: 75 if the lock was lost, 124 if --wait-timeout passed and another client holds "
+         "it, 125 if raftd never said so. The environment of CMD also has RAFTD_LOCK and "
+         "RAFTD_LEASE. RAFTD_FENCE is higher for each new holder. An election is a lock with a "
+         "--value.\n\nraftctl renews a lease with --ttl (default 10s). CMD goes on while the "
+         "cluster elects a leader or raftd restarts, for at least 0.4 of the TTL. Without a "
+         "renewal, CMD is ended before the lease is. When CMD ends, the next holder starts at "
+         "once. If raftctl is killed, the next one waits for the lease to end.",
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
                  "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",

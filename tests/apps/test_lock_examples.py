@@ -80,6 +80,8 @@ def test_commands(api_trio, shell):
     assert (three.ok("get", "jobs/8")["value"], three.ctl("holder", "mail").code) == ("done", 7)
     runs = sum("ran" in output(shell(node, TIMER)) for node in api_trio)
     assert runs == len(three.ok("list", "nightly/")["kvs"]) > 0  # a day may have ended
+    one.kill()
+    assert shell(one, TIMER).wait(60 * SLOWDOWN) == 1, "the job ran nowhere"
 
 
 def test_examples_through_a_fail_over(api_trio, shell):

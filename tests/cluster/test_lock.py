@@ -13,7 +13,7 @@ from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, WAITED, Exec
 from gateway import Client, b64
 from harness import CALM, RAFTCTL, Conversation, as_nobody, wait_until
 from proxy import behind_proxies, isolated
-from test_exec import STUBBORN
+from test_exec import STUBBORN, give_up
 from test_exec import run as run_exec
 from test_upgrade import _old, first_version, make_old, upgraded_node  # noqa: F401 (a fixture)
 
@@ -118,7 +118,7 @@ def test_a_contestant_that_gives_up_leaves_the_line(node, start):
         job.signal(number)
         assert job.wait() == -number
     wait_until(lambda: leases(node) == [lease], 10, "only the holder has a lease")
-    assert run(node, "true", options=(*LONG, "--wait-timeout", "200ms"))[0] == WAITED
+    assert give_up(node, 200, *LONG, lock="m")[0] == WAITED
     wait_until(lambda: node.status()["keys"] == 1, 10, "only the holder has a key")
 
 
@@ -294,6 +294,8 @@ def test_without_a_quorum_the_command_ends_and_the_next_one_waits(trio, start):
     second.said("waiting for raftd", 30)
     assert first.wait(30) == LOST and not first.commands() and not second.commands()
     assert trio[1].ctl("holder", "m", timeout="200ms").code in (4, 5)
+    for lock in ("m", None):
+        assert run_exec(trio[1], "true", options=("--wait-timeout", "200ms"), lock=lock)[0] == FAILED
     trio[2].start()
     assert holding(second).fence > first.fence
 

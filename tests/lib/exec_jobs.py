@@ -95,7 +95,7 @@ class Exec:
         self.marks.add(self.mark)
         self.err_path = node.dir / f"exec{Exec.count}.err"
         self.out_path = node.dir / f"exec{Exec.count}.out"
-        popen = {"stdin": subprocess.DEVNULL, **popen}
+        popen = {"stdin": subprocess.DEVNULL, "start_new_session": True, **popen}  # as a service: no terminal
         with open(self.err_path, "wb") as err, open(self.out_path, "wb") as out:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", *prefix, program, "-s", node.sock,

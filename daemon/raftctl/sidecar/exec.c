@@ -1,13 +1,13 @@
 #include "raftctl/sidecar/exec.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/human.h"
@@ -33,9 +33,13 @@ struct exec {
     struct ctl *ctl;
     const struct invocation *inv;
     const char *name; /* of the command */
+    /* Copies, because the keeper overwrites its command line. */
+    char program[PATH_MAX], socket[PATH_MAX];
     struct holder holder;
     struct relay relay;
     struct job job;
+    int terminal; /* the controlling one; -1: none */
+    bool was_in_foreground;
 
     uint64_t began, give_up_at; /* of the wait */
     bool tries_once;
@@ -127,17 +131,18 @@ static void tell_waiting(struct exec *x)
         x->told = true;
     }
     if (x->absent && x->told) {
-        ctl_warn(x->name, "%s cannot be run now: %s. Install it before %s", x->inv->rest[0],
+        ctl_warn(x->name, "%s cannot be run now: %s. Install it before %s", x->program,
                  err_text(-x->absent), holds);
         x->absent = 0;
     }
 }
 
+/* Scripts take 124 for "it runs on another host", so only raftd's answer justifies that status. */
 static int waited_enough(const struct exec *x, struct ctl_error *e)
 {
     (void)ctl_fail(e, -RD_ETIMEOUT, "%s after %s: %s", x->holder.kind->lacks,
                    human_duration_text(mono_now_ms() - x->began).text, why_waiting(x));
-    e->status = EXEC_WAITED;
+    e->status = x->holder.is_taken ? EXEC_WAITED : EXEC_FAILED;
     e->leader = x->missing[0] ? 0 : x->holder.leader;
     return e->code;
 }
@@ -153,13 +158,12 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
         if (code && !may_pass(code)) {
             return code;
         }
-        if (x->tries_once && has_to_wait(x)) {
+        if (x->tries_once && has_to_wait(x) && x->holder.is_taken) {
             return waited_enough(x, e);
         }
         tell_waiting(x);
-        if (mono_now_ms() >= x->give_up_at) { /* after one try, 124 means that the answer was no */
-            return x->tries_once ? ctl_fail(e, -RD_ETIMEOUT, "%s", why_waiting(x))
-                                 : waited_enough(x, e);
+        if (mono_now_ms() >= x->give_up_at) {
+            return waited_enough(x, e);
         }
         uint64_t due = mono_earlier(converse_due(x), x->told ? UINT64_MAX : x->began + SLOW_MS);
         doze(x, -1, mono_earlier(due, x->give_up_at));
@@ -193,21 +197,12 @@ static bool set_environment(const struct holder *h)
     (void)snprintf(lease, sizeof lease, "%" PRIx64, h->lock.lease);
     if (!h->lock.name) {              /* exec within lock: the fence is a term again */
         (void)unsetenv("RAFTD_LOCK"); /* NOLINT(concurrency-mt-unsafe): one thread */
-    } else if (set_text("RAFTD_LOCK", h->inv->args[0]) || set_text("RAFTD_LEASE", lease)) {
+    } else if (set_text("RAFTD_LOCK", h->inv->args[0]) || set_text("RAFTD_LEASE", lease) ||
+               !lock_pass_down(h)) {
         return false;
     }
     return !set_number("RAFTD_FENCE", h->deadline.fence) && !set_number("RAFTD_TERM", h->term) &&
            !set_number("RAFTD_NODE_ID", h->node) && !set_text("RAFTD_CLUSTER_ID", h->cluster_id);
-}
-
-/* Can raftctl give its terminal to the program? Not if stdout is a pipe: the process that reads it
- * is in raftctl's group, which would lose the terminal. */
-static bool has_terminal(void)
-{
-    struct stat st;
-
-    return isatty(STDIN_FILENO) && tcgetpgrp(STDIN_FILENO) == getpgrp() &&
-           !(fstat(STDOUT_FILENO, &st) == 0 && S_ISFIFO(st.st_mode));
 }
 
 /* The arguments of raftctl are one after the other in memory. */
@@ -227,22 +222,29 @@ static int start(struct exec *x, struct ctl_error *e)
     const struct holder *h = &x->holder;
     struct spawn command = {.argv = x->inv->rest, .mask = x->relay.mask};
 
+    x->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    x->was_in_foreground = tcgetpgrp(x->terminal) == getpgrp();
+    command.terminal = x->terminal >= 0;
     relay_widen(&x->relay);
-    command.terminal = has_terminal();
-    (void)sigaction(SIGCHLD, NULL, &command.child_action);
     find_title(x, &command);
     if (!set_environment(h)) {
         return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s", command.argv[0],
                         err_text(-errno));
     }
-    int code = job_start(&x->job, &command, &h->deadline);
+    if (x->told) {
+        ctl_note(x->ctl, "raftctl: %s: %s with fence %" PRIu64 ": running %s", x->name,
+                 h->kind->holds, h->deadline.fence, x->program);
+    }
+    int code = command.terminal ? relay_split(&x->relay, client_fd(x->ctl->client)) : 0;
+    code = code ? code : job_start(&x->job, &command, &h->deadline);
     if (code) {
         return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s", command.argv[0],
                         err_text(code));
     }
-    if (x->told) {
-        ctl_note(x->ctl, "raftctl: %s: %s with fence %" PRIu64 ": running %s", x->name,
-                 h->kind->holds, h->deadline.fence, command.argv[0]);
+    if (command.terminal) {
+        (void)snprintf(x->socket, sizeof x->socket, "%s", x->ctl->socket);
+        x->ctl->socket = x->socket;
+        spawn_rename(&command, "exec-keeper");
     }
     return 0;
 }
@@ -302,21 +304,18 @@ static void pass_signals(struct exec *x)
     int number;
 
     while ((number = relay_next(&x->relay)) != 0) {
-        if (number == SIGCONT && has_terminal()) { /* fg in a shell */
-            job_give_terminal(&x->job);
-        }
-        job_signal(&x->job, number);
+        guard_signal(&x->job.guard, number, x->terminal >= 0 && relay_take(number));
     }
 }
 
-/* ^Z stops a program that has the terminal. No shell could continue it, because raftctl itself has
- * to run on. */
-static void look_at_halt(struct exec *x)
+/* A program such as a shell gives the terminal to another group, and cannot return it if it is
+ * killed. */
+static void take_terminal_back(const struct exec *x)
 {
-    if (x->job.halted && x->job.terminal) {
-        ctl_note(x->ctl, "raftctl: %s: %s cannot be stopped from the terminal while %s", x->name,
-                 x->inv->rest[0], x->holder.kind->holds);
-        job_signal(&x->job, SIGCONT);
+    pid_t group = x->was_in_foreground ? tcgetpgrp(x->terminal) : -1;
+
+    if (group > 0 && kill(-group, 0) != 0 && errno == ESRCH) {
+        (void)tcsetpgrp(x->terminal, getpgrp());
     }
 }
 
@@ -334,7 +333,6 @@ static void follow(struct exec *x)
             break;
         }
         talk(x);
-        look_at_halt(x);
         uint64_t due = mono_earlier(converse_due(x), job_due(&x->job, mono_now_ms()));
         doze(x, job_fd(&x->job), due);
     }
@@ -345,7 +343,7 @@ static void follow(struct exec *x)
 static int lost(const struct exec *x, struct ctl_error *e)
 {
     (void)ctl_fail(e, -RD_ENOT_LEADER, "%s with fence %" PRIu64 " is lost: %s. %s was %s within %s",
-                   x->holder.kind->what, x->holder.deadline.fence, x->why_lost, x->inv->rest[0],
+                   x->holder.kind->what, x->holder.deadline.fence, x->why_lost, x->program,
                    x->job.killing || x->job.forsaken ? "killed" : "stopped",
                    human_duration_text(mono_now_ms() - x->lost_at).text);
     e->status = EXEC_LOST;
@@ -366,7 +364,7 @@ static int not_run(const char *name, int error, struct ctl_error *e)
 
 static int judge(const struct exec *x, struct ctl_error *e)
 {
-    const char *name = x->inv->rest[0];
+    const char *name = x->program;
     const struct job *j = &x->job;
 
     if (x->lost_at) {
@@ -387,6 +385,7 @@ static int run(struct exec *x, struct ctl_error *e)
 {
     const char *name = x->inv->rest[0];
 
+    (void)snprintf(x->program, sizeof x->program, "%s", name);
     x->absent = spawn_look(name);
     if (x->absent && (!name[0] || x->absent == ENAMETOOLONG)) { /* no file can have this name */
         return not_run(name, x->absent, e);
@@ -401,10 +400,12 @@ static int run(struct exec *x, struct ctl_error *e)
     }
     if (code == 0) {
         follow(x);
+        take_terminal_back(x);
         /* Before the release, whose time must not count as the time to stop the program. */
         code = judge(x, e);
     }
     holder_release(&x->holder);
+    relay_end_if_interrupted(&x->relay, code);
     return code;
 }
 

@@ -1,10 +1,10 @@
-/* family.h - the children of this process, and the orphans that it inherits as a subreaper
- * (PR_SET_CHILD_SUBREAPER). They are found in any process group and session. A child of a child is
- * not found before its parent has ended.
+/* family.h - the descendants of this process, in any process group and session. As a subreaper
+ * (PR_SET_CHILD_SUBREAPER) it inherits those whose parents end.
  *
- * The id of a child that has ended is not reused before the child is reaped, so a signal cannot
- * reach another process. Threads: one, which has to be the only one of the process. Allocates
- * nothing, so it can be used after fork(). */
+ * A signal cannot reach another process. The id of a child is not reused before this process reaps
+ * it. Other descendants get the signal through a descriptor, after their parent was checked.
+ * Threads: one, which has to be the only one of the process. Allocates nothing, so it can be used
+ * after fork(). */
 #ifndef RAFTD_RAFTCTL_SIDECAR_FAMILY_H
 #define RAFTD_RAFTCTL_SIDECAR_FAMILY_H
 
@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-enum { FAMILY_MAX = 1024 }; /* processes that are handled at a time */
+enum { FAMILY_MAX = 4096 }; /* processes that are handled at a time */
 
 struct family {
     int fd;
@@ -31,10 +31,13 @@ void family_close(struct family *f);
 /* From now on, ignore the children that exist now. */
 void family_spare(struct family *f);
 
-/* Signal all of them except those in the process group `except` (0: no exception). */
+/* Signal all of them except those in the process group `except` (0: no exception). A process that
+ * is forked meanwhile may be missed. */
 void family_signal(struct family *f, int number, pid_t except);
+/* The same for those in this process group. Its other members get no signal. */
+void family_signal_group(struct family *f, int number, pid_t group);
 
-/* Reap those that have ended, except `kept` (0: no exception). Returns how many are left, without
+/* Reap the children that have ended, except `kept` (0: no exception). Returns how many are left, without
  * `kept`. */
 uint32_t family_reap(struct family *f, pid_t kept);
 

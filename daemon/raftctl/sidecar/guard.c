@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -13,20 +12,18 @@
 
 #include "base/mono.h"
 #include "raftctl/sidecar/family.h"
+#include "raftctl/sidecar/relay.h"
 
 enum {
-    SWEEP_MS = 5,  /* between two SIGKILLs, because a process may have forked before the first */
-    ORDERS_FD = 3, /* the guardian's end of the socket; it closes all descriptors above */
-    FIRST_FREE_FD = 4,
-};
-
-#define GUARD_NAME "exec-guard"
+    SWEEP_MS = 5
+}; /* between two SIGKILLs, because a process may have forked before the first */
 
 enum order_kind { ORDER_RENEW, ORDER_STOP, ORDER_SIGNAL };
 
 struct order {
     enum order_kind kind;
     int number;
+    bool to_group;
     struct guard_times times;
 };
 
@@ -47,9 +44,9 @@ void guard_stop(const struct guard *g)
     send_order(g, &(struct order){.kind = ORDER_STOP});
 }
 
-void guard_signal(const struct guard *g, int number)
+void guard_signal(const struct guard *g, int number, bool to_group)
 {
-    send_order(g, &(struct order){.kind = ORDER_SIGNAL, .number = number});
+    send_order(g, &(struct order){.kind = ORDER_SIGNAL, .number = number, .to_group = to_group});
 }
 
 int guard_next(const struct guard *g, struct guard_report *out)
@@ -69,8 +66,10 @@ int guard_next(const struct guard *g, struct guard_report *out)
 /* ---- The guardian ---- */
 
 struct guardian {
-    int timer, children; /* descriptors: a timerfd, and a signalfd for SIGCHLD */
-    pid_t leader;        /* the program, and its group */
+    int orders, timer,
+        children; /* descriptors: the socket, a timerfd, and a signalfd for SIGCHLD */
+    pid_t leader; /* the program, and its group if it has one */
+    pid_t raftctls_group;
     uint64_t grace_ms;
     struct guard_times times;
     uint64_t stopped_at; /* SIGTERM was sent; 0: not yet */
@@ -81,20 +80,20 @@ struct guardian {
     struct family family;
 };
 
-static void report(enum guard_news news, int value)
+static void report(const struct guardian *g, enum guard_news news, int value)
 {
     struct guard_report r = {.news = news, .value = value};
 
-    (void)send(ORDERS_FD, &r, sizeof r, MSG_NOSIGNAL | MSG_DONTWAIT);
+    (void)send(g->orders, &r, sizeof r, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-static _Noreturn void give_up(int error)
+static _Noreturn void give_up(const struct guardian *g, int error)
 {
-    report(GUARD_FAILED, error);
+    report(g, GUARD_FAILED, error);
     _exit(1);
 }
 
-/* Processes that left the group get the signal one by one. SIGCONT, because a stopped process does
+/* Processes outside its own group get the signal one by one. SIGCONT, because a stopped process does
  * not handle SIGTERM. */
 static void terminate(struct guardian *g, uint64_t now)
 {
@@ -113,7 +112,7 @@ static void kill_all(struct guardian *g)
     family_signal(&g->family, SIGKILL, 0);
     if (!g->killing) {
         g->killing = true;
-        report(GUARD_KILLING, 0);
+        report(g, GUARD_KILLING, 0);
     }
 }
 
@@ -125,6 +124,31 @@ static uint64_t kill_due(const struct guardian *g)
         return 0;
     }
     return after_grace < g->times.kill_at ? after_grace : g->times.kill_at;
+}
+
+static void signal_group(struct guardian *g, pid_t group, int number)
+{
+    if (group == g->leader) {
+        (void)kill(-group, number);
+    } else {
+        family_signal_group(&g->family, number, group);
+    }
+}
+
+/* A signal to raftctl's group does not reach the guardian. If the guardian has it, too, it was sent to
+ * a list of processes, as by kill $(pidof raftctl), and the program lacks it. */
+static void pass_on(struct guardian *g, const struct order *o)
+{
+    const struct relay_rule *rule = relay_rule(o->number);
+    pid_t group = getpgid(g->leader);
+
+    if (!relay_take(o->number) && o->to_group && group == g->raftctls_group) {
+        return;
+    }
+    signal_group(g, group, rule->first);
+    if (rule->then) {
+        signal_group(g, group, rule->then);
+    }
 }
 
 static void take_order(struct guardian *g, const struct order *o, uint64_t now)
@@ -139,7 +163,7 @@ static void take_order(struct guardian *g, const struct order *o, uint64_t now)
         }
         break;
     case ORDER_SIGNAL:
-        (void)kill(-g->leader, o->number);
+        pass_on(g, o);
         break;
     }
 }
@@ -149,7 +173,7 @@ static void take_orders(struct guardian *g, uint64_t now)
     struct order o;
 
     while (!g->alone) {
-        ssize_t n = recv(ORDERS_FD, &o, sizeof o, MSG_DONTWAIT);
+        ssize_t n = recv(g->orders, &o, sizeof o, MSG_DONTWAIT);
         if (n == (ssize_t)sizeof o) {
             take_order(g, &o, now);
         } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
@@ -165,10 +189,6 @@ static void look_at_command(struct guardian *g)
 {
     siginfo_t i = {0};
 
-    if (waitid(P_PID, (id_t)g->leader, &i, WSTOPPED | WNOHANG) == 0 && i.si_pid) {
-        report(GUARD_HALTED, i.si_status);
-    }
-    i.si_pid = 0;
     if (!g->ended && waitid(P_PID, (id_t)g->leader, &i, WEXITED | WNOHANG | WNOWAIT) == 0 &&
         i.si_pid) {
         g->ended = true;
@@ -184,14 +204,14 @@ static void act(struct guardian *g, uint64_t now)
     if (g->ended && !ended_before) { /* end the processes that it left behind */
         terminate(g, g->stopped_at ? g->stopped_at : now);
     } else if (!g->stopped_at && now >= g->times.term_at) {
-        report(GUARD_SILENCE, 0);
+        report(g, GUARD_SILENCE, 0);
         terminate(g, now);
     }
     if (now >= kill_due(g)) {
         kill_all(g);
     }
     if (family_reap(&g->family, g->leader) == 0 && g->ended) {
-        report(GUARD_GONE, g->status);
+        report(g, GUARD_GONE, g->status);
         _exit(0);
     }
 }
@@ -204,7 +224,7 @@ static void sleep_until(struct guardian *g, uint64_t at)
         .it_value = {.tv_sec = (time_t)(at / 1000), .tv_nsec = (long)(at % 1000) * 1000000 + 1}};
     struct pollfd p[] = {{.fd = g->timer, .events = POLLIN},
                          {.fd = g->children, .events = POLLIN},
-                         {.fd = g->alone ? -1 : ORDERS_FD, .events = POLLIN}};
+                         {.fd = g->alone ? -1 : g->orders, .events = POLLIN}};
     struct signalfd_siginfo ignored;
 
     (void)timerfd_settime(g->timer, TFD_TIMER_ABSTIME, &t, NULL);
@@ -222,78 +242,80 @@ static uint64_t next_due(const struct guardian *g)
     return !g->stopped_at && g->times.term_at < due ? g->times.term_at : due;
 }
 
-/* Give up what fork() copied from raftctl: signals, descriptors and process group. The guardian
- * gets SIGCONT when raftctl dies, because it may have been stopped together with it and now has
- * work to do. */
-static void settle_down(struct guardian *g, int orders, pid_t parent)
+/* The guardian gets SIGCONT when raftctl dies, because it may have been stopped together with it and
+ * now has work to do. */
+static void settle_down(struct guardian *g, pid_t parent)
 {
-    const struct sigaction usual = {
-        .sa_handler = SIG_DFL}; /* if it were ignored, the exit status would be lost */
     sigset_t all;
 
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
-    (void)sigaction(SIGCHLD, &usual, NULL);
-    (void)setpgid(0, 0);
-    (void)prctl(PR_SET_NAME, GUARD_NAME, 0, 0, 0);
     (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
-    if (dup2(orders, ORDERS_FD) < 0 || getppid() != parent) {
+    if (getppid() != parent) {
         _exit(1);
-    }
-    (void)fcntl(ORDERS_FD, F_SETFD, FD_CLOEXEC);
-    if (close_range(FIRST_FREE_FD, ~0U, 0) != 0) {
-        give_up(errno);
     }
     (void)sigemptyset(&all);
     (void)sigaddset(&all, SIGCHLD);
+    g->raftctls_group = getpgrp();
     g->children = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
     g->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     int code = family_open(&g->family);
     if (g->children < 0 || g->timer < 0 || code) {
-        give_up(code ? -code : errno);
+        give_up(g, code ? -code : errno);
     }
 }
 
-/* Close the program's pipes, so that their readers see the end of the program's output, and take
- * another name, so that a search for raftctl finds only one process. */
-static void step_back(const struct spawn *command)
+/* Close the descriptors of raftctl and of the program, so that the readers of its pipes see the end
+ * of its output. */
+static void close_others(const struct guardian *g)
 {
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int fd = STDIN_FILENO;
 
-    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+    for (; fd <= STDERR_FILENO; fd++) {
         (void)dup2(null, fd);
     }
-    (void)close(null);
-    if (command->title_size > sizeof GUARD_NAME) {
-        memset(command->title, 0, command->title_size);
-        memcpy(command->title, GUARD_NAME, sizeof GUARD_NAME);
+    for (; fd <= g->orders || fd <= g->timer || fd <= g->children || fd <= g->family.fd; fd++) {
+        if (fd != g->orders && fd != g->timer && fd != g->children && fd != g->family.fd) {
+            (void)close(fd);
+        }
     }
+    (void)close_range((unsigned)fd, ~0U, 0);
 }
 
+/* The program runs only after the guardian has left raftctl's group. On a terminal the guardian also
+ * leaves the session: else the kernel would take it for a shell that can continue the group, and ^Z
+ * would stop a program that no shell controls. */
 static void start_command(struct guardian *g, const struct spawn *command)
 {
     pid_t self = getpid();
-    pid_t pid = fork();
+    int gate;
+    pid_t pid = relay_fork(&gate);
 
     if (pid < 0) {
-        give_up(errno);
+        give_up(g, -pid);
     }
     if (pid == 0) {
         int error = spawn_exec(command, self, g->times.term_at);
-        report(error == ETIME ? GUARD_LATE : GUARD_NOT_RUN, error);
+        report(g, error == ETIME ? GUARD_LATE : GUARD_NOT_RUN, error);
         _exit(spawn_status(error));
     }
-    /* The program does the same. The first of the two makes the group, which can then be killed. */
-    (void)setpgid(pid, pid);
+    if (command->terminal) {
+        (void)setsid();
+    } else {
+        (void)setpgid(pid, pid);
+        (void)setpgid(0, 0);
+    }
     g->leader = pid;
-    report(GUARD_STARTED, pid);
-    step_back(command);
+    spawn_rename(command, "exec-guard");
+    report(g, GUARD_STARTED, pid);
+    (void)close(gate);
+    close_others(g);
 }
 
-static _Noreturn void guardian_run(struct guardian *g, const struct spawn *command, int orders,
-                                   pid_t parent)
+static _Noreturn void guardian_run(struct guardian *g, const struct spawn *command, pid_t parent)
 {
-    settle_down(g, orders, parent);
+    settle_down(g, parent);
     start_command(g, command);
     for (;;) {
         take_orders(g, mono_now_ms());
@@ -307,23 +329,25 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
 {
     static struct guardian g; /* only the guardian writes it */
     pid_t self = getpid();
-    int ends[2];
+    int ends[2], gate;
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
         return -errno;
     }
-    pid_t pid = fork();
+    pid_t pid = relay_fork(&gate);
     if (pid == 0) {
+        (void)close(ends[0]);
+        g.orders = ends[1];
         g.times = *times;
         g.grace_ms = grace_ms;
-        guardian_run(&g, command, ends[1], self);
+        guardian_run(&g, command, self);
     }
-    int code = pid < 0 ? -errno : 0;
     (void)close(ends[1]);
-    if (code) {
+    if (pid < 0) {
         (void)close(ends[0]);
-        return code;
+        return pid;
     }
+    (void)close(gate);
     *out = (struct guard){.pid = pid, .fd = ends[0]};
     return 0;
 }

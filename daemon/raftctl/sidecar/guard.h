@@ -1,7 +1,10 @@
 /* guard.h - the guardian: a small process between raftctl and the program that `exec` runs. It
  * ensures that no process of the program runs after the deadline, whatever happens to raftctl.
  *
- *      raftctl ──(orders, reports)── guardian ── the program, leader of its own process group
+ *      raftctl ──(orders, reports)── guardian ── the program
+ *
+ * The program leads a process group of its own, except on a terminal (spawn.h). The guardian shares
+ * its group with neither, so a signal to a group does not stop or kill it.
  *
  * The guardian sends SIGTERM and then SIGKILL at the times in raftctl's last order. If raftctl has
  * ended, it sends SIGKILL at once. It is the subreaper of all processes that the program starts, so
@@ -11,9 +14,8 @@
  * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
  * the group at any time.
  *
- * Limits: processes that left the group *and* ignore SIGTERM are found one generation at a time,
- * about a millisecond each. The margin before the deadline is enough for some forty of them. The
- * guardian cannot kill processes that run as another user (sudo).
+ * Limits: processes outside the program's own group are signalled one by one, about 20 in a
+ * millisecond. The guardian cannot kill processes that run as another user (sudo).
  *
  * Threads: one. Times are on mono_now_ms()'s clock. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_GUARD_H
@@ -32,10 +34,9 @@ struct guard_times { /* valid until others are sent */
 
 enum guard_news {
     GUARD_FAILED,  /* value: errno. The program was not started, and the guardian has ended */
-    GUARD_STARTED, /* value: the program's process and group. It may not have called exec yet */
+    GUARD_STARTED, /* value: the program's process. It may not have called exec yet */
     GUARD_LATE,    /* the deadline passed before the exec: the program was not run */
     GUARD_NOT_RUN, /* value: errno of the exec */
-    GUARD_HALTED,  /* the program was stopped by a signal such as SIGSTOP */
     GUARD_SILENCE, /* term_at passed, and the guardian ends the program */
     GUARD_KILLING, /* SIGKILL was sent */
     GUARD_GONE,    /* value: exit status, or 128 + signal. No process is left, nor the guardian */
@@ -59,7 +60,9 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
  * (job.h). */
 void guard_renew(const struct guard *g, const struct guard_times *times);
 void guard_stop(const struct guard *g); /* SIGTERM now, SIGKILL after the grace or at kill_at */
-void guard_signal(const struct guard *g, int number); /* to the program's group */
+/* Pass on a signal of relay_next() to the program's processes in its group. `to_group`: it seems to
+ * have been sent to raftctl's whole group. */
+void guard_signal(const struct guard *g, int number, bool to_group);
 
 /* 1: a report; 0: none at the moment; -EPIPE: the guardian has ended, and no report is left. */
 int guard_next(const struct guard *g, struct guard_report *out);

@@ -41,6 +41,7 @@ struct holder { /* the caller sets the first five fields */
     char cluster_id[64];
     uint32_t leader;  /* 0: none is known */
     bool has_to_wait; /* raftd has answered no */
+    bool is_taken;    /* its last answer named another holder, or another node as the leader */
     char where[1024]; /* the reason, as part of a sentence; "": none yet */
 };
 
@@ -53,6 +54,10 @@ int holder_turn(struct holder *h, enum deadline_verdict *out, struct ctl_error *
 
 /* Tell raftd that the program has stopped, or will not start. Closes the connection. */
 void holder_release(struct holder *h);
+
+/* Add the lock to RAFTD_HELD, so that a raftctl inside the program does not wait for it. False: errno
+ * says why it failed. */
+bool lock_pass_down(const struct holder *h);
 
 /* ---- For the kinds. Each returns 0, -RD_ETIMEOUT, or another error of raftd or the connection ---- */
 

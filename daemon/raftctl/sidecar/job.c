@@ -5,8 +5,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "raftctl/sidecar/relay.h"
-
 enum { SWEEP_MS = 5 };
 
 /* Half of the margin before the end of the claim. If the guardian has not used SIGKILL by then,
@@ -23,15 +21,11 @@ static struct guard_times times_of(const struct deadline *d)
 
 int job_start(struct job *j, const struct spawn *command, const struct deadline *d)
 {
-    const struct sigaction usual = {.sa_handler = SIG_DFL};
     struct guard_times times = times_of(d);
     int code = family_open(&j->family);
 
     if (code == 0) {
-        /* If SIGCHLD were ignored, the exit status would be lost. */
-        (void)sigaction(SIGCHLD, &usual, NULL);
         family_spare(&j->family);
-        j->terminal = command->terminal;
         j->kill_by = backstop(d, times.kill_at);
         code = guard_start(command, &times, d->grace_ms, &j->guard);
     }
@@ -54,23 +48,6 @@ void job_stop(struct job *j, const struct deadline *d, uint64_t now)
     guard_stop(&j->guard);
 }
 
-void job_signal(struct job *j, int number)
-{
-    const struct relay_rule *rule = relay_rule(number);
-
-    guard_signal(&j->guard, rule->first);
-    if (rule->then) {
-        guard_signal(&j->guard, rule->then);
-    }
-}
-
-void job_give_terminal(struct job *j)
-{
-    if (j->group) {
-        j->terminal = tcsetpgrp(STDIN_FILENO, j->group) == 0;
-    }
-}
-
 static void take_report(struct job *j, const struct guard_report *r)
 {
     switch (r->news) {
@@ -86,9 +63,6 @@ static void take_report(struct job *j, const struct guard_report *r)
         break;
     case GUARD_NOT_RUN:
         j->not_run = r->value;
-        break;
-    case GUARD_HALTED:
-        j->halted = true;
         break;
     case GUARD_SILENCE:
         j->silent = true;
@@ -125,9 +99,6 @@ static void finish(struct job *j)
     (void)family_reap(&j->family, 0);
     family_close(&j->family);
     (void)close(j->guard.fd);
-    if (j->terminal) {
-        (void)tcsetpgrp(STDIN_FILENO, getpgrp());
-    }
 }
 
 void job_turn(struct job *j, uint64_t now)
@@ -135,7 +106,6 @@ void job_turn(struct job *j, uint64_t now)
     struct guard_report r;
     int code = 0;
 
-    j->halted = false;
     while (!j->forsaken && !j->gone && (code = guard_next(&j->guard, &r)) > 0) {
         take_report(j, &r);
     }

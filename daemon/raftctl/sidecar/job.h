@@ -12,8 +12,7 @@
 struct job {
     struct guard guard;
     struct family family; /* the processes that raftctl inherits when the guardian dies */
-    pid_t group;          /* of the program; 0: not known yet */
-    bool terminal;        /* the program has the terminal */
+    pid_t group;          /* the program, and its group if it has one; 0: not known yet */
     uint64_t kill_by;     /* a working guardian has sent SIGKILL by then */
     bool killing;         /* SIGKILL was sent */
     bool forsaken;        /* the guardian died before it had finished, or was killed */
@@ -24,7 +23,6 @@ struct job {
     int not_run; /* errno: the program could not be executed; 0: none */
     bool late;   /* the program was not executed, because its time was over */
     bool silent; /* the guardian got no renewal in time, or did not act in time */
-    bool halted; /* the program was stopped since the job_turn() before */
 };
 
 /* Start the guardian and the program. 0, or -errno: nothing was started. */
@@ -34,11 +32,6 @@ int job_start(struct job *j, const struct spawn *command, const struct deadline 
 void job_renew(struct job *j, const struct deadline *d);
 /* End the program. */
 void job_stop(struct job *j, const struct deadline *d, uint64_t now);
-/* Pass on a signal that relay_next() returned. */
-void job_signal(struct job *j, int number);
-
-/* Give the program the terminal. Standard input has to be one that raftctl owns. */
-void job_give_terminal(struct job *j);
 
 /* Take the guardian's reports, or do its work if it has died. */
 void job_turn(struct job *j, uint64_t now);

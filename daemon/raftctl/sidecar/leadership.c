@@ -2,6 +2,7 @@
  * the program has stopped. Claims end with their connection. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
@@ -25,10 +26,12 @@ static int ask(struct holder *h, struct ctl_error *e)
 
 static void remember_where(struct holder *h, const json_t *change)
 {
+    const char *state = answer_or_dash(change, "state");
     struct buf words = BUF_INIT;
 
     render_where(change, &words);
     h->leader = (uint32_t)answer_number(json_object_get(change, "leader"), "id", 0);
+    h->is_taken = h->leader && strcmp(state, "leader") != 0 && strcmp(state, "handing_over") != 0;
     (void)snprintf(h->where, sizeof h->where, "%s", buf_str(&words));
     buf_done(&words);
 }

@@ -4,11 +4,11 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mono.h"
 #include "base/units.h"
-#include "base/utf8.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
@@ -22,6 +22,40 @@ enum {
     LEAVE_MS = 1000,   /* instead, if the lock is not held */
     REPLACED_MS = 100, /* from SIGTERM to SIGKILL if the next holder may be starting */
 };
+
+/* ---- The locks around this process. RAFTD_HELD has "CLUSTER:FENCE," for each ---- */
+
+static const char *locks_around(void)
+{
+    const char *held = getenv("RAFTD_HELD"); /* NOLINT(concurrency-mt-unsafe): one thread */
+
+    return held ? held : "";
+}
+
+bool lock_pass_down(const struct holder *h)
+{
+    struct buf held = BUF_INIT;
+
+    buf_printf(&held, "%s%s:%" PRIu64 ",", locks_around(), h->cluster_id, h->deadline.fence);
+    int code = setenv("RAFTD_HELD", buf_str(&held), 1); /* NOLINT(concurrency-mt-unsafe): same */
+    buf_done(&held);
+    return code == 0;
+}
+
+static int refuse_own_holder(const struct holder *h, const json_t *claim, struct ctl_error *e)
+{
+    char holder[sizeof h->cluster_id + 24];
+
+    (void)snprintf(holder, sizeof holder, "%s:%" PRIu64 ",", h->cluster_id,
+                   answer_number(claim, "fence", 0));
+    if (!h->has_to_wait || h->deadline.fence || !strstr(locks_around(), holder)) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EINVALID,
+                    "this command runs under the lock %.*s already, and would wait for itself. "
+                    "Remove the inner raftctl lock, or give it another name",
+                    (int)h->lock.name->size, (const char *)h->lock.name->data);
+}
 
 /* ---- Answers. Each returns the verdict ---- */
 
@@ -65,11 +99,11 @@ static enum deadline_verdict take_claim(struct holder *h, const json_t *claim)
         return take_loss(h, "raftd is in another cluster now"); /* a backup has the lease, too */
     }
     enum deadline_verdict verdict = holder_claim(h, claim, "holds");
+    h->is_taken = h->has_to_wait;
     deadline_keep_alive(&h->deadline, answer_number(claim, "lease_remaining_ms", 0), mono_now_ms());
     (void)snprintf(h->where, sizeof h->where, "%.100s holds %.*s with fence %" PRIu64,
                    value && value[0] ? value : "another client", (int)h->lock.name->size,
                    (const char *)h->lock.name->data, answer_number(claim, "fence", 0));
-    utf8_make_printable(h->where, strlen(h->where));
     return verdict;
 }
 
@@ -121,11 +155,13 @@ static int take_answer(struct holder *h, const struct admin_reply *reply,
 {
     static enum deadline_verdict (*const takers[])(struct holder *, const json_t *) = {
         [GRANT] = take_lease, [ENTER] = take_entry, [HOLD] = take_claim};
+    int code = 0;
 
     if (reply->code == 0) {
         json_t *answer = client_json(reply);
 
         *out = takers[step_of(&h->lock)](h, answer);
+        code = refuse_own_holder(h, answer, e);
         json_decref(answer);
     } else if (command_refused(h->inv->command, reply, e) == -RD_ENO_LEASE) {
         *out = take_loss(h, e->message);
@@ -136,7 +172,7 @@ static int take_answer(struct holder *h, const struct admin_reply *reply,
         h->deadline.ends_at = mono_earlier(
             h->deadline.ends_at, ctl_deadline(REPLACED_MS + deadline_margin_ms(&h->deadline)));
     }
-    return 0;
+    return code;
 }
 
 /* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait for

@@ -12,17 +12,21 @@
 
 #include "base/mono.h"
 
+void spawn_rename(const struct spawn *s, const char *name)
+{
+    (void)prctl(PR_SET_NAME, name, 0, 0, 0);
+    if (s->title) {
+        memset(s->title, 0, s->title_size);
+        (void)snprintf(s->title, s->title_size, "%s", name);
+    }
+}
+
 int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline)
 {
-    (void)setpgid(0, 0);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     if (getppid() != parent) { /* it ended before prctl(), which then sends no signal */
         _exit(spawn_status(ESRCH));
     }
-    if (s->terminal) { /* all signals are blocked here, so SIGTTOU does not stop this process */
-        (void)tcsetpgrp(STDIN_FILENO, getpid());
-    }
-    (void)sigaction(SIGCHLD, &s->child_action, NULL);
     (void)pthread_sigmask(SIG_SETMASK, &s->mask, NULL);
     if (mono_now_ms() >= deadline) {
         return ETIME;

@@ -1,5 +1,5 @@
-/* spawn.h - turns a new process into the program that `exec` runs: execve() with the descriptors 0,
- * 1 and 2, and with the signals as raftctl found them. Allocates nothing. */
+/* spawn.h - turns a new process into the program that `exec` runs: execve() with the descriptors
+ * and signals that raftctl started with. Allocates nothing. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_SPAWN_H
 #define RAFTD_RAFTCTL_SIDECAR_SPAWN_H
 
@@ -14,16 +14,20 @@ struct spawn {
     /* The mask that raftctl started with: signals that nohup or a shell's & blocked or ignored are
      * meant for the program. */
     sigset_t mask;
-    struct sigaction child_action; /* of SIGCHLD, the only action that raftctl changes */
-    bool terminal;                 /* standard input is a terminal that raftctl may give away */
-    /* raftctl's command line in memory, or NULL. The guardian writes its own name there, so that
-     * pkill -f finds only one of the two. */
+    /* raftctl has a controlling terminal. The program then stays in raftctl's process group, because
+     * only one group can use the terminal, and the rest of a pipeline or script needs it, too. */
+    bool terminal;
+    /* raftctl's command line in memory, or NULL. See spawn_rename(). */
     char *title;
     size_t title_size;
 };
 
-/* Execute the program in a process group of its own, unless `deadline` has passed. It is killed
- * when `parent` ends. Returns only if it fails: an errno, or ETIME if it was too late. */
+/* Give this process another name, so that pkill and pkill -f find only raftctl itself. It overwrites
+ * the command line, and so the strings of argv. */
+void spawn_rename(const struct spawn *s, const char *name);
+
+/* Execute the program, unless `deadline` has passed. It is killed when `parent` ends. Returns only if
+ * it fails: an errno, or ETIME if it was too late. */
 int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline);
 
 /* Is there an executable program of this name, as execvp() looks for it? 0, or the errno with which

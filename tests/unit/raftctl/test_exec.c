@@ -17,7 +17,7 @@ static void runs_the_program(void **state)
 
 /* `exec` with these words gives up waiting and says `piece`. On a busy machine raftd's answer may
  * come after the time-out: then it is tried again with a longer one. */
-static void expect_waiting(const char *words, const char *piece)
+static void expect_waiting(const char *words, int status, const char *piece)
 {
     static const char too_soon[] = "raftd has not answered";
     char line[128];
@@ -26,8 +26,8 @@ static void expect_waiting(const char *words, const char *piece)
         struct run r;
         (void)snprintf(line, sizeof line, "exec --wait-timeout %ums %s", ms, words);
         ctl_run(&r, line);
-        assert_int_equal(r.status, 124);
         bool said = strstr(buf_str(&r.err), piece) != NULL;
+        assert_int_equal(r.status, said ? status : 125);
         if (!said && (ms > 20000 || !strstr(buf_str(&r.err), too_soon))) {
             fail_msg("%s: '%s' is not in: %s", line, piece, buf_str(&r.err));
         }
@@ -49,7 +49,7 @@ static void a_missing_program(void **state)
            "exec: not_found: cannot run no-such-program: No such file");
     expect("exec -- ''", 127, "", "cannot run : No such file");
     fake_start("follower");
-    expect_waiting("-- no-such-program", warning);
+    expect_waiting("-- no-such-program", 124, warning);
     expect("exec -- ''", 127, "", "cannot run : No such file");
 }
 
@@ -108,25 +108,33 @@ static void gives_up_at_the_timeout(void **state)
     expect("exec true", 125, "", "permission_denied");
 }
 
+/* 124 says that another node leads. */
 static void waits_for_leadership(void **state)
 {
     static const struct {
-        const char *mode, *last;
-    } cases[] = {{"follower", "this node is follower in term 7, node 1 leads"},
-                 {"alone", "this node is candidate in term 6, no leader is known"},
-                 {"mute", "raftd has not answered"},
-                 {"closing", "lost raftd"},
-                 {"full", "256 admin connections are open"},
-                 {"foreign", "does not speak"},
-                 {"degraded", "ended the stream: it is stopping"}};
+        const char *mode;
+        int status;
+        const char *last;
+    } cases[] = {{"follower", 124, "this node is follower in term 7, node 1 leads"},
+                 {"alone", 125, "this node is candidate in term 6, no leader is known"},
+                 {"mute", 125, "raftd has not answered"},
+                 {"closing", 125, "lost raftd"},
+                 {"full", 125, "256 admin connections are open"},
+                 {"foreign", 125, "does not speak"},
+                 {"degraded", 125, "ended the stream: it is stopping"}};
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         fake_start(cases[i].mode);
-        expect_waiting("-q true", cases[i].last);
+        expect_waiting("-q true", cases[i].status, cases[i].last);
     }
+    fake_start("alone");
+    expect("exec --wait-timeout 0 --timeout 50ms true", 125, "", "does not lead after");
+    fake_start("follower");
+    expect("exec --wait-timeout 0 --timeout 1m true", 124, "", "node 1 leads");
     fake_kill();
-    expect("exec --wait-timeout 50ms true", 124, "", "waiting for raftd: ");
+    expect("exec --wait-timeout 50ms true", 125, "", "waiting for raftd: ");
+    expect("lock m --wait-timeout 50ms true", 125, "", "waiting for raftd: ");
 }
 
 static void not_in_a_batch(void **state)

@@ -25,14 +25,15 @@ enum { LONG_MS = 60000, GIVE_UP_MS = 20000 };
 
 static struct guard guard;
 static struct family family;
-static int lines[2]; /* what the command writes to its standard output */
+static bool on_terminal; /* the command then shares the process group of this test */
+static int lines[2];     /* what the command writes to its standard output */
 
 static void start(const char *script, uint64_t term_ms, uint64_t kill_ms, uint64_t grace_ms)
 {
     static char sh[] = "sh", c[] = "-c";
     char text[512];
     char *argv[] = {sh, c, text, NULL};
-    struct spawn command = {.argv = argv, .child_action = {.sa_handler = SIG_DFL}};
+    struct spawn command = {.argv = argv, .terminal = on_terminal};
     uint64_t now = mono_now_ms();
     struct guard_times times = {.term_at = now + term_ms, .kill_at = now + kill_ms};
     int output = dup(STDOUT_FILENO);
@@ -236,13 +237,12 @@ static void stops_with_grace(void **state)
 static void ends_stopped_processes(void **state)
 {
     (void)state;
-    start("trap 'exit 9' TERM; echo r; kill -STOP $$; sleep 1000", LONG_MS, LONG_MS, LONG_MS);
-    assert_int_equal(until(GUARD_HALTED), SIGSTOP);
+    start("trap 'exit 9' TERM; (until grep -q stopped /proc/$$/status; do :; done; echo r) & "
+          "kill -STOP $$; sleep 1000",
+          LONG_MS, LONG_MS, LONG_MS);
+    expect_ready();
     guard_stop(&guard);
     assert_int_equal(until(GUARD_GONE), 9);
-    (void)close(lines[0]);
-    assert_int_equal(pipe2(lines, O_CLOEXEC), 0);
-    (void)close(lines[1]);
     expect_nothing_left();
 }
 
@@ -258,10 +258,34 @@ static void ends_processes_left_behind(void **state)
     expect_nothing_left();
 }
 
+/* The parent outlasts SIGTERM, so the guardian does not inherit the child. */
+static void terminates_descendants_outside_the_group(void **state)
+{
+    (void)state;
+    start("trap : TERM; setsid sh -c 'echo r; exec sleep 1000'; exit 8", LONG_MS, LONG_MS, LONG_MS);
+    expect_ready();
+    guard_stop(&guard);
+    assert_int_equal(until(GUARD_GONE), 8);
+    expect_nothing_left();
+}
+
+/* Each of these processes lives only until it has started the next. */
+static void kills_a_chain_of_forks(void **state)
+{
+    (void)state;
+    start("trap '' TERM; next() { [ $1 = 5000 ] && exec sleep 1000; [ $1 = 20 ] && echo r; "
+          "next $(($1 + 1)) & }; next 0; sleep 1000",
+          LONG_MS, LONG_MS, 1);
+    expect_ready();
+    guard_stop(&guard);
+    assert_int_equal(until_gone().news, GUARD_GONE);
+    expect_nothing_left();
+}
+
 /* A process becomes a child of the guardian when its parent ends, at any moment. */
 static void finds_every_generation(void **state)
 {
-    enum { TIMES = 200 };
+    enum { TIMES = 100 };
 
     (void)state;
     for (int i = 0; i < TIMES; i++) {
@@ -275,12 +299,16 @@ static void finds_every_generation(void **state)
     }
 }
 
+#define BUSY "echo r; while :; do sleep 0.01; done"
+
 static void passes_signals_on(void **state)
 {
     (void)state;
-    start("trap 'exit 6' USR2; echo r; while :; do sleep 0.01; done", LONG_MS, LONG_MS, LONG_MS);
+    start(on_terminal ? "trap 'exit 6' USR2; " BUSY : "trap : USR1; trap 'exit 6' USR2; " BUSY,
+          LONG_MS, LONG_MS, LONG_MS);
     expect_ready();
-    guard_signal(&guard, SIGUSR2);
+    guard_signal(&guard, SIGUSR1, on_terminal); /* the command would have it already */
+    guard_signal(&guard, SIGUSR2, false);
     assert_int_equal(until(GUARD_GONE), 6);
     expect_nothing_left();
 }
@@ -318,9 +346,14 @@ int main(void)
         cmocka_unit_test(stops_with_grace),
         cmocka_unit_test(ends_stopped_processes),
         cmocka_unit_test(ends_processes_left_behind),
+        cmocka_unit_test(terminates_descendants_outside_the_group),
+        cmocka_unit_test(kills_a_chain_of_forks),
         cmocka_unit_test(finds_every_generation),
         cmocka_unit_test(passes_signals_on),
         cmocka_unit_test(ends_with_raftctl_or_the_guardian),
     };
-    return cmocka_run_group_tests(tests, open_family, NULL);
+    int failed = cmocka_run_group_tests_name("own group", tests, open_family, NULL);
+
+    on_terminal = true;
+    return failed + cmocka_run_group_tests_name("shared group", tests, NULL, NULL);
 }

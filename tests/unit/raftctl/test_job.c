@@ -21,7 +21,7 @@ static void a_lease_that_ends_is_lost_although_the_guardian_hangs(void **state)
 {
     static char sleep[] = "sleep", time[] = "1000";
     char *argv[] = {sleep, time, NULL};
-    struct spawn command = {.argv = argv, .child_action = {.sa_handler = SIG_DFL}};
+    struct spawn command = {.argv = argv};
     const struct deadline_answer leads = {.is_leader = true, .fence = 7, .remaining_ms = LONG_MS};
     uint64_t now = mono_now_ms();
     struct deadline deadline;
