@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 
 void buf_done(struct buf *b)
 {
@@ -177,4 +178,17 @@ uint32_t cursor_u32(struct cursor *c)
 uint64_t cursor_u64(struct cursor *c)
 {
     return cursor_number(c, 8);
+}
+
+void buf_put_visible(struct buf *out, const uint8_t *p, size_t size)
+{
+    for (size_t i = 0, n; i < size; i += n) {
+        n = utf8_sequence(p + i, size - i);
+        if (n > 1 && utf8_is_control(utf8_decode(p + i, n))) {
+            buf_printf(out, "\\u%04x", utf8_decode(p + i, n));
+        } else {
+            n = n ? n : 1;
+            buf_put(out, p + i, n);
+        }
+    }
 }

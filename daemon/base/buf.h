@@ -47,4 +47,7 @@ uint32_t cursor_u32(struct cursor *c);
 uint64_t cursor_u64(struct cursor *c);
 const uint8_t *cursor_bytes(struct cursor *c, size_t size); /* borrowed; NULL when bad */
 
+/* Append a text, with \uXXXX for the control characters beyond ASCII. JSON keeps its meaning. */
+void buf_put_visible(struct buf *out, const uint8_t *p, size_t size);
+
 #endif

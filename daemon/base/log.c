@@ -203,11 +203,18 @@ static void put_field_json(struct jw *j, const struct log_field *f)
 /* `json` is NULL for a line of text. */
 static void put_field(struct buf *line, struct jw *json, const struct log_field *f)
 {
+    struct buf field = BUF_INIT;
+    size_t begin = line->size;
+
     if (json) {
         put_field_json(json, f);
     } else {
         put_field_text(line, f);
     }
+    buf_put_visible(&field, line->data + begin, line->size - begin);
+    line->size = begin;
+    buf_put(line, buf_str(&field), field.size);
+    buf_done(&field);
 }
 
 static void put_fields(struct buf *line, struct jw *json, va_list args)

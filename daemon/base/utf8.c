@@ -1,5 +1,7 @@
 #include "base/utf8.h"
 
+#include <string.h>
+
 size_t utf8_sequence(const uint8_t *p, size_t left)
 {
     static const struct {
@@ -46,14 +48,31 @@ bool utf8_is_valid(const void *data, size_t size)
     return true;
 }
 
+uint32_t utf8_decode(const uint8_t *p, size_t size)
+{
+    uint32_t c = size == 1 ? *p : *p & (0x7fU >> size);
+
+    for (size_t i = 1; i < size; i++) {
+        c = c << 6 | (p[i] & 0x3fU);
+    }
+    return c;
+}
+
+bool utf8_is_control(uint32_t c)
+{
+    return c < 0x20 || (c >= 0x7f && c < 0xa0) || (c >= 0x2028 && c <= 0x202e) ||
+           (c >= 0x2066 && c <= 0x2069);
+}
+
 void utf8_make_printable(void *text, size_t size)
 {
     bool utf8 = utf8_is_valid(text, size);
     uint8_t *p = text;
 
-    for (size_t i = 0; i < size; i++) {
-        if (p[i] < 0x20 || p[i] == 0x7f || (p[i] >= 0x80 && !utf8)) {
-            p[i] = '?';
+    for (size_t i = 0, n; i < size; i += n) {
+        n = utf8 ? utf8_sequence(p + i, size - i) : 1;
+        if (utf8_is_control(utf8_decode(p + i, n)) || (p[i] >= 0x80 && !utf8)) {
+            memset(p + i, '?', n);
         }
     }
 }

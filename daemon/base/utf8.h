@@ -12,8 +12,14 @@ bool utf8_is_valid(const void *data, size_t size);
 /* Length of the well-formed sequence at p; 0 if there is none. `left` is at least 1. */
 size_t utf8_sequence(const uint8_t *p, size_t left);
 
-/* Replaces control characters, and all bytes above 127 if the text is not UTF-8, by '?'. A message
- * may quote an argument or a file, which can hold any bytes. */
+/* The character in a well-formed sequence. */
+uint32_t utf8_decode(const uint8_t *p, size_t size);
+
+/* Can it control a terminal, end a line, or change the direction of the rest of the line? */
+bool utf8_is_control(uint32_t c);
+
+/* Replaces the bytes of control characters, and all bytes above 127 if the text is not UTF-8, by '?'.
+ * A message may quote an argument or a file, which can hold any bytes. */
 void utf8_make_printable(void *text, size_t size);
 
 #endif

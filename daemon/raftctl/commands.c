@@ -290,7 +290,8 @@ const struct command command_table[] = {
      .needs = NEEDS_OPERATOR,
      .in_batch = true,
      .help = "print a value; exit 7 if the key is absent",
-     .details = "Prints the bytes as they were stored, and a newline only on a terminal.",
+     .details = "Prints the bytes as they were stored. A terminal gets control characters as "
+                "\\xHH, and a newline at the end.",
      .fill = fill_with_key,
      .render = render_get},
     {.name = "del",

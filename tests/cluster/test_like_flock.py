@@ -219,3 +219,14 @@ def test_a_lock_inside_itself_is_refused(place):
         status, _, err = place.run(script)
         assert status == FAILED and re.search(f"under the lock {place.mark} already", err), err
     assert place.run("held=$($L printenv RAFTD_HELD) && RAFTD_HELD=$held $L true")[0] == 0
+
+
+def test_text_of_other_users_does_not_control_the_terminal(place):
+    text = "a\x1b\x9b\u202eb"
+    script = ('raftctl put "$0" "$0"; raftctl lock $M --value "$0" -- sh -c "$1" "$0"; echo "the end"',
+              text, 'raftctl get "$0"; raftctl --json get "$0"; raftctl list; raftctl holder $M; raftctl locks;'
+              'raftctl get "$0$0"; RAFTD_HELD= raftctl lock $M --wait-timeout 0 true')
+    with place.terminal("env", "LC_ALL=C.UTF-8", "sh", "-c", *script) as terminal:
+        terminal.shows(r"a\?+b holds[\s\S]*the end")
+    assert not re.search("[\x1b\x9b\u202e]", terminal.seen), terminal.seen
+    assert place.node.run("get", text).stdout == text.encode()

@@ -191,10 +191,22 @@ void render_put(const struct result *r, struct buf *out)
 
 void render_get(const struct result *r, struct buf *out)
 {
-    (void)answer_bytes(r->answer, "value", out);
-    if (isatty(STDOUT_FILENO)) {
-        buf_put_u8(out, '\n');
+    struct buf value = BUF_INIT;
+
+    if (!isatty(STDOUT_FILENO)) {
+        (void)answer_bytes(r->answer, "value", out);
+        return;
     }
+    (void)answer_bytes(r->answer, "value", &value);
+    buf_put_u8(&value, '\n');
+    for (size_t i = 0, begin = 0; i < value.size; i++) { /* these three stay as they are */
+        if (value.data[i] == '\n' || value.data[i] == '\t' || value.data[i] == '\\') {
+            terminal_escaped(out, value.data + begin, i - begin);
+            buf_put_u8(out, value.data[i]);
+            begin = i + 1;
+        }
+    }
+    buf_done(&value);
 }
 
 void render_del(const struct result *r, struct buf *out)

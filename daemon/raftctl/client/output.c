@@ -104,7 +104,7 @@ void ctl_warn(const char *command, const char *format, ...)
     va_end(args);
 }
 
-int ctl_write(const struct buf *out, struct ctl_error *e)
+static int write_all(const struct buf *out, struct ctl_error *e)
 {
     size_t done = 0;
 
@@ -121,6 +121,20 @@ int ctl_write(const struct buf *out, struct ctl_error *e)
         done += (size_t)n;
     }
     return 0;
+}
+
+/* JSON has escaped only the control characters of ASCII. */
+int ctl_write(const struct buf *out, struct ctl_error *e)
+{
+    struct buf safe = BUF_INIT;
+
+    if (!isatty(STDOUT_FILENO)) {
+        return write_all(out, e);
+    }
+    buf_put_visible(&safe, out->data, out->size);
+    int code = write_all(&safe, e);
+    buf_done(&safe);
+    return code;
 }
 
 int ctl_write_line(struct buf *out, struct ctl_error *e)

@@ -12,24 +12,6 @@
 
 /* ---- Characters ---- */
 
-/* The character in a valid sequence. */
-static wchar_t utf8_decode(const uint8_t *p, size_t size)
-{
-    wchar_t c = size == 1 ? *p : *p & (0x7f >> size);
-
-    for (size_t i = 1; i < size; i++) {
-        c = c << 6 | (p[i] & 0x3f);
-    }
-    return c;
-}
-
-/* Includes the 8-bit controls, and those that change the direction of the rest of the line. */
-static bool is_control(wchar_t c)
-{
-    return c < 0x20 || (c >= 0x7f && c < 0xa0) || (c >= 0x202a && c <= 0x202e) ||
-           (c >= 0x2066 && c <= 0x2069);
-}
-
 /* Read one character. A byte that is not UTF-8 counts as a control character. */
 static wchar_t take_char(const char **text)
 {
@@ -37,7 +19,7 @@ static wchar_t take_char(const char **text)
     size_t size = *p < 0x80 ? 1 : utf8_sequence(p, strnlen(*text, 4));
 
     *text += size ? size : 1;
-    return size ? utf8_decode(p, size) : 0x7f;
+    return size ? (wchar_t)utf8_decode(p, size) : 0x7f;
 }
 
 void terminal_use_locale(void)
@@ -101,7 +83,7 @@ void terminal_safe(struct buf *out, const char *text)
 {
     while (*text) {
         const char *begin = text;
-        if (is_control(take_char(&text))) {
+        if (utf8_is_control((uint32_t)take_char(&text))) {
             buf_put_u8(out, '?');
         } else {
             buf_put(out, begin, (size_t)(text - begin));
@@ -118,7 +100,8 @@ void terminal_escaped(struct buf *out, const void *data, size_t size)
         size_t n = utf8_sequence(p, size);
         if (*p == '\n' || *p == '\t' || *p == '\\') {
             buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : '\\');
-        } else if (n == 0 || (is_control(utf8_decode(p, n)) && (n == 1 || isatty(STDOUT_FILENO)))) {
+        } else if (n == 0 ||
+                   (utf8_is_control(utf8_decode(p, n)) && (n == 1 || isatty(STDOUT_FILENO)))) {
             buf_printf(out, "\\x%02x", *p);
             n = 1;
         } else {
