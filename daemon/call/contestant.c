@@ -2,7 +2,6 @@
 
 #include "base/err.h"
 #include "call/access.h"
-#include "state/own.h"
 
 enum { RENEWALS_PER_TTL = 4 };
 
@@ -24,7 +23,7 @@ bool contestant_is_evicted(struct call *call)
     if (call->code || !call->time.is_evicted) {
         return false;
     }
-    call_end(call, own_is_outdated(call_state(call), call->lease) ? &by_loss : &by_hand);
+    call_end(call, call->time.is_outdated ? &by_loss : &by_hand);
     return true;
 }
 

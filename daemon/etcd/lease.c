@@ -2,7 +2,6 @@
 #include "base/err.h"
 #include "call/access.h"
 #include "etcd/handlers.h"
-#include "state/own.h"
 
 enum { MARGIN_MS = 500, MARGIN_PART = 10 }; /* the margin is at most a tenth of the TTL */
 
@@ -131,7 +130,7 @@ static void renewed(struct call *call)
     if (!is_answered(call, ASK_RENEW, renewed)) {
         return;
     }
-    uint64_t ttl_s = own_is_outdated(call_state(call), call->lease) ? 0 : call->time.ttl_s;
+    uint64_t ttl_s = call->time.is_outdated ? 0 : call->time.ttl_s;
     call_send(call, &answer_with(call, state_revision(call_state(call)), ttl_s)->base);
     call_drop_request(call);
     if (call->inputs_count == 0) {

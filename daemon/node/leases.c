@@ -215,6 +215,7 @@ static void answer_item(struct node *n, struct peer_lease *item)
     mono_ms now = lease_clock(n);
 
     *item = (struct peer_lease){.seq = item->seq, .id = item->id, .keep = item->keep};
+    item->is_outdated = own_is_outdated(n->state, item->id);
     item->is_evicted = own_is_evicted(n->state, item->id);
     if (!lease || lease->ended || (item->keep && item->is_evicted)) {
         return;

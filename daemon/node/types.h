@@ -137,9 +137,10 @@ struct peer_lease {
     uint64_t id;
     bool keep; /* renew it */
     /* The leader fills in the rest: */
-    bool is_ending;  /* not renewed: it has expired, and its revocation is not committed yet */
-    bool is_evicted; /* node/eviction.h. For a renewal, the TTL is then 0 */
-    uint64_t ttl_s;  /* 0: there is no such lease */
+    bool is_ending;   /* not renewed: it has expired, and its revocation is not committed yet */
+    bool is_evicted;  /* node/eviction.h. For a renewal, the TTL is then 0 */
+    bool is_outdated; /* own_is_outdated() */
+    uint64_t ttl_s;   /* 0: there is no such lease */
     uint64_t remaining_ms;
 };
 

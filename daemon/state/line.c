@@ -67,7 +67,7 @@ uint16_t line_prefix_size(const struct kv_item *item)
     if (!item || !item->lease) {
         return 0;
     }
-    const struct state_kv kv = kv_view(item);
+    const struct state_kv kv = {.key = item->key, .key_size = item->key_size, .lease = item->lease};
     return state_contestant_prefix(&kv);
 }
 

@@ -2,23 +2,15 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "state/internal.h"
 
-#define PREFIX "\0raftd/"
-
-static const char loss_key[] = PREFIX "lost-after"; /* its value is an index, as u64 */
-
-bool own_is_key(const void *key, size_t size)
-{
-    return size >= sizeof PREFIX - 1 && memcmp(key, PREFIX, sizeof PREFIX - 1) == 0;
-}
+static const char loss_key[] = OWN_PREFIX "lost-after"; /* its value is an index, as u64 */
 
 uint64_t own_count_in(const struct state *s, const struct span *span)
 {
     uint8_t end[STATE_KEY_MAX];
-    struct span own = span_of_prefix((const uint8_t *)PREFIX, sizeof PREFIX - 1, end);
+    struct span own = span_of_prefix((const uint8_t *)OWN_PREFIX, sizeof OWN_PREFIX - 1, end);
 
     if (span &&
         (!span->end_size || span_order(span->key, span->key_size, own.key, own.key_size) > 0)) {
@@ -31,9 +23,14 @@ uint64_t own_count_in(const struct state *s, const struct span *span)
     return kv_count_in(&s->map, &own);
 }
 
+uint64_t state_keys(const struct state *s)
+{
+    return s->map.count - own_count_in(s, NULL);
+}
+
 struct own_key own_eviction_key(uint64_t lease)
 {
-    struct own_key key = {sizeof PREFIX - 1, PREFIX};
+    struct own_key key = {sizeof OWN_PREFIX - 1, OWN_PREFIX};
 
     key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
                                    "evicted/%" PRIx64, lease);
@@ -64,12 +61,12 @@ void own_note_loss(struct state *s, struct state_rows *rows)
 
 bool own_is_outdated(const struct state *s, uint64_t lease)
 {
-    const struct state_lease *found = state_lease(s, lease);
     struct state_kv loss;
 
-    if (!found || !state_get(s, loss_key, sizeof loss_key - 1, &loss)) {
+    if (!state_get(s, loss_key, sizeof loss_key - 1, &loss)) {
         return false;
     }
+    const struct state_lease *found = state_lease(s, lease);
     struct cursor index = cursor_over(loss.value, loss.value_size);
-    return found->granted <= cursor_u64(&index);
+    return found && found->granted <= cursor_u64(&index);
 }

@@ -7,14 +7,22 @@
 #ifndef RAFTD_STATE_OWN_H
 #define RAFTD_STATE_OWN_H
 
+#include <string.h>
+
 #include "state/state.h"
+
+#define OWN_PREFIX "\0raftd/"
 
 struct own_key {
     uint16_t size;
     uint8_t bytes[38];
 };
 
-bool own_is_key(const void *key, size_t size);
+static inline bool own_is_key(const void *key, size_t size)
+{
+    return size >= sizeof OWN_PREFIX - 1 && memcmp(key, OWN_PREFIX, sizeof OWN_PREFIX - 1) == 0;
+}
+
 uint64_t own_count_in(const struct state *s, const struct span *span); /* NULL: all of them */
 
 /* It has the lease, so it ends with it. The leader renews no lease that has one. */

@@ -4,7 +4,6 @@
 
 #include "base/crc.h"
 #include "state/internal.h"
-#include "state/own.h"
 #include "state/rows.h"
 #include "state/watch.h"
 
@@ -382,11 +381,6 @@ uint64_t state_index(const struct state *s)
 uint64_t state_term(const struct state *s)
 {
     return s->term;
-}
-
-uint64_t state_keys(const struct state *s)
-{
-    return s->map.count - own_count_in(s, NULL);
 }
 
 uint64_t state_digest(const struct state *s)

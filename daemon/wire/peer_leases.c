@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "wire/peer_internal.h"
 
-enum { ITEM_SIZE = 4 * 8 + 1, KEEP = 1, ENDING = 2, EVICTED = 4 };
+enum { ITEM_SIZE = 4 * 8 + 1, KEEP = 1, ENDING = 2, EVICTED = 4, OUTDATED = 8 };
 
 static bool item_is_valid(const struct peer_leases *l, const struct peer_lease *item)
 {
@@ -29,7 +29,8 @@ void peer_leases_encode(const struct peer_leases *l, struct buf *out)
         buf_put_u64(out, item->ttl_s);
         buf_put_u64(out, item->remaining_ms);
         buf_put_u8(out, (uint8_t)((item->keep ? KEEP : 0) | (item->is_ending ? ENDING : 0) |
-                                  (item->is_evicted ? EVICTED : 0)));
+                                  (item->is_evicted ? EVICTED : 0) |
+                                  (item->is_outdated ? OUTDATED : 0)));
     }
     peer_end(out, at);
 }
@@ -46,6 +47,7 @@ static bool take_item(struct cursor *c, struct peer_leases *l)
     item->keep = flags & KEEP;
     item->is_ending = flags & ENDING;
     item->is_evicted = flags & EVICTED;
+    item->is_outdated = flags & OUTDATED;
     return item_is_valid(l, item);
 }
 
