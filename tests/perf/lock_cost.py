@@ -17,7 +17,7 @@ class Lock:
     def __init__(self, path: pathlib.Path) -> None:
         self.client = AdminSocket(path)
         self.keys = 0
-        wait_until(lambda: self.ask(("status", {})).get("level") == 2, 15, "level 2")
+        wait_until(lambda: bool(self.ask(("status", {})).get("level") == 2), 15, "level 2")
         lease = int(self.ask(("add-lease", {"ttl_ms": TTL_MS}))["lease"], 16)
         self.fence = self.ask(("enter-lock", {"key": NAME, "lease": lease}))["revision"]
 
