@@ -1,5 +1,6 @@
 #include "state/line.h"
 
+#include "base/check.h"
 #include "base/mem.h"
 #include "state/kv.h"
 
@@ -142,6 +143,7 @@ struct line_head line_from(const struct line_set *set, const void *name, size_t 
 
 const struct kv_item *line_ahead(const struct line_set *set, const struct kv_item *item)
 {
+    rd_assert(item != NULL);
     const struct place *ahead = RB_PREV(place_tree, , place_of(line_of(set, item), item));
 
     return ahead ? ahead->item : NULL;
