@@ -136,8 +136,8 @@ void conn_flush(struct conn *c);
 
 /* Did it begin with a certificate or authorities that are not in force any more? */
 bool conn_is_outdated(const struct conn *c);
-/* Fails the connection if env->tls does not accept the certificate of its peer. */
-void conn_review_peer(struct conn *c);
+bool conn_accepts_peer(const struct conn *c); /* its certificate, by env->tls */
+void conn_review_peer(struct conn *c);        /* fails the connection otherwise */
 
 void conn_close(struct conn *c);
 /* Writes what is queued, then closes; no callback is called any more. conn_close() would reset

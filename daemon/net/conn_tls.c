@@ -171,9 +171,14 @@ bool conn_is_outdated(const struct conn *c)
     return c->tls && tls_context_of(c->tls) != c->env->tls;
 }
 
+bool conn_accepts_peer(const struct conn *c)
+{
+    return !c->tls || tls_is_accepted_by(c->tls, c->env->tls);
+}
+
 void conn_review_peer(struct conn *c)
 {
-    if (c->tls && !tls_is_accepted_by(c->tls, c->env->tls)) {
+    if (!conn_accepts_peer(c)) {
         conn_fail(c, -RD_ETLS, "shows a certificate that is not signed by an authority in tls.ca");
     }
 }

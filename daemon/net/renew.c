@@ -98,10 +98,27 @@ static void review_inbound(struct inbound_list *list)
     }
 }
 
+/* Files that refuse most members are probably the wrong ones, and must not cost the majority. */
+static bool refuses_most(const struct net *n)
+{
+    const struct link *l;
+    int balance = 0;
+
+    TAILQ_FOREACH (l, &n->links, entry) {
+        if (l->conn && l->state == LINK_UP) {
+            balance += conn_accepts_peer(l->conn) ? 1 : -1;
+        }
+    }
+    return balance < 0;
+}
+
 static void review_peers(struct net *n)
 {
     struct link *l;
 
+    if (refuses_most(n)) {
+        return;
+    }
     TAILQ_FOREACH (l, &n->links, entry) {
         if (l->conn) {
             conn_review_peer(l->conn);
