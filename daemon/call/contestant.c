@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "call/access.h"
+#include "state/own.h"
 
 enum { RENEWALS_PER_TTL = 4 };
 
@@ -11,14 +12,12 @@ const char contestant_is_gone[] =
 /* After a loss of entries another holder may run already, so the client gets no time to stop. */
 bool contestant_is_evicted(struct call *call)
 {
-    static const struct call_error by_hand = {
-        .code = -RD_ENO_LEASE,
-        .why = "the lease was evicted and cannot be renewed: stop, and then remove it",
-        .json = "{\"evicted\":true}"};
+    static const struct call_error by_hand = {.code = -RD_ENO_LEASE,
+                                              .why = "the lease was evicted, and cannot be renewed",
+                                              .json = "{\"evicted\":true}"};
     static const struct call_error by_loss = {
         .code = -RD_ENO_LEASE,
-        .why = "the lease was evicted when the data was recovered, or restored as another cluster: "
-               "stop, and ask with a new lease"};
+        .why = "the lease was evicted when the data was recovered, or restored as another cluster"};
 
     if (call->code || !call->time.is_evicted) {
         return false;
@@ -196,10 +195,27 @@ static void enter(struct call *call)
     }
 }
 
+static void enter_if_confirmed(struct call *call)
+{
+    if (!call_failed(call) && !contestant_is_evicted(call)) {
+        enter(call);
+    }
+}
+
+/* The key of an evicted lease would only block the lock. This node may lag, so the leader decides. */
+static void enter_unless_evicted(struct call *call)
+{
+    if (own_is_evicted(call_state(call), call->lease)) {
+        call_ask(call, ASK_TIME, call_deadline(call), enter_if_confirmed);
+    } else {
+        enter(call);
+    }
+}
+
 void contestant_enter(struct call *call, const void *value, size_t value_size)
 {
     const struct contestant *c = call->contestant;
 
     call->txn = contest_enter(&c->contest, value, value_size, c->ttl_s);
-    call_check_leases(call, enter);
+    call_check_leases(call, enter_unless_evicted);
 }

@@ -22,43 +22,22 @@ struct blob *eviction_txn(const struct state_kv *holder)
 
 /* ---- After a loss of entries ---- */
 
-struct survey { /* of one lease */
-    const struct state *state;
-    bool contests;
-    struct buf waiting; /* its keys that hold nothing, each after its size */
-};
-
-static bool survey_key(void *survey, const struct state_kv *kv)
+static bool note_contestant(void *contests, const struct state_kv *kv)
 {
-    struct survey *s = survey;
-    struct state_kv ahead;
-
-    s->contests |= state_contestant_prefix(kv) > 0;
-    if (state_ahead(s->state, kv->key, kv->key_size, &ahead)) {
-        buf_put_u16(&s->waiting, kv->key_size);
-        buf_put(&s->waiting, kv->key, kv->key_size);
-    }
-    return true;
+    *(bool *)contests = state_contestant_prefix(kv) > 0;
+    return !*(bool *)contests;
 }
 
 static void evict_if_it_contests(struct state *state, uint64_t lease, struct state_rows *rows)
 {
-    struct survey s = {.state = state};
+    const struct own_key key = own_eviction_key(lease);
+    const struct state_op put = put_of(&key, lease);
+    bool contests = false;
 
-    state_each_leased(state, lease, survey_key, &s);
-    for (struct cursor keys = cursor_over(s.waiting.data, s.waiting.size); keys.left > 0;) {
-        struct state_op delete = {.type = STATE_OP_DELETE, .key_size = cursor_u16(&keys)};
-
-        delete.key = cursor_bytes(&keys, delete.key_size);
-        state_amend(state, &delete, rows);
-    }
-    if (s.contests) {
-        const struct own_key key = own_eviction_key(lease);
-        const struct state_op put = put_of(&key, lease);
-
+    state_each_leased(state, lease, note_contestant, &contests);
+    if (contests) {
         state_amend(state, &put, rows);
     }
-    buf_done(&s.waiting);
 }
 
 void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *rows)

@@ -258,7 +258,8 @@ const struct command command_table[] = {
          "has "
          "released it, or when the lease has expired. The holder loses all other keys and locks of "
          "that lease, too.\n\nWaits until the lock has moved: for two TTLs and 10s, or for "
-         "--timeout. An eviction cannot be undone. The exit status is 7 if there is no holder.",
+         "--timeout. With --fence, only the holder with that fence is evicted. The exit status is "
+         "7 if there is no holder.",
      .examples = "  raftctl evict mail\n"
                  "  raftctl evict mail --fence 23 --no-wait\n",
      .call = holders_evict,

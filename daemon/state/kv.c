@@ -263,6 +263,21 @@ uint64_t kv_count_in(const struct kv_map *m, const struct span *span)
     return sum_in(m, span).count;
 }
 
+uint64_t kv_count_own(const struct kv_map *m, const struct span *span)
+{
+    uint8_t end[STATE_KEY_MAX];
+    struct span own = span_of_prefix((const uint8_t *)OWN_PREFIX, sizeof OWN_PREFIX - 1, end);
+
+    if (span && !span_has(span, own.key, own.key_size)) {
+        return 0; /* no client may begin a span among them */
+    }
+    if (span && !span_has(span, own.end, own.end_size)) {
+        own.end = span->end;
+        own.end_size = span->end_size;
+    }
+    return kv_count_in(m, &own);
+}
+
 static bool has_created_by(const struct kv_item *tree, uint64_t revision)
 {
     return tree && tree->tree_oldest <= revision;

@@ -69,6 +69,7 @@ struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span);
 /* The item of a span that was created first. Among those of one revision, it has the lowest key. */
 struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span);
 uint64_t kv_count_in(const struct kv_map *m, const struct span *span);
+uint64_t kv_count_own(const struct kv_map *m, const struct span *span); /* own.h. NULL: all */
 
 /* Replaces one version of a key by another. `old` is NULL for a new key, and `item` is NULL for a
  * deletion. The map takes the caller's reference to `item`, and gives the caller its reference to

@@ -7,33 +7,12 @@
 
 static const char loss_key[] = OWN_PREFIX "lost-after"; /* its value is an index, as u64 */
 
-uint64_t own_count_in(const struct state *s, const struct span *span)
-{
-    uint8_t end[STATE_KEY_MAX];
-    struct span own = span_of_prefix((const uint8_t *)OWN_PREFIX, sizeof OWN_PREFIX - 1, end);
-
-    if (span &&
-        (!span->end_size || span_order(span->key, span->key_size, own.key, own.key_size) > 0)) {
-        return 0; /* no client may name one of them */
-    }
-    if (span && !span_has(span, own.end, own.end_size)) {
-        own.end = span->end;
-        own.end_size = span->end_size;
-    }
-    return kv_count_in(&s->map, &own);
-}
-
-uint64_t state_keys(const struct state *s)
-{
-    return s->map.count - own_count_in(s, NULL);
-}
-
 struct own_key own_eviction_key(uint64_t lease)
 {
     struct own_key key = {sizeof OWN_PREFIX - 1, OWN_PREFIX};
 
     key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
-                                   "evicted/%" PRIx64, lease);
+                                   "evicted-%" PRIx64, lease);
     return key;
 }
 

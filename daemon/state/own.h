@@ -23,9 +23,7 @@ static inline bool own_is_key(const void *key, size_t size)
     return size >= sizeof OWN_PREFIX - 1 && memcmp(key, OWN_PREFIX, sizeof OWN_PREFIX - 1) == 0;
 }
 
-uint64_t own_count_in(const struct state *s, const struct span *span); /* NULL: all of them */
-
-/* It has the lease, so it ends with it. The leader renews no lease that has one. */
+/* It has the lease, so it ends with it, but it is no contestant. The leader renews no lease that has one. */
 struct own_key own_eviction_key(uint64_t lease);
 bool own_is_evicted(const struct state *s, uint64_t lease);
 

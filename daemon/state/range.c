@@ -7,7 +7,6 @@
  * An entry still counts all of them as examined: every version of raftd has to refuse the same
  * entries. */
 #include "state/internal.h"
-#include "state/own.h"
 
 /* ---- Order ---- */
 
@@ -167,7 +166,7 @@ int range_run(struct run *r, const struct state_op *op, struct answer_step *step
     uint64_t present = kv_count_in(&r->state->map, &SPAN_OF(op));
     uint32_t first = keys_found(r);
 
-    step->count = present - own_count_in(r->state, &SPAN_OF(op));
+    step->count = present - kv_count_own(&r->state->map, &SPAN_OF(op));
     int code = op->query.revision ? find_replaced(r, op, step) : 0;
     bool is_sorted = keys_found(r) == first && op->query.sort == STATE_BY_KEY;
 

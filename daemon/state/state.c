@@ -383,6 +383,11 @@ uint64_t state_term(const struct state *s)
     return s->term;
 }
 
+uint64_t state_keys(const struct state *s)
+{
+    return s->map.count - kv_count_own(&s->map, NULL);
+}
+
 uint64_t state_digest(const struct state *s)
 {
     uint64_t hash = hash64_mix(DIGEST_SEED, s->revision);
@@ -415,7 +420,7 @@ void state_amend(struct state *s, const struct state_op *op, struct state_rows *
                                 .version = 1,
                                 .lease = op->lease};
     const struct change change = {.before = kv_find(&s->map, op->key, op->key_size),
-                                  .after = op->type == STATE_OP_PUT ? kv_item_new(&kv) : NULL};
+                                  .after = kv_item_new(&kv)};
 
     kv_replace(&s->map, change.before, change.after);
     if (rows) {

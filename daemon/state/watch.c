@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "state/history.h"
+#include "state/own.h"
 #include "state/span_index.h"
 
 TAILQ_HEAD(watch_queue, watch);
@@ -97,10 +98,16 @@ static void start_at(struct watch *w, const struct history *h, uint64_t revision
     enqueue(w, revision < h->oldest || w->at < w->group->quiet ? &w->set->ready : &w->group->idle);
 }
 
+/* raftd watches one of its own keys only beside a client's watch. */
+static bool is_counted(const struct span *span)
+{
+    return !own_is_key(span->key, span->key_size);
+}
+
 struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
 {
     rd_assert(set->history->newest > 0);
-    if (set->count == WATCHES_MAX) {
+    if (set->count == WATCHES_MAX && is_counted(&wish->span)) {
         return NULL;
     }
     struct group *g = (void *)span_index_find(&set->groups[wish->is_line], wish->span);
@@ -112,7 +119,7 @@ struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
                         .no_puts = wish->no_puts,
                         .no_deletes = wish->no_deletes};
     w->group->count++;
-    set->count++;
+    set->count += is_counted(&wish->span);
     TAILQ_INSERT_TAIL(&set->all, w, all_link);
     start_at(w, set->history, wish->start ? wish->start : set->history->newest + 1);
     return w;
@@ -125,7 +132,7 @@ void watch_close(struct watch *w)
     }
     enqueue(w, NULL);
     TAILQ_REMOVE(&w->set->all, w, all_link);
-    w->set->count--;
+    w->set->count -= is_counted(&w->group->span);
     if (--w->group->count == 0) {
         span_index_remove(&w->set->groups[w->group->is_line], &w->group->span);
         mem_free(w->group);

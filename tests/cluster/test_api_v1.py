@@ -173,7 +173,8 @@ def test_limits(make_cluster):
     assert error(ask(client, "GET keys")) == (413, "too_large")
     for request in ("PUT keys/k", "POST locks/a"):
         assert error(ask(client, request, largest)) == (507, "no_space")
-    with Stream(send(Client(node.api), "GET changes?key=k&after=9223372036854775807")) as stream:
+    assert error(ask(client, "GET changes?key=k&after=9223372036854775807")) == (410, "future_revision")
+    with Stream(send(Client(node.api), "GET changes?key=k")) as stream:
         assert stream.head().status == 200
         assert error(ask(client, "POST locks/a")) == (429, "not_ready")
         assert len(ok(client, "GET leases")["leases"]) == 1

@@ -64,11 +64,13 @@ def test_outdated_data_makes_no_second_holder(api_node, command):
     assert done.returncode == 0 and "can run for one more TTL" in done.stdout
     node.start().ok("wait", "--for", "leader", timeout="30s")
     with Client(node.api) as client:
-        for path in (f"/v1/locks/m?lease={a}", f"/v1/leases/{a}", f"/v1/leases/{b}"):
+        for path in (f"/v1/locks/m?lease={a}", f"/v1/locks/m?lease={b}", f"/v1/leases/{a}", f"/v1/leases/{b}"):
             assert client.call(path).status == 404, path
-        assert client.call("/v1/locks/m").status == 409, "the lease of A has not expired"
+        for lease in (a, b):
+            assert client.call("/v1/locks/m").status == 409, f"{lease} may still work"
+            client.call(f"/v1/leases/{lease}", method="DELETE")
+        new = client.ok("/v1/locks/m?ttl=1h")["lease"]
         assert client.ok(f"/v1/leases/{c}")["keys"] == []
         assert "TTL" not in client.ok("lease/keepalive", {"ID": int(c, 16)})["result"]
-        new = client.ok("lease/grant", {"TTL": 60})["ID"]
-        assert client.ok("lease/keepalive", {"ID": new})["result"]["TTL"] == "60"
-    assert [kv["key"] for kv in node.ok("list")["kvs"]] == [f"m/{a}"]
+        assert client.ok("lease/keepalive", {"ID": int(new, 16)})["result"]["TTL"] == "3600"
+    assert [kv["key"] for kv in node.ok("list")["kvs"]] == [f"m/{new}"]

@@ -61,6 +61,6 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [28] = "An evicted holder never works beside its successor. Its lease is not renewed, so the "
            "lock moves within one TTL of a steady leader.",
     [29] = "After `recover` or `restore`, fences grow, no contestant of the outdated line wins or "
-           "is renewed, and a client gets the lock. Only a holder that the data does not know may "
+           "is renewed, and a client gets the lock. Only a holder that is not in that line may "
            "work beside a later one, until its last renewal ends.",
 };

@@ -40,14 +40,12 @@ static void continue_with(struct sim *s, struct sim_store *store, struct state *
 {
     struct outage *o = s->outage;
     struct node_checkpoint all = {.anew = true, .mark = mark};
-    const struct state_kv holder = holder_in(state);
 
-    tenants_recovered(s, &holder);
-    o->evicted.fence = o->fence_kept = holder.create_revision;
+    tenants_recovered(s, state);
     o->evicted.since = s->now;
-    o->revision = SIM_EPOCH_MS * 1000 + s->now;
+    o->evicted.fence = o->revision = SIM_EPOCH_MS * 1000 + s->now;
     sim_trace(s, NULL, "the cluster continues after entry %llu, with the holder %llu",
-              (ull)state_index(state), (ull)o->fence_kept);
+              (ull)state_index(state), (ull)holder_in(state).create_revision);
     state_forget_origins(state);
     eviction_after_loss(state, o->revision, NULL);
     state_data_rows(state, &all.rows);
@@ -246,9 +244,6 @@ static void check_line(struct sim *s, const struct sim_host *leader)
     struct outage *o = s->outage;
     uint64_t fence = holder_in(node_state(leader->node)).create_revision;
 
-    if (fence && fence < o->revision && fence != o->fence_kept) {
-        sim_breaks(s, leader, 29, "fence %llu of the outdated line becomes the holder", (ull)fence);
-    }
     if (fence > o->evicted.fence || !fence) {
         o->evicted.fence = s->now > o->evicted.since + sim_timeouts(s, 1) ? 0 : o->evicted.fence;
     } else if (s->now > o->evicted.since + time_to_expire(s) &&

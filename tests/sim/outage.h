@@ -42,7 +42,7 @@ struct tenant { /* a client of the lock "m" */
     sim_us revokes_at; /* a client that ignores a refusal goes on renewing until then */
     sim_us renews_at;
     sim_us evicted_at; /* when the operator got the answer; SIM_NEVER: it did not */
-    bool is_forgotten; /* the data of a recovery did not have it as the holder */
+    bool is_forgotten; /* the data of a recovery did not have it in the line */
 };
 
 struct outage {
@@ -58,9 +58,8 @@ struct outage {
         uint64_t fence; /* 0: none, or it has left */
         sim_us since;
     } evicted;
-    uint64_t fence_kept; /* of the holder in the data of the last recovery */
-    uint64_t revision;   /* that the last recovery chose */
-    raft_term term;      /* of the leader, and since when it has had its lease */
+    uint64_t revision; /* that the last recovery chose */
+    raft_term term;    /* of the leader, and since when it has had its lease */
     sim_us steady_since;
 
     uint32_t losses_left;
@@ -80,7 +79,7 @@ bool outage_is_over(struct sim *s);
 void tenants_setup(struct sim *s);
 void tenant_act(struct sim *s, uint64_t number);
 void tenants_evict(struct sim *s);
-void tenants_recovered(struct sim *s, const struct state_kv *holder); /* of the data */
+void tenants_recovered(struct sim *s, const struct state *data);
 
 /* ---- states.c ---- */
 

@@ -1,5 +1,6 @@
 /* The clients in an outage, and what they may be told: invariants 28 and 29. They follow the rules of
  * docs/locks.md. But some work until the last moment after a refusal, and go on renewing. */
+#include "node/contest.h"
 #include "outage.h"
 
 #include <stdio.h>
@@ -386,12 +387,21 @@ void tenants_evict(struct sim *s)
     }
 }
 
-void tenants_recovered(struct sim *s, const struct state_kv *holder)
+static bool is_in_line(const struct tenant *t, const struct state *data)
+{
+    struct contest c;
+    struct state_kv key;
+
+    contest_init(&c, "m", 1, t->lease);
+    return contest_own_key(&c, data, &key);
+}
+
+void tenants_recovered(struct sim *s, const struct state *data)
 {
     struct outage *o = s->outage;
 
     for (struct tenant *t = o->tenants; t < o->tenants + OUTAGE_TENANTS; t++) {
-        t->is_forgotten |= t->fence && t->fence != holder->create_revision;
+        t->is_forgotten |= t->fence && !is_in_line(t, data);
     }
     o->recoveries++;
     o->fence_lost = o->fence_told;

@@ -138,12 +138,10 @@ static int await_next(struct ctl *ctl, const struct invocation *inv, struct blob
     while ((code = look_for_next(ctl, name, evicted, e)) == 0 &&
            !json_object_get(evicted, "next")) {
         if (mono_now_ms() >= deadline) {
-            return ctl_fail(
-                e, -RD_ETIMEOUT,
-                "the holder is evicted, and still has the lock after %s. The lock moves "
-                "when the lease expires, unless the leader runs raftd 0.2.0: see raftctl "
-                "leases %s",
-                human_duration_text(limit_ms).text, answer_text(evicted, "lease"));
+            return ctl_fail(e, -RD_ETIMEOUT,
+                            "the holder is evicted, and still has the lock after %s. The lock "
+                            "moves when its lease expires: see raftctl leases %s",
+                            human_duration_text(limit_ms).text, answer_text(evicted, "lease"));
         }
         if (mono_now_ms() >= note_at) {
             note_wait(ctl, evicted);

@@ -7,10 +7,10 @@
 
 #include "raftctl/client/command.h"
 
-/* The last line of both commands. */
+/* What both commands say before the next step. */
 #define NUMBERS_EVICTED                                                                            \
-    "\nEach holder of a lock is evicted. A holder that this data does not know can run for one "   \
-    "more TTL."
+    "\nAll holders of locks and waiting clients are evicted. A holder that this data does not "    \
+    "know can run for one more TTL."
 
 struct numbers {
     uint64_t revision; /* the microseconds since 1970, or --revision */

@@ -317,7 +317,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
              "  entry %" PRIu64 " of term %" PRIu64 " makes these the voters, and all members: %s",
              p->after.index, a->numbers.term, buf_str(&stay));
     ctl_note(ctl, "  the revision becomes %" PRIu64, a->numbers.revision);
-    ctl_note(ctl, "  each holder of a lock is evicted, and waiting clients lose their places");
+    ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
     int code =
         gone.size
@@ -365,11 +365,11 @@ static int print(const struct ctl *ctl, const struct numbers *numbers, const str
                    "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",
                    p->after.index, numbers->term, numbers->revision);
         look_put_members(&p->after, &out);
+        buf_put_str(&out, NUMBERS_EVICTED);
         bool removed = p->after.members_count < p->look.membership.members_count;
         buf_put_str(&out, removed ? "\nStart raftd on them, then add the others again, with empty "
                                     "data (raftctl add-server)."
                                   : "\nStart raftd on them.");
-        buf_put_str(&out, NUMBERS_EVICTED);
     }
     int code = ctl_write_line(&out, e);
     buf_done(&out);

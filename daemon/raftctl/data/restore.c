@@ -158,9 +158,10 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
         buf_printf(&out,
                    "%s: %" PRIu64 " key%s from %s, as of entry %" PRIu64
                    "\ncluster %s, new: node %" PRIu32
-                   " at %s is its only voter, and goes on with revision %" PRIu64 ", term %" PRIu64
+                   " at %s is its only voter, and goes on with revision %" PRIu64
+                   ", term %" PRIu64 NUMBERS_EVICTED
                    "\nStart raftd with this data_dir, then add the other nodes, with empty ones "
-                   "(raftctl add-server)." NUMBERS_EVICTED,
+                   "(raftctl add-server).",
                    p->data_dir, state_keys(p->backup.state),
                    state_keys(p->backup.state) == 1 ? "" : "s", p->file, b->mark.at.index, cluster,
                    b->id, p->self.address, b->mark.revision, b->mark.at.term);

@@ -69,8 +69,12 @@ static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
                      -RD_ESTALE_FENCE);
     (void)desk_answer(ask(NATIVE_EVICT, "a", fence));
     desk_until(stream.messages == 2);
-    desk_native(&c, desk.port, NATIVE_LOCK, "a", "again", LEASE(1), 0);
-    assert_int_equal(desk_failure(&c), -RD_ENO_LEASE);
+    uint64_t revision = state_revision(state_now());
+    for (int i = 0; i < 2; i++) {
+        desk_native(&c, desk.port, NATIVE_LOCK, i ? "a" : "b", "again", LEASE(1), 0);
+        assert_int_equal(desk_failure(&c), -RD_ENO_LEASE);
+    }
+    assert_int_equal(state_revision(state_now()), revision);
 
     struct admin_request locked = fence;
     locked.lock = blob_copy("a", 1);
@@ -80,7 +84,7 @@ static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
     assert_has(desk_answer(ask(NATIVE_REVOKE, NULL, LEASE(1))), "\"deleted\":1,");
     assert_has(c.text, "\"released\":\"a\"");
     (void)desk_answer(&waiter);
-    assert_int_equal(own_count_in(state_now(), NULL), 0);
+    assert_int_equal(own_is_evicted(state_now(), 1), false);
 }
 
 static struct state_answer *range_of_all(struct state_query query)
@@ -112,7 +116,7 @@ static void no_client_sees_the_key_of_an_eviction(void **state)
     desk_native(&stream, desk.socket, NATIVE_WATCH, "", NULL,
                 (struct admin_request){.prefix = true}, 0);
     (void)desk_answer(ask(NATIVE_EVICT, "a", NONE));
-    assert_int_equal(own_count_in(state_now(), NULL), 1);
+    assert_true(own_is_evicted(state_now(), 1) && state_lines(state_now()) == 1);
     assert_int_equal(state_keys(state_now()), 2);
     assert_null(strstr(desk_answer(ask(NATIVE_LIST, NULL, NONE)), "raftd"));
     assert_has(desk_answer(ask(NATIVE_LEASES, NULL, LEASE(1))), "\"keys\":[\"a/1\"]");
@@ -148,17 +152,15 @@ static void apply(struct state *s, struct state_op op)
     blob_unref(txn);
 }
 
-static void a_loss_evicts_all_contestants_and_drops_those_that_wait(void **state)
+static void a_loss_evicts_all_contestants(void **state)
 {
     static const struct {
         const char *key;
         uint64_t lease;
-        bool stays;
-    } keys[] = {{"a/2", 2, true},  {"a/1", 1, false}, {"a/3", 3, false}, {"b/3", 3, true},
-                {"b/2", 2, false}, {"a/5", 4, true},  {"other", 1, true}};
+    } keys[] = {{"a/2", 2}, {"a/1", 1}, {"a/3", 3},  {"b/3", 3},
+                {"b/2", 2}, {"a/5", 4}, {"other", 1}};
     enum { KEYS = sizeof keys / sizeof *keys };
     struct state *s = state_new();
-    struct state_kv kv;
 
     (void)state;
     for (uint64_t id = 1; id <= 5; id++) {
@@ -171,10 +173,7 @@ static void a_loss_evicts_all_contestants_and_drops_those_that_wait(void **state
                                    .lease = keys[i].lease});
     }
     eviction_after_loss(s, 1000, NULL);
-    assert_true(state_revision(s) == 1000 && state_keys(s) == 4);
-    for (size_t i = 0; i < KEYS; i++) {
-        assert_int_equal(state_get(s, keys[i].key, strlen(keys[i].key), &kv), keys[i].stays);
-    }
+    assert_true(state_revision(s) == 1000 && state_keys(s) == KEYS);
     apply(s, (struct state_op){.type = STATE_OP_GRANT, .lease = 6, .ttl_s = 9});
     for (uint64_t id = 1; id <= 6; id++) {
         assert_int_equal(own_is_evicted(s, id), id <= 3);
@@ -189,7 +188,7 @@ int main(void)
         desk_test(the_lock_moves_when_the_last_renewal_has_expired),
         desk_test(an_evicted_holder_is_told_and_may_write_and_release),
         desk_test(no_client_sees_the_key_of_an_eviction),
-        cmocka_unit_test(a_loss_evicts_all_contestants_and_drops_those_that_wait),
+        cmocka_unit_test(a_loss_evicts_all_contestants),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
