@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness import BUILD, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, wait_until
 
-LOCK, HOLDER, FENCED_PUT, CURL, EXAMPLES, TIMER = re.findall(
+LOCK, HOLDER, EVICT, FENCED_PUT, CURL, EXAMPLES, TIMER = re.findall(
     r"^```sh\n(.*?)^```$", (ROOT / "docs/locks.md").read_text(), re.M | re.S)
 
 
@@ -60,6 +60,13 @@ def built_examples(shell, node):
     builds, _, commands = zip(*(text.rpartition(" && ") for text in EXAMPLES.splitlines()))
     output(shell(node, "\n".join(builds)))
     return commands
+
+
+def test_evict(api_node, shell):
+    holder = shell(api_node, "exec " + LOCK)
+    wait_until(lambda: api_node.ctl("get", "jobs/7").code == 0, 30, "the copy writes")
+    assert output(shell(api_node, EVICT)).endswith("; the lock is free\n")
+    assert holder.wait(30 * SLOWDOWN) == 75
 
 
 def test_commands(api_trio, shell):
