@@ -138,7 +138,8 @@ static void values_fit_their_memory(void **unused)
         if (sizes[i]) {
             assert_memory_equal(kv_value(item), value, sizes[i]);
         }
-        assert_in_range(malloc_usable_size(item) - sizeof *item, sizes[i], 2 * sizes[i] + 200);
+        assert_in_range(malloc_usable_size(item) - offsetof(struct kv_item, key), sizes[i] + 1,
+                        2 * sizes[i] + 200);
     }
     assert_int_equal(m.bytes, STATE_KEY_COST + 1);
     kv_map_done(&m);
