@@ -53,9 +53,9 @@ void monitor_routes_run(struct monitor_call *call);
 void monitor_reply(struct monitor_call *call, int status, const char *type, const struct buf *body);
 void monitor_reply_json(struct monitor_call *call, int status); /* `body`, and a line end */
 /* An error as raftd-http(7) describes it, {"error":{"code","message"}}. */
-int monitor_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out);
 void monitor_reply_error(struct monitor_call *call, int status, const char *code,
                          const char *message);
+int monitor_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out);
 void monitor_reply_leader(struct monitor_call *call);    /* of /v1/leader */
 void monitor_reply_unchanged(struct monitor_call *call); /* the client has this state */
 void monitor_reply_cut(struct monitor_call *call);       /* closes its connection and frees it */

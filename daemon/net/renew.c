@@ -6,7 +6,8 @@
  * queue, and waits until the one before is up again. Then connections that others dialled are
  * closed, unless their node has dialled again in the meantime. So if the others refuse the new
  * certificates, each NET_RENEWED_MS costs one link, which leaves time to restore the old ones. A
- * peer whose authority is not accepted any more loses its connections without that wait. */
+ * peer whose authority is not accepted any more loses its connections without that wait, unless
+ * that applies to most peers. */
 #include <inttypes.h>
 
 #include "base/log.h"

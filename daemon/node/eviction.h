@@ -14,8 +14,8 @@ struct blob *eviction_txn(const struct state_kv *holder);
 
 /* For `recover` and `restore`: prepares a state whose later entries are lost, and gives it this
  * revision, which is above its own. Any contestant may have released its lock or won it since. So
- * all of them are evicted. Their keys stay, and block the lock until each has stopped. No watch is open. `rows` may be
- * NULL. */
+ * all of them are evicted. Their keys stay, and block the lock until each has stopped. No watch is
+ * open. `rows` may be NULL. */
 void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *rows);
 
 #endif

@@ -255,11 +255,10 @@ const struct command command_table[] = {
      .help = "take a lock from its holder, safely",
      .details =
          "The holder can no longer renew its lease, so it stops. The lock moves when the holder "
-         "has "
-         "released it, or when the lease has expired. The holder loses all other keys and locks of "
-         "that lease, too.\n\nWaits until the lock has moved: for two TTLs and 10s, or for "
-         "--timeout. With --fence, only the holder with that fence is evicted. The exit status is "
-         "7 if there is no holder.",
+         "has released it, or when the lease has expired. The holder loses all other keys and "
+         "locks of that lease, too. With --fence, only the holder with that fence is evicted.\n\n"
+         "The command waits until the lock has moved. It gives up after --timeout, or by default "
+         "after two TTLs and 10s. The exit status is 7 if there is no holder.",
      .examples = "  raftctl evict mail\n"
                  "  raftctl evict mail --fence 23 --no-wait\n",
      .call = holders_evict,

@@ -23,7 +23,8 @@ static inline bool own_is_key(const void *key, size_t size)
     return size >= sizeof OWN_PREFIX - 1 && memcmp(key, OWN_PREFIX, sizeof OWN_PREFIX - 1) == 0;
 }
 
-/* It has the lease, so it ends with it, but it is no contestant. The leader renews no lease that has one. */
+/* The leader renews no lease that has this key. The key ends with its lease. It has no slash before
+ * the id, which would make it a contestant. */
 struct own_key own_eviction_key(uint64_t lease);
 bool own_is_evicted(const struct state *s, uint64_t lease);
 

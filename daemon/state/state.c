@@ -69,21 +69,18 @@ void state_succeed(struct state *s, struct state *old)
 
 /* ---- What a transaction has changed ---- */
 
-static void write_row(const struct change *change, struct state_rows *rows)
-{
-    if (change->after) {
-        rows_put_key(rows, change->after);
-    } else {
-        rows_delete_key(rows, change->before->key, change->before->key_size);
-    }
-}
-
 static void write_rows(const struct state *s, struct state_rows *rows)
 {
     const struct run *r = s->run;
 
     for (uint32_t i = 0; i < r->changes_count; i++) {
-        write_row(&r->changes[i], rows);
+        const struct change *change = &r->changes[i];
+
+        if (change->after) {
+            rows_put_key(rows, change->after);
+        } else {
+            rows_delete_key(rows, change->before->key, change->before->key_size);
+        }
     }
     for (uint32_t i = 0; i < r->leases_count; i++) {
         const struct state_lease gone = {.id = r->leases[i].id};
@@ -419,14 +416,13 @@ void state_amend(struct state *s, const struct state_op *op, struct state_rows *
                                 .mod_revision = s->revision,
                                 .version = 1,
                                 .lease = op->lease};
-    const struct change change = {.before = kv_find(&s->map, op->key, op->key_size),
-                                  .after = kv_item_new(&kv)};
+    struct kv_item *old = kv_find(&s->map, op->key, op->key_size), *item = kv_item_new(&kv);
 
-    kv_replace(&s->map, change.before, change.after);
+    kv_replace(&s->map, old, item);
+    kv_unref(old);
     if (rows) {
-        write_row(&change, rows);
+        rows_put_key(rows, item);
     }
-    kv_unref(change.before);
 }
 
 void state_forget_origins(struct state *s)

@@ -101,12 +101,12 @@ static void put_holder(const json_t *holder, struct buf *out)
 
 static void note_wait(const struct ctl *ctl, const json_t *evicted)
 {
-    struct buf who = BUF_INIT;
+    struct buf holder = BUF_INIT;
 
-    put_holder(evicted, &who);
-    ctl_note(ctl, "waiting until %s has stopped, or its lease of %s has expired", buf_str(&who),
+    put_holder(evicted, &holder);
+    ctl_note(ctl, "waiting until %s has stopped, or its lease of %s has expired", buf_str(&holder),
              human_duration_text(answer_number(evicted, "ttl_ms", 0)).text);
-    buf_done(&who);
+    buf_done(&holder);
 }
 
 /* Sets `next` in the answer, to the next holder or to null, as soon as the lock has moved. */

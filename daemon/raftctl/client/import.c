@@ -114,8 +114,7 @@ static int read_input(struct import *i, struct ctl_error *e)
 
 static int key_order(const struct blob *a, const struct blob *b)
 {
-    return a->size != b->size ? (a->size > b->size) - (a->size < b->size)
-                              : memcmp(a->data, b->data, a->size);
+    return span_order(a->data, a->size, b->data, b->size);
 }
 
 static int by_line(const void *left, const void *right)

@@ -14,9 +14,8 @@
 #include "raftctl/sidecar/family.h"
 #include "raftctl/sidecar/relay.h"
 
-enum {
-    SWEEP_MS = 5
-}; /* between two SIGKILLs, because a process may have forked before the first */
+/* Between two SIGKILLs, because a process may have forked before the first. */
+enum { SWEEP_MS = 5 };
 
 enum order_kind { ORDER_RENEW, ORDER_STOP, ORDER_SIGNAL };
 
@@ -66,8 +65,9 @@ int guard_next(const struct guard *g, struct guard_report *out)
 /* ---- The guardian ---- */
 
 struct guardian {
-    int orders, timer,
-        children; /* descriptors: the socket, a timerfd, and a signalfd for SIGCHLD */
+    int orders;   /* the socket */
+    int timer;    /* a timerfd */
+    int children; /* a signalfd for SIGCHLD */
     pid_t leader; /* the program, and its group if it has one */
     pid_t raftctls_group;
     uint64_t grace_ms;

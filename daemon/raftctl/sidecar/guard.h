@@ -14,8 +14,8 @@
  * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
  * the group at any time.
  *
- * Limits: processes outside the program's own group are signalled one by one. The
- * guardian cannot kill processes that run as another user (sudo).
+ * Limits: processes outside the program's own group are signalled one by one. The guardian cannot
+ * kill processes that run as another user (sudo).
  *
  * Threads: one. Times are on mono_now_ms()'s clock. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_GUARD_H

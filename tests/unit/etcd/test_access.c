@@ -190,6 +190,20 @@ static void a_follower_that_lags_attaches_no_key(void **state)
     assert_int_equal(desk_failure(&client), -RD_EPERMISSION);
 }
 
+/* The key of the eviction is outside every prefix. */
+static void a_user_evicts_and_releases_only_its_own_locks(void **state)
+{
+    open_desk(state);
+    uint64_t lease = lease_of(A, NULL);
+
+    assert_int_equal(native(A, NATIVE_LOCK, "a/m", lease), 0);
+    assert_int_equal(native(B, NATIVE_EVICT, "a/m", 0), -RD_EPERMISSION);
+    assert_int_equal(native(A, NATIVE_RENEW, NULL, lease), 0);
+    assert_int_equal(native(A, NATIVE_EVICT, "a/m", 0), 0);
+    assert_int_equal(native(A, NATIVE_RENEW, NULL, lease), -RD_ENO_LEASE);
+    assert_int_equal(native(A, NATIVE_REVOKE, NULL, lease), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -198,6 +212,7 @@ int main(void)
         desk_test(a_lease_without_an_owner_is_used_by_its_id),
         desk_test(an_id_that_is_taken_is_drawn_again),
         desk_test(a_follower_that_lags_attaches_no_key),
+        desk_test(a_user_evicts_and_releases_only_its_own_locks),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "../call/desk.h"
+#include "../state/build.h"
 #include "node/eviction.h"
 #include "state/own.h"
 
@@ -138,18 +139,13 @@ static void no_client_sees_the_key_of_an_eviction(void **state)
 
 /* ---- After a loss of entries ---- */
 
-static void apply(struct state *s, struct state_op op)
+static void apply(struct world *w, struct state_op op)
 {
-    struct blob *txn = state_txn_of(NULL, &op);
-    struct buf entry = BUF_INIT;
-    struct state_result result;
+    struct state_txn *txn = txn_new();
 
-    state_command_encode(
-        &(struct state_command){.quota = 1 << 30, .txn = txn->data, .txn_size = txn->size}, &entry);
-    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
-    assert_int_equal(result.code, 0);
-    buf_done(&entry);
-    blob_unref(txn);
+    txn_then(txn, op);
+    assert_int_equal(world_apply(w, NULL, txn).code, 0);
+    mem_free(txn);
 }
 
 static void a_loss_evicts_all_contestants(void **state)
@@ -160,26 +156,27 @@ static void a_loss_evicts_all_contestants(void **state)
     } keys[] = {{"a/2", 2}, {"a/1", 1}, {"a/3", 3},  {"b/3", 3},
                 {"b/2", 2}, {"a/5", 4}, {"other", 1}};
     enum { KEYS = sizeof keys / sizeof *keys };
-    struct state *s = state_new();
+    struct world w = world_new();
+    struct state *s = w.state;
 
     (void)state;
     for (uint64_t id = 1; id <= 5; id++) {
-        apply(s, (struct state_op){.type = STATE_OP_GRANT, .lease = id, .ttl_s = 9});
+        apply(&w, (struct state_op){.type = STATE_OP_GRANT, .lease = id, .ttl_s = 9});
     }
     for (size_t i = 0; i < KEYS; i++) {
-        apply(s, (struct state_op){.type = STATE_OP_PUT,
-                                   .key = (const uint8_t *)keys[i].key,
-                                   .key_size = (uint16_t)strlen(keys[i].key),
-                                   .lease = keys[i].lease});
+        apply(&w, (struct state_op){.type = STATE_OP_PUT,
+                                    .key = (const uint8_t *)keys[i].key,
+                                    .key_size = (uint16_t)strlen(keys[i].key),
+                                    .lease = keys[i].lease});
     }
     eviction_after_loss(s, 1000, NULL);
     assert_true(state_revision(s) == 1000 && state_keys(s) == KEYS);
-    apply(s, (struct state_op){.type = STATE_OP_GRANT, .lease = 6, .ttl_s = 9});
+    apply(&w, (struct state_op){.type = STATE_OP_GRANT, .lease = 6, .ttl_s = 9});
     for (uint64_t id = 1; id <= 6; id++) {
         assert_int_equal(own_is_evicted(s, id), id <= 3);
         assert_int_equal(own_is_outdated(s, id), id <= 5);
     }
-    state_free(s);
+    world_done(&w);
 }
 
 int main(void)

@@ -2,6 +2,7 @@
 #ifndef RAFTD_TESTS_UNIT_STATE_BUILD_H
 #define RAFTD_TESTS_UNIT_STATE_BUILD_H
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
