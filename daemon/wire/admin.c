@@ -19,7 +19,8 @@ void admin_request_done(struct admin_request *r)
     blob_unref(r->value);
     blob_unref(r->from);
     blob_unref(r->lock);
-    r->key = r->value = r->from = r->lock = NULL;
+    blob_unref(r->cgroup);
+    r->key = r->value = r->from = r->lock = r->cgroup = NULL;
 }
 
 void admin_reply_done(struct admin_reply *r)
@@ -46,6 +47,7 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
                   {"key", has_key ? m->key.len : 0, STATE_KEY_MAX},
                   {"from", m->from.len, STATE_KEY_MAX},
                   {"lock", m->lock.len, STATE_KEY_MAX},
+                  {"cgroup", m->cgroup.len, ADMIN_CGROUP_MAX},
                   {"the value", value_size, STATE_VALUE_MAX}};
 
     if (!field_is_text(&m->command) || !field_is_text(&m->address) || !field_is_text(&m->text) ||
@@ -109,6 +111,9 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     if (r->lock) {
         m.lock = field_view(r->lock->data, r->lock->size);
     }
+    if (r->cgroup) {
+        m.cgroup = field_view(r->cgroup->data, r->cgroup->size);
+    }
     int err = request_check(&m, value_size, &(struct admin_request){0});
     if (err < 0) {
         return err == -RD_EPROTOCOL ? -RD_EINVALID : err;
@@ -137,6 +142,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .keys_only = m->keys_only != 0,
         .from = m->from.len ? blob_copy(m->from.data, m->from.len) : NULL,
         .lock = m->lock.len ? blob_copy(m->lock.data, m->lock.len) : NULL,
+        .cgroup = m->cgroup.len ? blob_copy(m->cgroup.data, m->cgroup.len) : NULL,
         .lease = m->lease,
         .ttl_ms = m->ttl_ms,
         .prefix = m->prefix != 0,

@@ -18,6 +18,7 @@
 
 enum {
     ADMIN_MESSAGE_MAX = 4096, /* bytes of an error's sentence */
+    ADMIN_CGROUP_MAX = 4095,  /* bytes of a control group's path */
     ADMIN_JSON_MAX = FRAME_ADMIN_REPLY_MAX - FRAME_HEAD - FRAME_HEADER_MAX, /* bytes of a result */
 };
 
@@ -46,6 +47,7 @@ struct admin_request {
     char text[64];         /* log-level; the name of a member; watch-key: the cluster id */
     uint64_t lease;        /* 0: none */
     uint64_t ttl_ms;       /* of a new lease; 0: none */
+    struct blob *cgroup;   /* the client's control group, whose end ends the lease; NULL: none */
     bool prefix, progress; /* watch-key */
     bool after_set;
     uint64_t after; /* watch-key: a revision. leases: an id */
