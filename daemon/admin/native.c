@@ -1,10 +1,13 @@
 /* The commands for keys, leases and locks: the socket as a transport of native/. */
 #include "native/native.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "admin/internal.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "call/calls.h"
 #include "native/report.h"
 #include "native/request.h"
@@ -109,6 +112,18 @@ static void start(struct admin_call *call)
     calls_ask(c->admin->ops.entrance->calls); /* before commands that ask the node themselves */
 }
 
+static void log_removal(const struct admin_request *r)
+{
+    char lock[STATE_KEY_MAX + 1] = "", lease[24];
+
+    if (r->key) {
+        memcpy(lock, r->key->data, r->key->size);
+    }
+    (void)snprintf(lease, sizeof lease, "%" PRIx64, r->lease);
+    log_notice("admin", "removing a lease", LOG_STR("lease", lease), LOG_STR("lock", lock),
+               LOG_STR("why", r->text));
+}
+
 void admin_native_run(struct admin_call *call, const struct method *method, struct admin_request *r)
 {
     if (is_of_another_cluster(call, r)) {
@@ -117,6 +132,9 @@ void admin_native_run(struct admin_call *call, const struct method *method, stru
                      "keys again, and start a new watch",
                      NULL, 0);
         return;
+    }
+    if (method == &native_methods[NATIVE_REVOKE] && r->text[0]) {
+        log_removal(r);
     }
     call->native = native_call(call->conn->admin->ops.entrance, method, r,
                                &(struct native_options){0}, &sink, call);
@@ -138,6 +156,11 @@ static const char *check_del_locked(const struct admin_request *r)
     return r->lock ? native_check_key(r) : needs_lock;
 }
 
+static const char *check_remove_lease(const struct admin_request *r)
+{
+    return r->fence_set ? native_check_contestant(r) : native_check_lease(r);
+}
+
 #define ROW(name, kind, check, op) {name, ADMIN_CHANGE, kind, check, NULL, &native_methods[op]}
 
 /* Writes with a lease or a lock have names of their own, because an earlier raftd ignores unknown
@@ -153,7 +176,7 @@ const struct admin_command admin_native_commands[] = {
     ROW("leases", ADMIN_ONCE, native_check_after, NATIVE_LEASES),
     ROW("add-lease", ADMIN_ONCE, native_check_ttl, NATIVE_GRANT),
     ROW("renew-lease", ADMIN_ONCE, native_check_lease, NATIVE_RENEW),
-    ROW("remove-lease", ADMIN_ONCE, native_check_lease, NATIVE_REVOKE),
+    ROW("remove-lease", ADMIN_ONCE, check_remove_lease, NATIVE_REVOKE),
     ROW("holder", ADMIN_ONCE, native_check_name, NATIVE_HOLDER),
     ROW("evict", ADMIN_ONCE, native_check_name, NATIVE_EVICT),
     ROW("enter-lock", ADMIN_ONCE, native_check_contestant, NATIVE_ENTER),

@@ -202,12 +202,12 @@ void call_check_leases(struct call *call, call_step *next)
     }
 }
 
-void call_revoke(struct call *call, call_step *next)
+void call_revoke(struct call *call, bool only_known, call_step *next)
 {
     struct state_op revoke = {
         .type = STATE_OP_REVOKE, .flags = STATE_IN_PARTS, .lease = call->lease};
 
-    if (user_is_confined(call->user)) {
+    if (only_known || user_is_confined(call->user)) {
         revoke.granted_by = state_index(call_state(call)); /* not a later lease with this id */
     }
     if (call_may_use_lease(call)) {

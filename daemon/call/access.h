@@ -21,7 +21,8 @@ bool call_may_use_lease(struct call *call);
  * call otherwise. It does the read itself. */
 void call_check_leases(struct call *call, call_step *next);
 
-/* Revokes the call's lease, if its user may. */
-void call_revoke(struct call *call, call_step *next);
+/* Revokes the call's lease, if its user may. `only_known`: not if its id is granted again after this
+ * node's state. */
+void call_revoke(struct call *call, bool only_known, call_step *next);
 
 #endif

@@ -49,7 +49,7 @@ void etcd_grant(struct call *call)
 static void revoke_now(struct call *call)
 {
     if (!etcd_failed(call)) {
-        call_revoke(call, etcd_reply_header);
+        call_revoke(call, false, etcd_reply_header);
     }
 }
 

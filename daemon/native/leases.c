@@ -1,4 +1,6 @@
 /* Key leases. An answer has the keys of a lease, so most requests begin with a linearizable read. */
+#include <stdio.h>
+
 #include "base/err.h"
 #include "call/access.h"
 #include "call/contestant.h"
@@ -75,14 +77,32 @@ static void revoke_now(struct call *call)
         native_of(call)->is_evicted = own_is_evicted(call_state(call), call->lease);
         state_each_leased(call_state(call), call->lease, look_for_holder,
                           &(struct search){call, 0});
-        call_revoke(call, revoked);
+        call_revoke(call, native_request(call)->fence_set, revoked);
     }
+}
+
+/* The key of a later lease with the same id has a higher create revision. */
+static bool has_left_line(struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    struct contest contest;
+    struct state_kv own;
+
+    contest_init(&contest, r->key->data, r->key->size, call->lease);
+    if (contest_own_key(&contest, call_state(call), &own) && own.create_revision <= r->fence) {
+        return false;
+    }
+    call->code = -RD_ENO_LEASE;
+    (void)snprintf(call->why, sizeof call->why, "%s", contestant_is_gone);
+    return true;
 }
 
 void native_revoke(struct call *call)
 {
     if (user_is_confined(call->user)) {
         call_read(call, revoke_now);
+    } else if (native_request(call)->fence_set) {
+        native_write_unless(call, has_left_line, revoke_now);
     } else {
         native_write_unless(call, native_lacks_leases, revoke_now);
     }

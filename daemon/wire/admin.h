@@ -44,7 +44,7 @@ struct admin_request {
     char address[270];  /* membership commands */
     bool learner, no_wait, force;
     uint32_t replaces;     /* replace-server: the member that leaves */
-    char text[64];         /* log-level; the name of a member; watch-key: the cluster id */
+    char text[64];         /* log-level; a member's name; a cluster id; remove-lease: why */
     uint64_t lease;        /* 0: none */
     uint64_t ttl_ms;       /* of a new lease; 0: none */
     struct blob *cgroup;   /* the client's control group, whose end ends the lease; NULL: none */
