@@ -204,6 +204,7 @@ def test_no_process_outlives_a_kill_on_a_terminal(place, victim):
         helpers = {comm(pid): pid for pid in place.processes()[1]}
         os.kill(helpers.get(victim, -helpers["raftctl"]), signal.SIGKILL)
         place.commands_end()
+        assert place.run("raftctl lock $M -- true")[0] == 0, "the lock is released"
         if victim != "job":
             terminal.shows("the end")
 

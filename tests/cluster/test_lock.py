@@ -9,13 +9,13 @@ import subprocess
 
 import lock_rounds
 import pytest
-from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, WAITED, Exec
+from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, WAITED, Exec, Scanner, comm
 from gateway import Client, b64
 from harness import CALM, RAFTCTL, Conversation, as_nobody, wait_until
 from proxy import behind_proxies, isolated
 from test_exec import STUBBORN, give_up
 from test_exec import run as run_exec
-from test_upgrade import _old, first_version, make_old, upgraded_node  # noqa: F401 (a fixture)
+from test_upgrade import _old, first_version, later_versions, make_old, upgraded_node  # noqa: F401 (a fixture)
 
 LONG = ("--ttl", "1h", "--grace", "1h")  # no renewal, expiry or grace time helps a test to pass
 ONCE = ("--wait-timeout", "0")
@@ -30,8 +30,8 @@ def _node(make_cluster):
 def _start(make_cluster):
     """Starts `raftctl lock`, which is killed before the clusters end."""
     with contextlib.ExitStack() as stack:
-        yield lambda node, *options, command=("sleep", "1d"), name="m": stack.enter_context(
-            Exec(node, *command, options=options or LONG, lock=name))
+        yield lambda node, *options, command=("sleep", "1d"), name="m", prefix=(): stack.enter_context(
+            Exec(node, *command, options=options or LONG, lock=name, prefix=prefix))
 
 
 def run(node, *command, name="m", options=LONG):
@@ -133,6 +133,59 @@ def test_a_lease_that_is_left_behind_is_named(node, start):
     assert all(f"until lease {lease} expires" in jobs[0].err + jobs[1].err for lease in left)
 
 
+def test_a_killed_raftctl_leaves_the_line(node, start):
+    first, second, third = holding(start(node, command=STUBBORN), 3), waiting(start(node)), waiting(start(node))
+    os.killpg(second.pid, signal.SIGKILL)
+    wait_until(lambda: len(leases(node)) == 2, 30, "the contestant has left the line")
+    lease = node.ok("holder", "m")["lease"]
+    os.killpg(first.pid, signal.SIGKILL)
+    holding(third)
+    assert not first.commands()
+    wait_until(lambda: not any(Scanner({first.mark, second.mark}).scan()), 30, "the guardians have ended")
+    assert f'removing a lease lease={lease} lock=m why="raftctl has died' in node.log_text()
+
+
+def test_the_guardian_releases_after_its_last_report(node, start):
+    first, second = holding(start(node)), waiting(start(node))
+    first.signal(signal.SIGSTOP)
+    (command,) = first.commands()
+    os.kill(command.pid, signal.SIGKILL)
+    first.gone()
+    assert node.ok("holder", "m")["fence"] == first.fence
+    first.signal(signal.SIGKILL)
+    holding(second)
+
+
+def test_the_guardian_waits_for_a_process_that_it_cannot_kill(node, start):
+    if os.getuid() != 0:
+        pytest.skip("needs root, to run a process as another user")
+    first = holding(start(node, prefix=("setpriv", "--bounding-set=-kill"),
+                          command=("sh", "-c", "setpriv --reuid=65534 sleep 1d & wait")), 2)
+    second = waiting(start(node))
+    wait_until(lambda: "sleep" in [comm(each.pid) for each in first.commands()], 30, "the user has changed")
+    first.signal(signal.SIGKILL)
+    wait_until(lambda: len(first.commands()) == 1, 30, "the shell was killed")
+    second.signal(signal.SIGKILL)
+    wait_until(lambda: len(leases(node)) < 2, 30, "a guardian has had the time to release")
+    assert node.ok("holder", "m")["fence"] == first.fence
+    os.kill(first.commands()[0].pid, signal.SIGKILL)
+    wait_until(lambda: not leases(node), 30, "the lock is released")
+
+
+def test_a_late_guardian_spares_a_later_lease_with_its_id(api_node, start):
+    job = holding(start(api_node))
+    lease, guardian = api_node.ok("holder", "m")["lease"], job.guardian
+    api_node.sock.rename(api_node.dir / "away")
+    job.signal(signal.SIGKILL)
+    with Client(api_node.api) as client:
+        client.ok("lease/revoke", {"ID": str(int(lease, 16))})
+        client.ok("lease/grant", {"ID": str(int(lease, 16)), "TTL": 3600})
+        fence = client.ok(f"/v1/locks/m?lease={lease}")["fence"]
+    (api_node.dir / "away").rename(api_node.sock)
+    wait_until(lambda: not Scanner.environment(guardian), 30, "the guardian has ended")
+    assert "removing a lease" in api_node.log_text() and api_node.ok("holder", "m")["fence"] == fence
+
+
 def test_other_keys_and_nested_names_do_not_count(node, start):
     node.ok("put", "m/config", "v")
     node.ok("put", "m/4d", "v", "--ttl", "1h")
@@ -230,6 +283,16 @@ def test_a_released_raftd_does_not_take_the_fence_for_a_term(make_cluster, old):
     assert node.ok("get", "k")["value"] == "before"
 
 
+@later_versions
+def test_the_guardian_releases_at_a_released_raftd(make_cluster, old, start):
+    cluster = make_cluster(1, options=CALM)
+    make_old(cluster, old)
+    node = cluster.formed()[1]
+    first, second = holding(start(node)), waiting(start(node))
+    first.signal(signal.SIGKILL)
+    holding(second)
+
+
 def test_a_restore_ends_the_holder(node, start):
     job = holding(start(node))
     node.ok("backup", node.dir / "backup")
@@ -284,6 +347,15 @@ def test_holder_and_line_outlast_restarts_and_elections(trio, start):
             finish(line.pop(0))
             assert watch.line(30)["fence"] == (holding(line[0]).fence if line else None)
             assert not any(job.commands() for job in line[1:])
+
+
+def test_the_guardian_outlasts_a_restart_and_an_election(trio, start):
+    first, second = holding(start(trio[1])), waiting(start(trio[2]))
+    trio.kill()
+    first.signal(signal.SIGKILL)
+    first.gone()
+    trio.formed()
+    holding(second)
 
 
 def test_without_a_quorum_the_command_ends_and_the_next_one_waits(trio, start):

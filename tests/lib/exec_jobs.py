@@ -92,6 +92,7 @@ class Exec:
         Exec.count += 1
         self.node = node
         self.mark = mark or uuid.uuid4().hex
+        self.shares_mark = bool(mark)
         self.marks.add(self.mark)
         self.err_path = node.dir / f"exec{Exec.count}.err"
         self.out_path = node.dir / f"exec{Exec.count}.out"
@@ -166,8 +167,10 @@ class Exec:
             self.signal(signal.SIGCONT)
             self.process.kill()
             self.process.wait()
-        for command in self.commands():
+        commands, guardians = Scanner({self.mark}).scan()
+        # A guardian that cannot reach raftd would try for a minute. A shared mark has those of others, too.
+        for pid in [command.pid for command in commands] + ([] if self.shares_mark else guardians):
             try:
-                os.kill(command.pid, signal.SIGKILL)
+                os.kill(pid, signal.SIGKILL)
             except ProcessLookupError:
                 pass

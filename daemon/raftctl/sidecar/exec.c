@@ -33,12 +33,14 @@ struct exec {
     struct ctl *ctl;
     const struct invocation *inv;
     const char *name; /* of the command */
-    /* Copies, because the keeper overwrites its command line. */
+    /* Copies, because the keeper and the guardian overwrite their command lines. */
     char program[PATH_MAX], socket[PATH_MAX];
     struct holder holder;
     struct relay relay;
     struct job job;
-    int terminal; /* the controlling one; -1: none */
+    struct guard stand_in; /* the guardian while the program has to wait */
+    uint64_t stands_for;   /* the holder's lock.entered at its start */
+    int terminal;          /* the controlling one; -1: none */
     bool was_in_foreground;
 
     uint64_t began, give_up_at; /* of the wait */
@@ -68,13 +70,6 @@ static void doze(const struct exec *x, int job_fd, uint64_t until)
 
 /* ---- Talking to raftd ---- */
 
-/* Errors that may be gone at the next attempt. raftd may also have too many clients, or not be in
- * a cluster yet. */
-static bool may_pass(int code)
-{
-    return ctl_may_pass(code) || code == -RD_ETOO_LARGE || code == -RD_EUNCONFIGURED;
-}
-
 /* Connects if that is due, takes replies, and asks. After an error the connection is closed. */
 static int converse(struct exec *x, enum deadline_verdict *verdict, struct ctl_error *e)
 {
@@ -103,6 +98,36 @@ static uint64_t converse_due(const struct exec *x)
 }
 
 /* ---- Until the program may start ---- */
+
+/* Without a program. The arguments of raftctl are one after the other in memory. */
+static struct spawn spawn_of(struct exec *x)
+{
+    char *const *last = x->inv->rest;
+
+    while (last[1]) {
+        last++;
+    }
+    return (struct spawn){.mask = x->relay.mask,
+                          .title = program_invocation_name,
+                          .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
+                          .orphaned = x->holder.kind->orphaned,
+                          .arg = &x->holder};
+}
+
+/* A dead contestant would block the line when its turn comes. So each place in the line has a
+ * guardian. If it cannot be started, the TTL applies. */
+static void guard_place(struct exec *x)
+{
+    if (x->stands_for != x->holder.lock.entered) {
+        const struct spawn nothing = spawn_of(x);
+
+        guard_end(&x->stand_in);
+        x->stands_for = x->holder.lock.entered;
+        if (x->stands_for) {
+            (void)guard_start(&nothing, &(struct guard_times){0}, 0, &x->stand_in);
+        }
+    }
+}
 
 static bool has_to_wait(const struct exec *x)
 {
@@ -155,12 +180,13 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
         if (verdict == DEADLINE_BEGINS && (code == 0 || x->holder.kind->outlasts_connection)) {
             return 0;
         }
-        if (code && !may_pass(code)) {
+        if (code && !holder_may_pass(code)) {
             return code;
         }
         if (x->tries_once && has_to_wait(x) && x->holder.is_taken) {
             return waited_enough(x, e);
         }
+        guard_place(x);
         tell_waiting(x);
         if (mono_now_ms() >= x->give_up_at) {
             return waited_enough(x, e);
@@ -170,6 +196,7 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
         int number = relay_next(&x->relay);
         if (number) {
             holder_release(&x->holder);
+            guard_end(&x->stand_in);
             relay_end_by(number);
         }
     }
@@ -205,28 +232,17 @@ static bool set_environment(const struct holder *h)
            !set_number("RAFTD_NODE_ID", h->node) && !set_text("RAFTD_CLUSTER_ID", h->cluster_id);
 }
 
-/* The arguments of raftctl are one after the other in memory. */
-static void find_title(const struct exec *x, struct spawn *command)
-{
-    char *const *last = x->inv->rest;
-
-    while (last[1]) {
-        last++;
-    }
-    command->title = program_invocation_name;
-    command->title_size = (size_t)(*last + strlen(*last) - program_invocation_name);
-}
-
 static int start(struct exec *x, struct ctl_error *e)
 {
     const struct holder *h = &x->holder;
-    struct spawn command = {.argv = x->inv->rest, .mask = x->relay.mask};
+    struct spawn command = spawn_of(x);
 
+    guard_end(&x->stand_in); /* it would not wait for the end of the program */
+    command.argv = x->inv->rest;
     x->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     x->was_in_foreground = tcgetpgrp(x->terminal) == getpgrp();
     command.terminal = x->terminal >= 0;
     relay_widen(&x->relay);
-    find_title(x, &command);
     if (!set_environment(h)) {
         return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s", command.argv[0],
                         err_text(-errno));
@@ -242,8 +258,6 @@ static int start(struct exec *x, struct ctl_error *e)
                         err_text(code));
     }
     if (command.terminal) {
-        (void)snprintf(x->socket, sizeof x->socket, "%s", x->ctl->socket);
-        x->ctl->socket = x->socket;
         spawn_rename(&command, "exec-keeper");
     }
     return 0;
@@ -287,7 +301,7 @@ static void talk(struct exec *x)
         return;
     }
     int code = converse(x, &verdict, &e);
-    if (code && !(x->holder.kind->outlasts_connection && may_pass(code))) {
+    if (code && !(x->holder.kind->outlasts_connection && holder_may_pass(code))) {
         lose(x, e.message);
     } else if (verdict == DEADLINE_LOST) {
         if (x->holder.deadline.ends_at < ends_at && !x->lost_at) {
@@ -386,6 +400,8 @@ static int run(struct exec *x, struct ctl_error *e)
     const char *name = x->inv->rest[0];
 
     (void)snprintf(x->program, sizeof x->program, "%s", name);
+    (void)snprintf(x->socket, sizeof x->socket, "%s", x->ctl->socket);
+    x->ctl->socket = x->socket;
     x->absent = spawn_look(name);
     if (x->absent && (!name[0] || x->absent == ENAMETOOLONG)) { /* no file can have this name */
         return not_run(name, x->absent, e);
@@ -400,11 +416,15 @@ static int run(struct exec *x, struct ctl_error *e)
     }
     if (code == 0) {
         follow(x);
-        take_terminal_back(x);
         /* Before the release, whose time must not count as the time to stop the program. */
         code = judge(x, e);
     }
     holder_release(&x->holder);
+    guard_end(&x->stand_in);
+    if (x->job.gone) {
+        job_end(&x->job);
+        take_terminal_back(x);
+    }
     relay_end_if_interrupted(&x->relay, code);
     return code;
 }

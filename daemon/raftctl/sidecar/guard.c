@@ -17,6 +17,8 @@
 /* Between two SIGKILLs, because a process may have forked before the first. */
 enum { SWEEP_MS = 5 };
 
+#define GUARDIAN_NAME "exec-guard"
+
 enum order_kind { ORDER_RENEW, ORDER_STOP, ORDER_SIGNAL };
 
 struct order {
@@ -60,6 +62,17 @@ int guard_next(const struct guard *g, struct guard_report *out)
         return 1;
     }
     return n < 0 && errno == EAGAIN ? 0 : -EPIPE;
+}
+
+void guard_end(struct guard *g)
+{
+    if (g->pid) {
+        (void)kill(g->pid, SIGKILL); /* first, or it would take the closed socket for a death */
+        while (waitpid(g->pid, NULL, 0) < 0 && errno == EINTR) {
+        }
+        (void)close(g->fd);
+        g->pid = 0;
+    }
 }
 
 /* ---- The guardian ---- */
@@ -196,7 +209,8 @@ static void look_at_command(struct guardian *g)
     }
 }
 
-static void act(struct guardian *g, uint64_t now)
+/* False: no process of the program is left. */
+static bool act(struct guardian *g, uint64_t now)
 {
     bool ended_before = g->ended;
 
@@ -210,10 +224,7 @@ static void act(struct guardian *g, uint64_t now)
     if (now >= kill_due(g)) {
         kill_all(g);
     }
-    if (family_reap(&g->family, g->leader) == 0 && g->ended) {
-        report(g, GUARD_GONE, g->status);
-        _exit(0);
-    }
+    return family_reap(&g->family, g->leader) > 0 || !g->ended;
 }
 
 /* A timer is used because the timeout of poll() does not count the time in which the machine was
@@ -251,9 +262,7 @@ static void settle_down(struct guardian *g, pid_t parent)
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
     (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
-    if (getppid() != parent) {
-        _exit(1);
-    }
+    g->alone = getppid() != parent;
     (void)sigemptyset(&all);
     (void)sigaddset(&all, SIGCHLD);
     g->raftctls_group = getpgrp();
@@ -307,21 +316,49 @@ static void start_command(struct guardian *g, const struct spawn *command)
         (void)setpgid(0, 0);
     }
     g->leader = pid;
-    spawn_rename(command, "exec-guard");
+    spawn_rename(command, GUARDIAN_NAME);
     report(g, GUARD_STARTED, pid);
     (void)close(gate);
     close_others(g);
 }
 
+static void guard_command(struct guardian *g, const struct spawn *command)
+{
+    start_command(g, command);
+    take_orders(g, mono_now_ms());
+    while (act(g, mono_now_ms())) {
+        sleep_until(g, next_due(g));
+        take_orders(g, mono_now_ms());
+    }
+    report(g, GUARD_GONE, g->status);
+}
+
+/* Orders no longer matter. */
+static void outlive_raftctl(const struct guardian *g)
+{
+    struct order o;
+    ssize_t n;
+
+    do {
+        n = recv(g->orders, &o, sizeof o, 0);
+    } while (n > 0 || (n < 0 && errno == EINTR));
+}
+
 static _Noreturn void guardian_run(struct guardian *g, const struct spawn *command, pid_t parent)
 {
     settle_down(g, parent);
-    start_command(g, command);
-    for (;;) {
-        take_orders(g, mono_now_ms());
-        act(g, mono_now_ms());
-        sleep_until(g, next_due(g));
+    if (command->argv && !g->alone) {
+        guard_command(g, command);
+    } else {
+        (void)setsid();
+        spawn_rename(command, GUARDIAN_NAME);
+        close_others(g);
     }
+    if (command->orphaned) {
+        outlive_raftctl(g);
+        command->orphaned(command->arg);
+    }
+    _exit(0);
 }
 
 int guard_start(const struct spawn *command, const struct guard_times *times, uint64_t grace_ms,

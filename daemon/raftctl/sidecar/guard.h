@@ -10,6 +10,9 @@
  * ended, it sends SIGKILL at once. It is the subreaper of all processes that the program starts, so
  * it also finds those that left the group, and reports GUARD_GONE only when none is left.
  *
+ * After that report the guardian stays until guard_end(). If raftctl dies before that, the guardian
+ * calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does only this.
+ *
  * The guardian never reaps the program itself. When the guardian has ended, raftctl inherits the
  * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
  * the group at any time.
@@ -39,7 +42,7 @@ enum guard_news {
     GUARD_NOT_RUN, /* value: errno of the exec */
     GUARD_SILENCE, /* term_at passed, and the guardian ends the program */
     GUARD_KILLING, /* SIGKILL was sent */
-    GUARD_GONE,    /* value: exit status, or 128 + signal. No process is left, nor the guardian */
+    GUARD_GONE,    /* value: exit status, or 128 + signal. No process of the program is left */
 };
 
 struct guard_report {
@@ -48,13 +51,16 @@ struct guard_report {
 };
 
 struct guard {
-    pid_t pid; /* of the guardian, a child of raftctl */
+    pid_t pid; /* of the guardian, a child of raftctl; 0: none */
     int fd;    /* readable: guard_next() has a report */
 };
 
 /* Start the guardian, which starts the program. 0, or -errno. */
 int guard_start(const struct spawn *command, const struct guard_times *times, uint64_t grace_ms,
                 struct guard *out);
+
+/* Kill and reap the guardian. Only if no process of the program is left. */
+void guard_end(struct guard *g);
 
 /* Orders. They never fail: a guardian that cannot take one has ended, or hangs and is killed later
  * (job.h). */

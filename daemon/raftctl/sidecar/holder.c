@@ -11,6 +11,12 @@ enum { CONNECT_MS = 200 }; /* only used if the backlog is full; signals are not 
 
 /* ---- The connection ---- */
 
+/* raftd may also have too many clients, or not be in a cluster yet. */
+bool holder_may_pass(int code)
+{
+    return ctl_may_pass(code) || code == -RD_ETOO_LARGE || code == -RD_EUNCONFIGURED;
+}
+
 int holder_open(struct holder *h, struct ctl_error *e)
 {
     if (!h->kind->outlasts_connection) {

@@ -16,6 +16,7 @@ struct holder_kind { /* an error of these functions ends the connection */
     int (*take)(struct holder *h, const struct admin_reply *reply, enum deadline_verdict *out,
                 struct ctl_error *e);
     void (*release)(struct holder *h); /* no process of the program is left */
+    void (*orphaned)(void *holder);    /* the same in the guardian (spawn.h); NULL: not possible */
     bool outlasts_connection;
     uint64_t retry_ms_max;                      /* between two attempts to connect */
     const char *what, *holds, *lacks, *silence; /* parts of sentences */
@@ -25,8 +26,9 @@ extern const struct holder_kind holder_of_leadership, holder_of_lock;
 struct holder_lock {
     struct blob *name, *value; /* borrowed; NULL: it holds the leadership */
     uint64_t ttl_ms;
-    uint64_t lease; /* 0: none yet */
-    bool has_entered;
+    uint64_t lease;      /* 0: none yet */
+    uint64_t entered;    /* the revision at which it wrote its key; 0: not yet */
+    struct blob *cgroup; /* has raftctl and all processes of the program; NULL: not known */
 };
 
 struct holder { /* the caller sets the first five fields */
@@ -44,6 +46,9 @@ struct holder { /* the caller sets the first five fields */
     bool is_taken;    /* its last answer named another holder, or another node as the leader */
     char where[1024]; /* the reason, as part of a sentence; "": none yet */
 };
+
+/* Errors that may be gone at the next attempt. */
+bool holder_may_pass(int code);
 
 int holder_open(struct holder *h, struct ctl_error *e); /* returns as client_open() */
 

@@ -1,8 +1,6 @@
 #include "raftctl/sidecar/job.h"
 
-#include <errno.h>
 #include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 enum { SWEEP_MS = 5 };
@@ -90,17 +88,6 @@ static void kill_all(struct job *j)
     j->gone = family_reap(&j->family, 0) == 0;
 }
 
-/* The guardian ends after its last report. Then raftctl reaps the program. */
-static void finish(struct job *j)
-{
-    (void)kill(j->guard.pid, SIGKILL);
-    while (waitpid(j->guard.pid, NULL, 0) < 0 && errno == EINTR) {
-    }
-    (void)family_reap(&j->family, 0);
-    family_close(&j->family);
-    (void)close(j->guard.fd);
-}
-
 void job_turn(struct job *j, uint64_t now)
 {
     struct guard_report r;
@@ -115,9 +102,18 @@ void job_turn(struct job *j, uint64_t now)
         j->silent = true; /* the guardian is stopped or gets no CPU time, so it cannot report */
         (void)kill(j->guard.pid, SIGKILL);
     }
-    if (j->gone) {
-        finish(j);
+}
+
+/* kill_all() has reaped a guardian that failed, so its id may belong to another process. */
+void job_end(struct job *j)
+{
+    if (j->forsaken) {
+        (void)close(j->guard.fd);
+    } else {
+        guard_end(&j->guard);
     }
+    (void)family_reap(&j->family, 0);
+    family_close(&j->family);
 }
 
 int job_fd(const struct job *j)

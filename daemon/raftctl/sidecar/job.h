@@ -35,6 +35,9 @@ void job_stop(struct job *j, const struct deadline *d, uint64_t now);
 
 /* Take the guardian's reports, or do its work if it has died. */
 void job_turn(struct job *j, uint64_t now);
+/* After `gone`, and after the release: until now the guardian would release in raftctl's place. Ends
+ * the guardian, and reaps the program. */
+void job_end(struct job *j);
 int job_fd(const struct job *j); /* -1: none */
 uint64_t job_due(const struct job *j, uint64_t now);
 

@@ -18,9 +18,10 @@
 
 enum {
     RETRY_MS = 100,
-    RELEASE_MS = 3000, /* outlasts an election or a restart of raftd */
-    LEAVE_MS = 1000,   /* instead, if the lock is not held */
-    REPLACED_MS = 100, /* from SIGTERM to SIGKILL if the next holder may be starting */
+    RELEASE_MS = 3000,     /* outlasts an election or a restart of raftd */
+    LEAVE_MS = 1000,       /* instead, if the lock is not held */
+    ORPHAN_MS_MAX = 60000, /* of the guardian's attempts, however long the TTL is */
+    REPLACED_MS = 100,     /* from SIGTERM to SIGKILL if the next holder may be starting */
 };
 
 /* ---- The locks around this process. RAFTD_HELD has "CLUSTER:FENCE," for each ---- */
@@ -64,6 +65,7 @@ static enum deadline_verdict take_lease(struct holder *h, const json_t *answer)
     const char *id = answer_text(answer, "lease");
 
     (void)units_parse_hex_id(id ? id : "", &h->lock.lease);
+    h->lock.ttl_ms = answer_number(answer, "ttl_ms", h->lock.ttl_ms);
     lease_note_ttl(h->ctl, h->inv, answer);
     deadline_skip_answer(&h->deadline);
     return DEADLINE_NONE;
@@ -71,8 +73,7 @@ static enum deadline_verdict take_lease(struct holder *h, const json_t *answer)
 
 static enum deadline_verdict take_entry(struct holder *h, const json_t *answer)
 {
-    (void)answer;
-    h->lock.has_entered = true;
+    h->lock.entered = answer_number(answer, "revision", UINT64_MAX);
     deadline_skip_answer(&h->deadline);
     return DEADLINE_NONE;
 }
@@ -86,8 +87,8 @@ static enum deadline_verdict take_loss(struct holder *h, const char *why)
         deadline_lose(&h->deadline);
         return DEADLINE_LOST;
     }
-    h->lock.lease = 0;
-    h->lock.has_entered = h->has_to_wait = false;
+    h->lock.lease = h->lock.entered = 0;
+    h->has_to_wait = false;
     return DEADLINE_NONE;
 }
 
@@ -113,7 +114,7 @@ enum step { GRANT, ENTER, HOLD };
 
 static enum step step_of(const struct holder_lock *lock)
 {
-    if (lock->has_entered) {
+    if (lock->entered) {
         return HOLD;
     }
     return lock->lease ? ENTER : GRANT;
@@ -132,9 +133,11 @@ static int ask(struct holder *h, struct ctl_error *e)
                    .lease = lock->lease},
         [HOLD] = {.command = "hold-lock", .key = lock->name, .lease = lock->lease},
     };
-    int code = holder_send(h, &questions[step_of(lock)], &h->hold_id, e);
+    struct admin_request *question = &questions[step_of(lock)];
 
-    if (code == 0 && lock->has_entered && !h->watch_id) {
+    question->cgroup = lock->cgroup;
+    int code = holder_send(h, question, &h->hold_id, e);
+    if (code == 0 && lock->entered && !h->watch_id) {
         code = holder_send(h, &stream, &h->watch_id, e);
     }
     return code;
@@ -194,37 +197,59 @@ static int take(struct holder *h, const struct admin_reply *reply, enum deadline
 
 /* ---- The end ---- */
 
-static int remove_lease(struct holder *h, uint64_t deadline, struct ctl_error *e)
+static int remove_lease(struct holder *h, struct admin_request *request, uint64_t deadline,
+                        struct ctl_error *e)
 {
-    struct admin_request request = {.command = "remove-lease", .lease = h->lock.lease};
-    int code = h->ctl->client ? 0 : holder_open(h, e);
+    for (;;) {
+        int code = h->ctl->client ? 0 : holder_open(h, e);
 
-    code = code ? code : holder_call(h, &request, deadline, e);
-    client_close(&h->ctl->client);
-    return code == -RD_ENO_LEASE ? 0 : code;
+        code = code ? code : holder_call(h, request, deadline, e);
+        client_close(&h->ctl->client);
+        if (!holder_may_pass(code) || ctl_deadline(RETRY_MS) >= deadline) {
+            return code == -RD_ENO_LEASE ? 0 : code;
+        }
+        (void)poll(NULL, 0, RETRY_MS);
+    }
 }
 
 static void release(struct holder *h)
 {
     bool holds = h->deadline.fence && !h->deadline.lost;
     uint64_t deadline = ctl_deadline(holds ? RELEASE_MS : LEAVE_MS);
+    struct admin_request request = {.command = "remove-lease", .lease = h->lock.lease};
     struct ctl_error e;
-    int code = h->lock.lease ? remove_lease(h, deadline, &e) : 0;
+    int code = h->lock.lease ? remove_lease(h, &request, deadline, &e) : 0;
 
-    while (ctl_may_pass(code) && ctl_deadline(RETRY_MS) < deadline) {
-        (void)poll(NULL, 0, RETRY_MS);
-        code = remove_lease(h, deadline, &e);
-    }
-    if (code && h->lock.has_entered && !h->deadline.lost) {
+    if (code && h->lock.entered && !h->deadline.lost) {
         ctl_warn("lock", "the next holder may have to wait until lease %" PRIx64 " expires: %s",
                  h->lock.lease, e.message);
     }
+}
+
+/* This may be long after the lease has ended. So the request names the key, which a later lease with
+ * the same id does not have. */
+static void orphaned(void *holder)
+{
+    struct holder *h = holder;
+    struct admin_request request = {.command = "remove-lease",
+                                    .lease = h->lock.lease,
+                                    .key = h->lock.name,
+                                    .fence_set = true,
+                                    .fence = h->lock.entered,
+                                    .text =
+                                        "raftctl has died, and no process of its program is left"};
+    struct ctl_error ignored;
+
+    h->ctl->client = NULL; /* its descriptor is closed */
+    (void)remove_lease(h, &request, ctl_deadline(mono_earlier(h->lock.ttl_ms, ORPHAN_MS_MAX)),
+                       &ignored);
 }
 
 const struct holder_kind holder_of_lock = {
     .ask = ask,
     .take = take,
     .release = release,
+    .orphaned = orphaned,
     .outlasts_connection = true,
     .retry_ms_max = RETRY_MS,
     .what = "the lock",

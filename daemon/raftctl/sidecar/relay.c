@@ -64,6 +64,7 @@ int relay_open(struct relay *r)
             (void)sigdelset(&ends, rules[i].number);
         }
     }
+    (void)sigaction(SIGCHLD, &usual, NULL); /* if it were ignored, exit statuses would be lost */
     (void)sigemptyset(&r->seen);
     r->fd = signalfd(-1, &ends, SFD_CLOEXEC | SFD_NONBLOCK);
     return r->fd < 0 ? -errno : 0;
@@ -79,7 +80,6 @@ void relay_widen(struct relay *r)
     (void)sigaddset(&all, SIGTTOU);
     (void)sigaddset(&all, SIGPIPE);
     (void)pthread_sigmask(SIG_BLOCK, &all, NULL);
-    (void)sigaction(SIGCHLD, &usual, NULL); /* if it were ignored, exit statuses would be lost */
 }
 
 /* The pipe carries the records of a signalfd, so relay_next() reads both alike. */

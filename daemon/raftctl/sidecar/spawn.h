@@ -10,7 +10,7 @@
 #include <sys/types.h>
 
 struct spawn {
-    char *const *argv; /* borrowed; ends with NULL */
+    char *const *argv; /* borrowed; ends with NULL. NULL: a guardian without a program (guard.h) */
     /* The mask that raftctl started with: signals that nohup or a shell's & blocked or ignored are
      * meant for the program. */
     sigset_t mask;
@@ -20,6 +20,10 @@ struct spawn {
     /* raftctl's command line in memory, or NULL. See spawn_rename(). */
     char *title;
     size_t title_size;
+    /* Runs in the guardian if raftctl has died, when no process of the program is left. It has a copy
+     * of raftctl's memory, but none of its descriptors, and no command line. May be NULL. */
+    void (*orphaned)(void *arg);
+    void *arg;
 };
 
 /* Give this process another name, so that pkill and pkill -f find only raftctl itself. It overwrites

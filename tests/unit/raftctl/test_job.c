@@ -42,6 +42,7 @@ static void a_lease_that_ends_is_lost_although_the_guardian_hangs(void **state)
         (void)poll(NULL, 0, 2);
     }
     assert_true(job.silent && job.forsaken);
+    job_end(&job);
 }
 
 int main(void)
