@@ -52,6 +52,7 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     struct node_write_slot *own = writes_find(n, e->index, &command.request);
     state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
                 checkpoint_rows(n), own ? own->found : NULL);
+    stopwatches_applied(n);
     leases_applied(n);
     keepalives_applied(n);
     proposals_applied(n, e, &command, &result);
@@ -69,6 +70,8 @@ static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
     state_skip(n->state, e->index, e->term);
     if (e->type == RAFT_ENTRY_MEMBERSHIP) {
         apply_membership(n, e);
+    } else {
+        stopwatches_on_noop(n, e);
     }
     return 0;
 }

@@ -239,6 +239,7 @@ void incoming_written(struct node *n)
     state_succeed(in->state, n->state);
     n->state = in->state;
     in->state = NULL;
+    stopwatches_clear(n); /* the snapshot does not show renewals */
     writes_installed(n, in->mark.at.index);
     trim_forget(n);
     in->phase = NODE_INCOMING_RECEIVING; /* so that incoming_drop() accepts it */

@@ -44,6 +44,7 @@
 #include "node/proposals.h"
 #include "node/writes.h"
 #include "node/timers.h"
+#include "node/stopwatches.h"
 #include "node/leases.h"
 #include "node/keepalives.h"
 #include "node/admission.h"
@@ -98,6 +99,7 @@ struct node {
     struct level level;
     struct proposals proposals;
     struct writes writes;
+    struct stopwatches stopwatches;
     struct leases leases;
     struct keepalives keepalives;
     struct reads reads;

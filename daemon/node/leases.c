@@ -7,6 +7,8 @@ enum {
     ASKS_MAX = 1024,     /* more are dropped, and their senders ask again */
     REVOKING_MAX = 1024, /* so that clients' writes do not wait behind all expired leases */
     ADOPT_MAX = 8192,    /* timers that a new leader sets in one turn */
+    LOGGED_MAX = 8192,   /* ids in one entry */
+    GRACE_TIMEOUTS = 2,  /* for a client to find the new leader */
 };
 static const mono_ms REVOKING = UINT64_MAX;        /* as a timer: the revocation is in the log */
 static const uint64_t ROUNDS = UINT64_C(1) << 63U; /* tokens below it belong to reads.c */
@@ -40,11 +42,22 @@ static mono_ms expiry_from(const struct state_lease *lease, mono_ms start)
     return lease->ended ? 0 : mono_after(start, lease->ttl_s * 1000);
 }
 
+/* A lease that the leader before this one had not let expire gets at least the grace. */
+static mono_ms inherited_expiry(const struct node *n, const struct state_lease *lease)
+{
+    const struct stopwatch_start *start = stopwatch_of(n, lease);
+    mono_ms grace = GRACE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    mono_ms idle = start ? n->leases.watched - start->at : 0;
+    mono_ms used = mono_earlier(idle > grace ? idle - grace : 0, lease->ttl_s * 1000);
+
+    return expiry_from(lease, n->leases.since) - (lease->ended ? 0 : used);
+}
+
 static mono_ms expiry_of(const struct node *n, const struct state_lease *lease)
 {
     const struct timer *timer = timers_find(&n->leases.timers, lease->id);
 
-    return timer ? timer->at : expiry_from(lease, n->leases.since);
+    return timer ? timer->at : inherited_expiry(n, lease);
 }
 
 void leases_free(struct node *n)
@@ -56,7 +69,7 @@ void leases_free(struct node *n)
     timers_clear(&n->leases.timers);
 }
 
-/* Each leader begins with nothing, because it does not know which keepalives the leader before it
+/* Each leader begins without timers, because it does not know which keepalives the leader before it
  * has answered. False: this node does not lead. */
 static bool follow_term(struct node *n)
 {
@@ -72,6 +85,7 @@ static bool follow_term(struct node *n)
     if (term && !l->counts && state_term(n->state) == term) {
         l->counts = true;
         l->since = lease_clock(n);
+        l->watched = n->stopwatches.clock;
         l->unseen = state_leases(n->state) > 0;
     }
     return term != 0;
@@ -195,6 +209,60 @@ void leases_on_index(struct node *n, const struct raft_read *read)
     }
 }
 
+/* The first renewal of an inherited lease has to clear its stopwatch on all nodes. */
+static bool needs_entry(const struct node *n, const struct peer_lease *item)
+{
+    const struct state_lease *lease = item->keep ? state_lease(n->state, item->id) : NULL;
+
+    return lease && stopwatch_of(n, lease) && !lease->ended && expiry_of(n, lease) != REVOKING &&
+           !own_is_evicted(n->state, item->id);
+}
+
+static void put_renewals(const struct node *n, struct buf *out)
+{
+    const struct leases *l = &n->leases;
+    uint32_t count = 0;
+
+    buf_put_u8(out, STOPWATCH_RENEWED);
+    for (uint32_t i = 0; i < l->asks_count && count < LOGGED_MAX; i++) {
+        const struct peer_leases *m = l->asks[i].items;
+
+        for (uint32_t k = 0; k < m->count && count < LOGGED_MAX; k++) {
+            if (needs_entry(n, &m->items[k])) {
+                buf_put_u64(out, m->items[k].id);
+                count++;
+            }
+        }
+    }
+}
+
+/* Without space, one short entry clears all stopwatches, and this term needs no further one. */
+static void log_renewals(struct node *n)
+{
+    struct leases *l = &n->leases;
+    struct buf *payload = &n->scratch;
+
+    if (!l->counts || l->asks_count == 0 || state_index(n->state) < l->logged) {
+        return;
+    }
+    payload->size = 0;
+    put_renewals(n, payload);
+    if (payload->size == 1) {
+        return;
+    }
+    if (!proposals_have_room(n, payload->size)) {
+        payload->size = 0;
+        buf_put_u8(payload, STOPWATCH_GIVEN_UP);
+    }
+    struct blob *data = blob_copy(payload->data, payload->size);
+    core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
+                                      .propose = {.data = data, .is_noop = true}});
+    blob_unref(data);
+    if (n->fx.propose_code == 0) { /* else a hand-over holds it back */
+        l->logged = n->fx.propose_index;
+    }
+}
+
 void leases_turn(struct node *n)
 {
     struct leases *l = &n->leases;
@@ -207,6 +275,7 @@ void leases_turn(struct node *n)
     }
     adopt_some(n);
     revoke_expired(n);
+    log_renewals(n);
 }
 
 static void answer_item(struct node *n, struct peer_lease *item)
@@ -251,29 +320,77 @@ static void share_reply(struct node *n, const struct lease_ask *ask)
     }
 }
 
+/* Moves the renewals that wait for an entry to a new message, so that they delay no other item.
+ * NULL: there are none. */
+static struct peer_leases *take_unlogged(const struct node *n, struct peer_leases *m)
+{
+    struct peer_leases *unlogged = NULL;
+    uint32_t kept = 0;
+
+    for (uint32_t k = 0; k < m->count; k++) {
+        if (!needs_entry(n, &m->items[k])) {
+            m->items[kept++] = m->items[k];
+            continue;
+        }
+        if (!unlogged) {
+            unlogged = mem_alloc(peer_leases_size(m->count));
+            *unlogged = (struct peer_leases){.process = m->process};
+        }
+        unlogged->items[unlogged->count++] = m->items[k];
+    }
+    m->count = kept;
+    return unlogged;
+}
+
+/* Takes the items, and returns those that are renewed here, but may not be answered yet. */
+static struct peer_leases *answer(struct node *n, const struct lease_ask *ask)
+{
+    bool renews = false;
+
+    for (uint32_t k = 0; k < ask->items->count; k++) {
+        answer_item(n, &ask->items->items[k]);
+        renews |= ask->items->items[k].keep;
+    }
+    struct peer_leases *unlogged = take_unlogged(n, ask->items);
+    if (ask->items->count == 0) {
+        mem_free(ask->items);
+        return unlogged;
+    }
+    ask->items->is_reply = true;
+    if (renews) {
+        share_reply(n, ask);
+    }
+    *output_send(n, ask->from) = (struct peer_msg){.type = PEER_LEASES, .leases = ask->items};
+    return unlogged;
+}
+
+/* If nothing is committed, renewals that wait for an entry must leave room for the others. Their
+ * senders ask again. */
 void leases_serve(struct node *n)
 {
     struct leases *l = &n->leases;
+    raft_index applied = state_index(n->state);
+    struct raft_view view;
     uint32_t kept = 0;
 
     (void)follow_term(n);
+    l->has_to_log = false;
     for (uint32_t i = 0; i < l->asks_count; i++) {
-        const struct lease_ask ask = l->asks[i];
+        struct lease_ask ask = l->asks[i];
 
-        if (ask.index == 0 || state_index(n->state) < ask.index) {
+        if (ask.index == 0 || applied < ask.index) {
             l->asks[kept++] = ask;
             continue;
         }
-        bool renews = false;
-        for (uint32_t k = 0; k < ask.items->count; k++) {
-            answer_item(n, &ask.items->items[k]);
-            renews |= ask.items->items[k].keep;
+        ask.items = answer(n, &ask);
+        if (ask.items && kept < ASKS_MAX / 2) {
+            raft_view_get(n->raft, &view);
+            l->has_to_log = l->logged <= applied && !view.transfer_holds;
+            ask.index = l->logged > applied ? l->logged : applied;
+            l->asks[kept++] = ask;
+        } else {
+            mem_free(ask.items);
         }
-        ask.items->is_reply = true;
-        if (renews) {
-            share_reply(n, &ask);
-        }
-        *output_send(n, ask.from) = (struct peer_msg){.type = PEER_LEASES, .leases = ask.items};
     }
     l->asks_count = kept;
 }
@@ -287,6 +404,7 @@ mono_ms leases_deadline(const struct node *n)
     if (!l->counts || state_leases(n->state) == 0) {
         return UINT64_MAX;
     }
-    mono_ms latest = lease_clock(n) + (l->unseen ? 0 : n->config.raft.heartbeat_ms);
+    mono_ms latest =
+        lease_clock(n) + (l->unseen || l->has_to_log ? 0 : n->config.raft.heartbeat_ms);
     return mono_earlier(revocation_due(l), latest) + l->paused_ms;
 }

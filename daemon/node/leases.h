@@ -22,7 +22,8 @@ struct leases {
     raft_term term;    /* in which this node leads; 0: it does not */
     mono_ms paused_ms; /* the clock of the leases is so far behind the node's */
     bool counts;       /* the first entry of the term was applied, */
-    mono_ms since;     /* at this time */
+    mono_ms since;     /* at this time, */
+    mono_ms watched;   /* and at this one on the clock of the stopwatches */
     uint64_t unseen;   /* leases from this id on may have no timer yet; 0: all have one */
     struct timers timers;
     uint32_t revoking;      /* revocations that this leader has proposed and not applied yet */
@@ -30,13 +31,15 @@ struct leases {
     struct lease_ask *asks; /* in order of arrival */
     uint32_t asks_count, asks_capacity;
     uint64_t round;
+    raft_index logged; /* the last entry with renewals. The next one waits until it is applied */
+    bool has_to_log;   /* an answer waits for an entry that can be proposed now */
 };
 
 void leases_begin(struct node *n, mono_ms gap); /* a turn begins, so long after the last one */
 void leases_on_ask(struct node *n, raft_id from, const struct peer_leases *items);
 void leases_on_index(struct node *n, const struct raft_read *read);
 void leases_applied(struct node *n); /* after each command */
-void leases_turn(struct node *n);    /* asks for proofs, and proposes revocations */
+void leases_turn(struct node *n);    /* asks for proofs, and proposes renewals and revocations */
 void leases_serve(struct node *n);   /* answers the members */
 mono_ms leases_deadline(const struct node *n);
 void leases_free(struct node *n);

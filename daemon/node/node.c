@@ -14,7 +14,8 @@ struct node *node_new(const struct node_config *config, raft_load_cb *load, void
 
     rd_assert(config->apply_max > 0);
     n->config = *config;
-    n->raft = raft_new(&config->raft, load, load_arg);
+    n->config.raft.announcement = config->logs_no_renewals ? 0 : STOPWATCH_START;
+    n->raft = raft_new(&n->config.raft, load, load_arg);
     n->state = state_new();
     n->wake_by = UINT64_MAX;
     reads_init(n);
@@ -33,6 +34,7 @@ void node_free(struct node *n)
     }
     effects_done(&n->fx);
     writes_free(n);
+    stopwatches_clear(n);
     leases_free(n);
     keepalives_free(n);
     reads_free(n);
@@ -192,6 +194,7 @@ bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms)
 {
     mono_ms gap = now > n->now ? now - n->now : 0;
 
+    stopwatches_begin(n, gap);
     leases_begin(n, gap);
     n->now += gap;
     n->wall_ms = wall_ms;

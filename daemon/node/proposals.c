@@ -57,6 +57,11 @@ static int check_space(const struct node *n, const struct blob *txn)
     return 0;
 }
 
+bool proposals_have_room(const struct node *n, size_t size)
+{
+    return !log_is_full(n, size) && !(n->disk.space.low && is_reserve_used_up(n, size));
+}
+
 /* An eviction puts a key, and has to work when the quota is used up. */
 static uint64_t quota_for(const struct node *n, const struct blob *txn)
 {

@@ -15,6 +15,7 @@ struct proposals {
 /* 0: it is in the log. -RD_ENO_SPACE: see proposals_refuse(). Another code: try again later. */
 int proposals_add(struct node *n, const struct request_id *id, const struct blob *txn,
                   raft_term term);
+bool proposals_have_room(const struct node *n, size_t size); /* for an entry that adds no key */
 void proposals_on_forward(struct node *n, raft_id from, struct peer_forward *f);
 void proposals_applied(struct node *n, const struct raft_entry *e, const struct state_command *c,
                        const struct state_result *result);

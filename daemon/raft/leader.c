@@ -13,7 +13,9 @@ void leader_start(struct raft *r)
     r->commit_notice_deadline = UINT64_MAX;
     r->round_wanted = false;
     r->term_start = r->log.last + 1;
-    replication_append(r, RAFT_ENTRY_NOOP, NULL);
+    struct blob *payload = r->config.announcement ? blob_copy(&r->config.announcement, 1) : NULL;
+    replication_append(r, RAFT_ENTRY_NOOP, payload);
+    blob_unref(payload);
     peers_sync(r);
     leader_flush(r);
 }

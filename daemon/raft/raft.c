@@ -215,7 +215,8 @@ static int on_propose(struct raft *r, const struct raft_event *e)
         r->fx->propose_code = r->state == RAFT_LEADER ? -RD_ETRANSFER : -RD_ENOT_LEADER;
         return 0;
     }
-    replication_append(r, RAFT_ENTRY_COMMAND, e->propose.data);
+    replication_append(r, e->propose.is_noop ? RAFT_ENTRY_NOOP : RAFT_ENTRY_COMMAND,
+                       e->propose.data);
     for (uint32_t i = 0; i < r->peers_count; i++) {
         if (e->propose.awaited_by_all || r->peers[i].id == e->propose.awaited_by) {
             r->peers[i].awaited = r->log.last;

@@ -30,6 +30,7 @@ struct raft_config {
     uint32_t inflight_bytes_max;  /* unacknowledged bytes per follower */
     uint32_t inflight_msgs_max;   /* unacknowledged messages per follower */
     uint64_t cache_bytes_max;     /* memory for recent entries, payload and bookkeeping */
+    uint8_t announcement;         /* the payload of this node's first entry as leader; 0: none */
 };
 
 /* Reads entries that are no longer in memory: up to `count_max` entries and about `bytes_max`
@@ -109,6 +110,7 @@ struct raft_event {
             struct blob *data;  /* borrowed; the core takes its own reference */
             raft_id awaited_by; /* a member that gets the commit index without delay; 0: none */
             bool awaited_by_all;
+            bool is_noop; /* instead of a command */
         } propose;
         struct {
             uint64_t token; /* chosen by the caller, echoed */

@@ -34,7 +34,7 @@ enum {
 };
 
 enum raft_entry_type {
-    RAFT_ENTRY_NOOP = 1,       /* first entry of each leader; no payload */
+    RAFT_ENTRY_NOOP = 1,       /* first entry of each leader; a payload changes no state */
     RAFT_ENTRY_MEMBERSHIP = 2, /* payload: membership_encode() */
     RAFT_ENTRY_COMMAND = 3,    /* payload: opaque to the core, applied by the state */
 };

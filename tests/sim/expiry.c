@@ -2,9 +2,11 @@
  * are exact, and hold under all faults.
  *
  * A node's messages to itself are not in its output. So this file reads three things inside the
- * node: its new entries, whether it reaches the leader, and whether a request waits for a proof. It
- * never reads the node's times. */
+ * node: its new entries, whether it reaches the leader, and whether a request waits for a proof or
+ * an entry. It never reads the node's times. */
 #include "sim.h"
+
+#include <string.h>
 
 #include "node/internal.h"
 
@@ -41,13 +43,23 @@ static void note_hand_over(const struct sim *s, struct sim_host *h)
     }
 }
 
+static bool knows_leader(const struct sim_host *h)
+{
+    bool is_heard = h->expiry.turn_at < h->view.leader_contact + h->timeout_ms;
+
+    return h->view.leader && (is_heard || h->view.state == RAFT_LEADER) &&
+           state_term(node_state(h->node)) == h->view.term;
+}
+
 void expiry_turn_begins(const struct sim *s, struct sim_host *h)
 {
     struct sim_expiry *x = &h->expiry;
     mono_ms gap = host_clock(s, h) - x->turn_at;
 
     x->turn_at += gap;
-    x->ran += gap > h->timeout_ms ? 0 : gap;
+    gap = gap > h->timeout_ms ? 0 : gap;
+    x->ran += gap;
+    x->led += knows_leader(h) ? gap : 0;
     note_hand_over(s, h);
     x->members = h->force.index;
     x->waited = waits_for_proof(h);
@@ -205,6 +217,65 @@ void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view 
     }
 }
 
+/* ---- Stopwatches ---- */
+
+struct sim_noop expiry_read_noop(const struct raft_entry *e)
+{
+    struct sim_noop noop = {0};
+
+    if (e->type != RAFT_ENTRY_NOOP) {
+        return noop;
+    }
+    uint8_t note = e->data ? e->data->data[0] : 0;
+    noop.starts = note == STOPWATCH_START;
+    noop.clears = noop.starts || note == STOPWATCH_RENEWED ? 0 : UINT8_MAX;
+    for (uint32_t at = 1; note == STOPWATCH_RENEWED && at < e->data->size; at += 8) {
+        struct cursor id = cursor_over(e->data->data + at, e->data->size - at);
+
+        noop.clears |= (uint8_t)(1U << cursor_u64(&id));
+    }
+    return noop;
+}
+
+static void watch_entry(const struct sim *s, struct sim_expiry *x, raft_index index)
+{
+    const struct sim_noop *noop = &s->commits[index - 1].noop;
+
+    for (uint64_t id = 1; id <= SIM_LEASE_IDS && (noop->starts || noop->clears); id++) {
+        const struct sim_lease *lease = grants_at(s, id, index);
+        struct sim_stopwatch *w = &x->stopwatches[id];
+
+        if (!lease || noop->clears >> id & 1U) {
+            w->since = 0;
+        } else if (noop->starts && w->since < lease->granted) {
+            *w = (struct sim_stopwatch){index, x->led};
+        }
+    }
+}
+
+static void update_stopwatches(const struct sim *s, struct sim_host *h)
+{
+    struct sim_expiry *x = &h->expiry;
+
+    if (x->snapshot != h->told_state) {
+        x->watched = x->snapshot = h->told_state;
+        memset(x->stopwatches, 0, sizeof x->stopwatches);
+    }
+    while (x->watched < h->applied) {
+        watch_entry(s, x, ++x->watched);
+    }
+}
+
+/* What a new leader gives the lease: two election timeouts of its stopwatch do not count. */
+static mono_ms time_given(const struct sim_host *h, const struct sim_lease *lease)
+{
+    const struct sim_stopwatch *w = &h->expiry.stopwatches[lease->id];
+    mono_ms idle = w->since > lease->granted ? h->expiry.led - w->at : 0;
+    mono_ms ttl = lease->ttl_s * 1000;
+
+    return mono_earlier(ttl, later(ttl + 2 * (mono_ms)h->timeout_ms, idle) - idle);
+}
+
 /* ---- The end of a turn ---- */
 
 static void update_timers(struct sim *s, struct sim_host *h)
@@ -220,7 +291,8 @@ static void update_timers(struct sim *s, struct sim_host *h)
         } else if (t->granted != lease->granted || x->term != h->view.term) {
             *t = (struct sim_timer){
                 .granted = lease->granted, .ttl_ms = lease->ttl_s * 1000, .is_asked = t->is_asked};
-            t->earliest = t->latest = x->ran + t->ttl_ms;
+            t->earliest = x->ran + time_given(h, lease);
+            t->latest = t->is_asked ? x->ran + t->ttl_ms : t->earliest;
         } else if (t->is_asked) {
             t->latest = x->ran + t->ttl_ms;
         }
@@ -252,6 +324,9 @@ static void check_reply(struct sim *s, struct sim_host *h, const struct peer_lea
                        "%llu ms, ending %d",
                        (ull)item->id, (ull)item->remaining_ms, (ull)item->ttl_s, item->is_ending,
                        (ull)least, (ull)most, (ull)t->ttl_ms, t->is_revoked);
+        }
+        if (item->keep && item->remaining_ms > 0 && x->stopwatches[item->id].since > t->granted) {
+            sim_breaks(s, h, 19, "renews the inherited lease %llu without an entry", (ull)item->id);
         }
         if (item->remaining_ms > 0) {
             t->earliest = later(t->earliest, x->ran + item->remaining_ms);
@@ -308,6 +383,7 @@ void expiry_turn(struct sim *s, struct sim_host *h, const struct node_out *out)
     }
     check_sends(s, h, out, false);
     check_asking(s, h, out);
+    update_stopwatches(s, h);
     if (h->view.state == RAFT_LEADER && state_term(node_state(h->node)) == h->view.term) {
         update_timers(s, h);
     } else {

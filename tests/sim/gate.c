@@ -35,6 +35,12 @@ bool gate_founds_at_level_1(const struct sim *s, const struct sim_host *h)
     return s->is_founded_earlier || gate_is_old(h);
 }
 
+/* As 0.2.0, which has level 2, and so may run at any time. */
+bool gate_logs_no_renewals(const struct sim *s, const struct sim_host *h)
+{
+    return s->level_1 || gate_is_old(h) || (network_is_mixed(s) && (h->process >> 16) % 3 == 0);
+}
+
 /* One host at each call. After the faults all at once, because old processes that the others refuse
  * would use up the time for the recovery. */
 void gate_upgrade(struct sim *s)

@@ -66,6 +66,21 @@ void grants_add(struct sim *s, const struct state_op *grant, raft_index index, s
     s->stats.leases++;
 }
 
+void grants_on_noop(struct sim *s, raft_index index)
+{
+    const struct sim_noop *noop = &s->commits[index - 1].noop;
+
+    for (uint64_t id = 1; id <= SIM_LEASE_IDS; id++) {
+        struct sim_lease *lease = grants_at(s, id, index);
+
+        if (lease && noop->starts) {
+            lease->inherited = index;
+        } else if (lease && noop->clears >> id & 1U && lease->inherited > lease->logged) {
+            lease->logged = index;
+        }
+    }
+}
+
 void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t wall_ms)
 {
     lease->expired_by = by;
@@ -75,6 +90,14 @@ void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t
 }
 
 /* ---- Answers ---- */
+
+/* The time of an inherited lease without a renewal binds only the leader that tells it (expiry.c):
+ * the stopwatch of the next one may have run for longer. */
+static bool binds_all_leaders(const struct sim_lease *lease, const struct sim_op *op)
+{
+    return op->kind == SIM_OP_RENEW ||
+           (lease->inherited <= lease->logged && lease->logged <= op->committed);
+}
 
 /* The answer was true at some index between the request and now. If several grants fit, the promise
  * holds for the last one, because that was committed after the request. With wild clocks a deposed
@@ -88,7 +111,8 @@ static void check_item(struct sim *s, struct sim_host *h, const struct sim_op *o
         struct sim_lease *lease = grants_at(s, item->id, index);
 
         if (item->ttl_s == (lease ? lease->ttl_s : 0)) {
-            if (lease && item->remaining_ms > 0 && s->knobs.bounded_clocks) {
+            if (lease && item->remaining_ms > 0 && s->knobs.bounded_clocks &&
+                binds_all_leaders(lease, op)) {
                 promise(s, lease, op->sent_at, item->remaining_ms);
             }
             return;

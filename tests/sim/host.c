@@ -173,12 +173,14 @@ void host_start(struct sim *s, struct sim_host *h)
     }
     gate_start(s, h);
     config.founds_at_level_1 = gate_founds_at_level_1(s, h);
+    config.logs_no_renewals = gate_logs_no_renewals(s, h);
     h->node = node_new(&config, vdisk_load, &h->store->disk);
     node_set_stall_timeout(h->node, (uint32_t)(s->knobs.stall_after / 1000));
     states_source(h);
     restore(s, h);
     h->timeout_ms = config.raft.election_timeout_ms;
-    h->expiry = (struct sim_expiry){.turn_at = host_clock(s, h)};
+    h->expiry = (struct sim_expiry){.turn_at = host_clock(s, h),
+                                    .watched = state_index(node_state(h->node))};
     h->history = (struct sim_history){.bytes_max = config.history_bytes,
                                       .base = state_revision(node_state(h->node))};
     h->crash = SIM_CRASH_NONE;

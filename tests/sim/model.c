@@ -258,8 +258,14 @@ void model_commit(struct sim *s, const struct sim_host *h, const struct raft_ent
         }
         apply_command(s, h, e, &c, &txn);
     }
-    s->commits[s->commits_count++] = (struct sim_commit){
-        .term = e->term, .committed_in = committed_in, .chain = e->chain, .revision = s->revision};
+    s->commits[s->commits_count++] = (struct sim_commit){.term = e->term,
+                                                         .committed_in = committed_in,
+                                                         .chain = e->chain,
+                                                         .revision = s->revision,
+                                                         .noop = expiry_read_noop(e)};
+    if (e->type == RAFT_ENTRY_NOOP) {
+        grants_on_noop(s, e->index);
+    }
     if (e->type == RAFT_ENTRY_MEMBERSHIP) {
         members_committed(s, h, e);
     }

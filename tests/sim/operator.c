@@ -262,6 +262,16 @@ void operator_act(struct sim *s)
     ask(s, h, &want, patience, SIM_BY_OPERATOR);
 }
 
+void operator_hand_over(struct sim *s)
+{
+    struct sim_host *h = s->open_count + 8 > SIM_OPEN_MAX ? NULL : pick_host(s);
+
+    if (h) {
+        ask(s, h, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER},
+            (sim_timeouts(s, 2) + 16 * sim_slowness(s)) / 1000, SIM_BY_OPERATOR);
+    }
+}
+
 /* ---- After the faults ---- */
 
 static struct sim_host *pick_member(struct sim *s)

@@ -334,6 +334,9 @@ static void look_after(struct sim *s)
             client_probe(s, h);
         }
     }
+    if (s->is_restless && sim_dice(s, s->recovering ? 2 : 8) == 0) { /* every T/2 or 2 T */
+        operator_hand_over(s);
+    }
     if (s->recovering && s->knobs.churn) {
         operator_recover(s);
     }
@@ -605,9 +608,10 @@ static bool leases_and_contests_have_ended(struct sim *s)
     return grants_have_ended(s) && !contestants_wait(s);
 }
 
-/* expiry.c checks when each revocation is proposed. Here they have to be committed, too. Each new
- * leader counts the TTL again, and SIM_TERMS_MAX limits their number. A waiting call renews its own
- * lease, so the leases of a line end one after the other. */
+/* expiry.c checks when each revocation is proposed. Here they have to be committed, too. An earlier
+ * or restarted raftd counts the TTL again when it leads, and SIM_TERMS_MAX limits how often. Mere
+ * hand-overs excuse nothing. A waiting call renews its own lease, so the leases of a line end one
+ * after the other. */
 static void outlast_leases(struct sim *s, sim_us grace)
 {
     sim_us ttl = 2 * owners_ttl_max_s(s) * 1000000; /* by the slowest clock */
@@ -615,7 +619,8 @@ static void outlast_leases(struct sim *s, sim_us grace)
     uint64_t elections = s->stats.elections;
 
     while (!sim_run_until(s, s->now + ttl + grace, leases_and_contests_have_ended)) {
-        bool is_stuck = elections == s->stats.elections && wins == s->stats.wins;
+        bool is_stuck =
+            (s->is_restless || elections == s->stats.elections) && wins == s->stats.wins;
 
         if (is_stuck && grants_have_ended(s)) {
             sim_breaks(s, NULL, 26, "a contestant gets no answer after the faults");
@@ -665,11 +670,14 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
     setup(s);
     if (!s->level_1 && !options->no_contests) {
         contestants_setup(s);
+        s->is_restless = seed % 8 == 2 || seed % 16 == 7;
     }
     (void)sim_run_until(s, s->knobs.faults_until, NULL);
 
     sim_trace(s, NULL, "the faults stop");
     s->recovering = true;
+    bool is_restless = s->is_restless;
+    s->is_restless = false;
     nemesis_stop(s);
     /* 20 election timeouts by the slowest clock, after the hosts that are down have restarted. */
     sim_us grace = sim_timeouts(s, 3.0 + 40.0 / (s->knobs.bounded_clocks ? 0.9 : 0.5));
@@ -681,7 +689,12 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
         if (!has_had_a_lease(s)) {
             get_a_lease(s, grace);
         }
+        s->is_restless = is_restless && !network_is_mixed(s) && !s->knobs.slow;
         outlast_leases(s, grace);
+        if (s->is_restless) {
+            s->is_restless = false;
+            recover(s, grace);
+        }
         if (sickness_run(s)) {
             /* After snapshots that did not fit, the leader waits up to 128 T for each attempt. */
             recover(s, grace + sim_timeouts(s, 16 * 128));

@@ -11,6 +11,7 @@
 #define RAFTD_TESTS_SIM_SIM_H
 
 #include "base/prng.h"
+#include "expiry.h"
 #include "msgs.h"
 #include "node/node.h"
 #include "raftd/server/holders.h"
@@ -23,7 +24,6 @@ enum {
     SIM_KEYS = 6,       /* "k0".. ; the last one takes the marks of deletions */
     SIM_PLAIN_KEYS = 9, /* then "l6".., which only the owners of leases write */
     SIM_ALL_KEYS = 12,  /* then "m/1".., of the contestants */
-    SIM_LEASE_IDS = 3,  /* from 1 */
     SIM_WATCHERS = 4,
     SIM_CLIENTS_MAX = 8,
     SIM_OPEN_MAX = 64,
@@ -151,25 +151,6 @@ struct sim_exec {
     } phase;
     uint64_t client; /* its connection */
     sim_us until;    /* when its child stops at the latest; true time; 0: there is none */
-};
-
-/* When a leader may revoke a key lease. Times are as sim_expiry.ran. */
-struct sim_timer {
-    raft_index granted; /* 0: the leader has no lease with this id */
-    mono_ms ttl_ms;
-    mono_ms earliest, latest;
-    bool is_asked;   /* a keepalive may wait for its proof */
-    bool is_revoked; /* the revocation was proposed */
-};
-
-struct sim_expiry {     /* of one process */
-    mono_ms turn_at;    /* its clock at the last turn */
-    mono_ms ran;        /* its clock without the pauses */
-    mono_ms held_until; /* it need not propose a revocation before */
-    raft_term term;     /* that it leads, and of which it has applied an entry; 0: none */
-    raft_index members; /* the membership in force when the turn began */
-    bool waited;        /* for a proof, when the turn began */
-    struct sim_timer timers[SIM_LEASE_IDS + 1];
 };
 
 struct sim_history { /* of one process */
@@ -353,6 +334,7 @@ struct sim_edit { /* one change of a key, as a watch has to see it */
 struct sim_lease { /* one grant */
     uint64_t id, ttl_s;
     raft_index granted, ended;      /* ended 0: not yet */
+    raft_index inherited, logged;   /* its last announcement, and the last entry that cleared it */
     raft_id expired_by;             /* the leader that revoked it; 0: none did */
     sim_us expired_at;              /* when it proposed that, rounded up */
     sim_us promised[SIM_HOSTS_MAX]; /* to clients; for the clock rate of each host */
@@ -383,6 +365,7 @@ struct sim_commit { /* one committed entry, by index */
     uint64_t revision; /* of the model after it */
     uint64_t digest;   /* of the state of the first host with exactly this applied index */
     bool digest_known;
+    struct sim_noop noop;
 };
 
 struct sim_origin { /* requests of one member's process, in the model */
@@ -460,6 +443,7 @@ struct sim {
     struct node_config config; /* what all nodes share */
     bool recovering;
     bool burst;          /* loss and delay are turned up */
+    bool is_restless;    /* the leader is asked to hand over again and again */
     bool hunt;           /* only faults that may make leases overlap */
     sim_us jitter_until; /* messages take unequal time */
 
@@ -646,6 +630,7 @@ bool members_has(const struct sim_members *m, const struct sim_host *h);
 /* ---- operator.c, outcome.c: membership changes, and checks of their answers ---- */
 
 void operator_act(struct sim *s);
+void operator_hand_over(struct sim *s);
 void operator_recover(struct sim *s);
 /* A new operation for a change; its number. Then ask. */
 uint64_t client_change(struct sim *s, struct sim_host *h, int client);
@@ -747,20 +732,11 @@ uint64_t owners_ttl_max_s(const struct sim *s);
 struct sim_lease *grants_at(const struct sim *s, uint64_t id, raft_index index); /* NULL: none */
 bool grants_have_ended(struct sim *s);
 void grants_add(struct sim *s, const struct state_op *grant, raft_index index, sim_us sent_at);
+void grants_on_noop(struct sim *s, raft_index index);
 void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t wall_ms);
 void grants_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
                    const struct peer_leases *answer);
 void grants_check_state(struct sim *s, struct sim_host *h);
-
-/* ---- expiry.c: when a leader revokes a key lease ---- */
-
-void expiry_turn_begins(const struct sim *s, struct sim_host *h);
-void expiry_keepalive(struct sim_host *h, uint64_t id); /* a client gives it to `h` */
-void expiry_hears(struct sim *s, struct sim_host *h, const struct peer_leases *m);
-/* Checks the entries that `h` proposed in this turn. `before`: its membership when the turn began. */
-void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v,
-                      const struct sim_members *before);
-void expiry_turn(struct sim *s, struct sim_host *h, const struct node_out *out);
 
 /* ---- watchers.c: watches and the history ---- */
 
@@ -776,6 +752,7 @@ void gate_start(struct sim *s, struct sim_host *h); /* chooses the version of a 
 bool gate_is_old(const struct sim_host *h);
 void gate_upgrade(struct sim *s);
 bool gate_founds_at_level_1(const struct sim *s, const struct sim_host *h);
+bool gate_logs_no_renewals(const struct sim *s, const struct sim_host *h);
 void gate_check_founding(struct sim *s, const struct sim_host *h, const struct raft_view *v);
 bool gate_needs_level_2(const struct peer_msg *msg);
 void gate_hello_given(struct sim_host *h, const struct peer_hello *hello, bool dialled);

@@ -317,7 +317,7 @@ static void a_leader_forgets_its_times_at_a_hand_over(void **state)
     grant(g, 1);
     rig_run(g, TTL_MS - 1);
     assert_code(rig_do(g, 1, &change), 0);
-    rig_run(g, 1000);
+    rig_run(g, 900); /* less than the grace */
     raft_term term = rig_view(g, 2).term;
     change.id = 1;
     rig_change(g, 2, 1, &change, PATIENCE_MS);
@@ -412,15 +412,166 @@ static void a_new_leader_times_more_than_8192_leases(void **state)
     rig_kill(g, 1);
     raft_id leader = successor(g);
     raft_index last = rig_view(g, leader).last;
-    rig_run(g, TTL_MS - 1);
+    mono_ms start = g->now;
+    rig_run(g, TTL_MS - 20);
     succeeds(g, renew(g, leader, 8199));
-    assert_int_equal(rig_view(g, leader).last, last);
+    rig_run(g, start + TTL_MS - g->now);
+    assert_int_equal(rig_view(g, leader).last, ++last);
     rig_run(g, 1);
     assert_int_equal(rig_view(g, leader).last, last + 1024);
     rig_run(g, 100);
     assert_int_equal(rig_view(g, leader).last, last + 8199);
     assert_int_equal(state_leases(state_at(g, leader)), 1);
     assert_non_null(state_lease(state_at(g, leader), 8199));
+}
+
+/* ---- Leaders that change again and again ---- */
+
+enum { GRACE_MS = 1000 };
+
+/* Returns when `to` has applied the first entry of its term. */
+static mono_ms hand_over(struct rig *g, raft_id to)
+{
+    const struct peer_change change = change_of(PEER_CHANGE_TRANSFER, to);
+    raft_term term = rig_view(g, to).term;
+
+    rig_forget_answers(g);
+    rig_change(g, to, 1, &change, PATIENCE_MS);
+    run_until(g, state_term(state_at(g, to)) > term);
+    return g->now;
+}
+
+/* Node 2 leads, and has inherited the leases 1 and 2. */
+static struct rig *cluster_with_heir(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    grant(g, 2);
+    hand_over(g, 2);
+    return g;
+}
+
+static mono_ms time_left(struct rig *g)
+{
+    return item_of(g, ask_times(g, 1, 1)).remaining_ms;
+}
+
+static void only_a_renewed_lease_outlasts_frequent_hand_overs(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+    mono_ms ends = g->now + TTL_MS + GRACE_MS;
+
+    for (raft_id turn = 2; g->now < ends + 500; turn++) {
+        assert_true(g->now > ends || state_lease(state_at(g, 1), 1));
+        rig_run(g, 200);
+        assert_int_equal(item_of(g, renew(g, 1, 2)).remaining_ms, TTL_MS);
+        hand_over(g, 1 + turn % 3);
+    }
+    assert_null(state_lease(state_at(g, 1), 1));
+}
+
+static void a_lease_that_had_not_expired_gets_the_grace(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+
+    rig_run(g, TTL_MS - 20);
+    assert_in_range(time_left(g), 1, 20);
+    hand_over(g, 3);
+    assert_in_range(time_left(g), GRACE_MS, GRACE_MS + 30);
+}
+
+static void only_the_first_renewal_of_a_term_is_logged(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+    raft_index last = rig_view(g, 2).last;
+
+    for (int i = 0; i < 2; i++) {
+        renew(g, 1, 1);
+        succeeds(g, renew(g, 1, 2));
+        assert_int_equal(rig_view(g, 2).last, last + 1);
+        assert_int_equal(rig_view(g, 2).commit, last + 1);
+        rig_run(g, TTL_MS - 100);
+    }
+    succeeds(g, renew(g, 1, 1));
+    hand_over(g, 3);
+    assert_in_range(time_left(g), TTL_MS - 10, TTL_MS);
+}
+
+static void an_entry_has_at_most_8192_renewals(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    repeat_op(g, (struct state_op){.type = STATE_OP_GRANT, .ttl_s = 2}, 8193);
+    hand_over(g, 2);
+    raft_index last = rig_view(g, 2).last;
+    for (uint64_t id = 1; id <= 8193;) {
+        struct peer_msg msg = {.type = PEER_LEASES, .leases = mem_zalloc(peer_leases_size(1024))};
+
+        for (; id <= 8193 && msg.leases->count < 1024; id++) {
+            msg.leases->items[msg.leases->count++] = (struct peer_lease){.id = id, .keep = true};
+        }
+        node_message(g->nodes[2], 1, &msg);
+    }
+    rig_run(g, 20);
+    assert_int_equal(rig_view(g, 2).commit, last + 2);
+}
+
+static void renewals_that_wait_for_an_entry_delay_no_others(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+    uint64_t token = 0;
+
+    succeeds(g, renew(g, 1, 2));
+    raft_index last = rig_view(g, 2).last;
+    g->disk_held[1] = g->disk_held[3] = true;
+    for (int i = 0; i < 1100; i++) {
+        rig_forget_answers(g);
+        token = renew(g, 2, 1);
+        succeeds(g, renew(g, 2, 2));
+        assert_null(rig_answer(g, token));
+    }
+    assert_int_equal(rig_view(g, 2).last, last + 1);
+}
+
+static void without_space_one_short_entry_serves_all_renewals(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+    raft_index last = rig_view(g, 2).last;
+
+    node_set_log_use(g->nodes[2], 99, 100);
+    rig_run(g, TTL_MS - 100);
+    succeeds(g, renew(g, 1, 2));
+    succeeds(g, renew(g, 1, 1));
+    assert_int_equal(rig_view(g, 2).last, last + 1);
+    hand_over(g, 3);
+    assert_in_range(time_left(g), TTL_MS - 10, TTL_MS);
+}
+
+static void a_time_without_a_leader_does_not_count(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+
+    rig_run(g, 10);
+    rig_kill(g, 2);
+    rig_cut(g, 1, true);
+    rig_run(g, 10 * TTL_MS);
+    rig_cut(g, 1, false);
+    assert_in_range(time_left(g), TTL_MS - 10, TTL_MS);
+}
+
+static void an_old_stopwatch_outlasts_hundreds_of_terms(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+    const struct state_op op = {.type = STATE_OP_GRANT, .lease = 3, .ttl_s = 1000};
+
+    succeeds(g, submit(g, 1, state_txn_of(NULL, &op)));
+    for (raft_id turn = 2; turn < 602; turn++) {
+        hand_over(g, 1 + turn % 3);
+        rig_run(g, 100);
+    }
+    mono_ms left = succeeds(g, ask_times(g, 1, 3))->leases->items[2].remaining_ms;
+    assert_in_range(1000000 + GRACE_MS - left, 55000, 65000);
 }
 
 /* ---- Members with an [api] port ---- */
@@ -531,6 +682,14 @@ int main(void)
         rig_test(a_low_disk_allows_revocations_and_refuses_grants),
         rig_test(a_refused_revocation_is_proposed_again),
         rig_test(a_new_leader_times_more_than_8192_leases),
+        rig_test(only_a_renewed_lease_outlasts_frequent_hand_overs),
+        rig_test(a_lease_that_had_not_expired_gets_the_grace),
+        rig_test(only_the_first_renewal_of_a_term_is_logged),
+        rig_test(an_entry_has_at_most_8192_renewals),
+        rig_test(renewals_that_wait_for_an_entry_delay_no_others),
+        rig_test(without_space_one_short_entry_serves_all_renewals),
+        rig_test(a_time_without_a_leader_does_not_count),
+        rig_test(an_old_stopwatch_outlasts_hundreds_of_terms),
         rig_test(with_a_port_all_members_apply_without_delay),
         rig_test(members_with_a_port_hear_of_each_renewal),
         rig_test(only_renewals_are_shared),

@@ -1,0 +1,56 @@
+/* expiry.h - when a leader revokes a key lease: the model of its timers and of each host's
+ * stopwatches. */
+#ifndef RAFTD_TESTS_SIM_EXPIRY_H
+#define RAFTD_TESTS_SIM_EXPIRY_H
+
+#include "node/node.h"
+
+enum { SIM_LEASE_IDS = 3 }; /* from 1 */
+
+struct sim;
+struct sim_host;
+struct sim_members;
+
+/* When a leader may revoke a key lease. Times are as sim_expiry.ran. */
+struct sim_timer {
+    raft_index granted; /* 0: the leader has no lease with this id */
+    mono_ms ttl_ms;
+    mono_ms earliest, latest;
+    bool is_asked;   /* a keepalive may wait for its proof */
+    bool is_revoked; /* the revocation was proposed */
+};
+
+struct sim_stopwatch {
+    raft_index since; /* the announcement; 0: it does not run */
+    mono_ms at;       /* as sim_expiry.led */
+};
+
+struct sim_noop { /* what a committed entry does to the stopwatches */
+    bool starts;
+    uint8_t clears; /* a bit for each id */
+};
+
+struct sim_expiry {     /* of one process */
+    mono_ms turn_at;    /* its clock at the last turn */
+    mono_ms ran;        /* its clock without the pauses */
+    mono_ms held_until; /* it need not propose a revocation before */
+    raft_term term;     /* that it leads, and of which it has applied an entry; 0: none */
+    raft_index members; /* the membership in force when the turn began */
+    bool waited;        /* for a proof, when the turn began */
+    struct sim_timer timers[SIM_LEASE_IDS + 1];
+    mono_ms led;         /* its clock while it knew a leader */
+    raft_index watched;  /* its stopwatches are as of this entry */
+    raft_index snapshot; /* the last one that it has installed */
+    struct sim_stopwatch stopwatches[SIM_LEASE_IDS + 1];
+};
+
+void expiry_turn_begins(const struct sim *s, struct sim_host *h);
+void expiry_keepalive(struct sim_host *h, uint64_t id); /* a client gives it to `h` */
+void expiry_hears(struct sim *s, struct sim_host *h, const struct peer_leases *m);
+/* Checks the entries that `h` proposed in this turn. `before`: its membership when the turn began. */
+void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v,
+                      const struct sim_members *before);
+void expiry_turn(struct sim *s, struct sim_host *h, const struct node_out *out);
+struct sim_noop expiry_read_noop(const struct raft_entry *e);
+
+#endif
