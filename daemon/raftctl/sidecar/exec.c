@@ -26,6 +26,8 @@ enum {
     TTL_MS_DEFAULT = 10000,
     RETRY_MS_MIN = 50,
     POLL_MS_MAX = 60000,
+    LOOK_MS_MIN = 10, /* between two looks at the control groups of the program */
+    LOOK_MS_MAX = 2000,
     SLOW_MS = 2000, /* after this time without an answer, a note says so */
 };
 
@@ -52,6 +54,7 @@ struct exec {
     int absent; /* errno: why the program cannot be run now; 0: it can, or a warning was printed */
     char missing[CTL_MESSAGE_SIZE]; /* why raftd does not answer; "": it does */
 
+    uint64_t look_at, look_ms;
     uint64_t lost_at; /* 0: the program may run */
     char why_lost[CTL_MESSAGE_SIZE];
 };
@@ -333,8 +336,28 @@ static void take_terminal_back(const struct exec *x)
     }
 }
 
+/* raftd takes an empty control group for the end of the program. That is wrong if a process has left
+ * the group, as with su or systemd-run --scope. Then the next renewal, which is sent at once, names no
+ * group. Programs usually move at their start, so the first looks come quickly. */
+static void look_at_cgroups(struct exec *x)
+{
+    char *cgroup = x->holder.lock.cgroup;
+
+    if (mono_now_ms() < x->look_at) {
+        return;
+    }
+    if (cgroup[0] && !family_is_within(&x->job.family, cgroup)) {
+        cgroup[0] = 0;
+        deadline_wake(&x->holder.deadline);
+    }
+    x->look_ms = mono_earlier(2 * x->look_ms, LOOK_MS_MAX);
+    x->look_at = cgroup[0] ? ctl_deadline(x->look_ms) : UINT64_MAX;
+}
+
 static void follow(struct exec *x)
 {
+    x->look_ms = LOOK_MS_MIN;
+    x->look_at = ctl_deadline(x->look_ms);
     for (;;) {
         pass_signals(x);
         job_turn(&x->job, mono_now_ms());
@@ -346,9 +369,10 @@ static void follow(struct exec *x)
         if (x->job.gone) { /* if it ended before it was stopped, its own exit status counts */
             break;
         }
+        look_at_cgroups(x);
         talk(x);
         uint64_t due = mono_earlier(converse_due(x), job_due(&x->job, mono_now_ms()));
-        doze(x, job_fd(&x->job), due);
+        doze(x, job_fd(&x->job), mono_earlier(due, x->look_at));
     }
 }
 

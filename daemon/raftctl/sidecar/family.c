@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -166,6 +167,59 @@ void family_signal_group(struct family *f, int number, pid_t group)
 {
     signal_each(f, number, group, true);
 }
+
+/* ---- Control groups ---- */
+
+/* The line is "0::PATH", and is the last one. */
+static bool read_cgroup(int directory, const char *file, char *path, size_t size)
+{
+    char text[4 * PATH_MAX] = "\n";
+    int fd = openat(directory, file, O_RDONLY | O_CLOEXEC);
+    ssize_t n = read(fd, text + 1, sizeof text - 2);
+    const char *line = strstr(text, "\n0::");
+
+    (void)close(fd);
+    if (!line || text[n] != '\n') {
+        return false;
+    }
+    line += strlen("\n0::");
+    return (size_t)snprintf(path, size, "%.*s", (int)strcspn(line, "\n"), line) < size;
+}
+
+bool family_cgroup(char *path, size_t size)
+{
+    return read_cgroup(AT_FDCWD, "/proc/self/cgroup", path, size) && strcmp(path, "/") != 0;
+}
+
+static bool is_below(const char *path, const char *cgroup)
+{
+    size_t size = strlen(cgroup);
+
+    return strncmp(path, cgroup, size) == 0 && (path[size] == 0 || path[size] == '/');
+}
+
+/* /proc may hide a process of another user, which then still exists for kill(). */
+bool family_is_within(struct family *f, const char *cgroup)
+{
+    char path[PATH_MAX];
+    bool is_within = family_cgroup(path, sizeof path) && is_below(path, cgroup);
+
+    look(f);
+    for (uint32_t i = 0; is_within && i < f->count; i++) {
+        int process = open_descendant(f, i);
+
+        if (read_cgroup(process, "cgroup", path, sizeof path)) {
+            is_within = is_below(path, cgroup);
+            add_children(f, process);
+        } else {
+            is_within = kill(f->pids[i], 0) != 0 && errno == ESRCH;
+        }
+        (void)close(process);
+    }
+    return is_within && !f->more;
+}
+
+/* ---- Reaping ---- */
 
 uint32_t family_reap(struct family *f, pid_t kept)
 {

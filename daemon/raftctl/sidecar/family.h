@@ -9,6 +9,7 @@
 #define RAFTD_RAFTCTL_SIDECAR_FAMILY_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -36,6 +37,11 @@ void family_spare(struct family *f);
 void family_signal(struct family *f, int number, pid_t except);
 /* The same for those in this process group. Its other members get no signal. */
 void family_signal_group(struct family *f, int number, pid_t group);
+
+/* The control group (cgroup2) of this process. False: it is unknown, or the root, which never ends. */
+bool family_cgroup(char *path, size_t size);
+/* Are this process and all descendants in that control group, or below it? In doubt, no. */
+bool family_is_within(struct family *f, const char *cgroup);
 
 /* Reap the children that have ended, except `kept` (0: no exception). Returns how many are left, without
  * `kept`. */

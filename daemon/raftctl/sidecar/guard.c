@@ -350,7 +350,6 @@ static _Noreturn void guardian_run(struct guardian *g, const struct spawn *comma
     if (command->argv && !g->alone) {
         guard_command(g, command);
     } else {
-        (void)setsid();
         spawn_rename(command, GUARDIAN_NAME);
         close_others(g);
     }
@@ -383,6 +382,9 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
     if (pid < 0) {
         (void)close(ends[0]);
         return pid;
+    }
+    if (!command->argv) {
+        (void)setpgid(pid, pid);
     }
     (void)close(gate);
     *out = (struct guard){.pid = pid, .fd = ends[0]};

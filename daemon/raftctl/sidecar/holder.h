@@ -26,9 +26,10 @@ extern const struct holder_kind holder_of_leadership, holder_of_lock;
 struct holder_lock {
     struct blob *name, *value; /* borrowed; NULL: it holds the leadership */
     uint64_t ttl_ms;
-    uint64_t lease;      /* 0: none yet */
-    uint64_t entered;    /* the revision at which it wrote its key; 0: not yet */
-    struct blob *cgroup; /* has raftctl and all processes of the program; NULL: not known */
+    uint64_t lease;   /* 0: none yet */
+    uint64_t entered; /* the revision at which it wrote its key; 0: not yet */
+    char cgroup[ADMIN_CGROUP_MAX +
+                1]; /* has raftctl and all processes of the program; "": none has */
 };
 
 struct holder { /* the caller sets the first five fields */

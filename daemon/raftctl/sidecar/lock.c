@@ -14,6 +14,7 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/leases.h"
 #include "raftctl/client/output.h"
+#include "raftctl/sidecar/family.h"
 #include "raftctl/sidecar/holder.h"
 
 enum {
@@ -120,6 +121,17 @@ static enum step step_of(const struct holder_lock *lock)
     return lock->lease ? ENTER : GRANT;
 }
 
+/* raftctl may be moved while it waits. Once the program runs, exec.c checks the group. */
+static struct blob *cgroup_of(struct holder *h)
+{
+    char *path = h->lock.cgroup;
+
+    if (!h->deadline.fence && !family_cgroup(path, sizeof h->lock.cgroup)) {
+        path[0] = 0;
+    }
+    return path[0] ? blob_copy(path, strlen(path)) : NULL;
+}
+
 static int ask(struct holder *h, struct ctl_error *e)
 {
     const struct holder_lock *lock = &h->lock;
@@ -135,8 +147,9 @@ static int ask(struct holder *h, struct ctl_error *e)
     };
     struct admin_request *question = &questions[step_of(lock)];
 
-    question->cgroup = lock->cgroup;
+    question->cgroup = cgroup_of(h);
     int code = holder_send(h, question, &h->hold_id, e);
+    blob_unref(question->cgroup);
     if (code == 0 && lock->entered && !h->watch_id) {
         code = holder_send(h, &stream, &h->watch_id, e);
     }
