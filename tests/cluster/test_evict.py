@@ -13,7 +13,7 @@ def test_the_holder_has_its_grace_and_ends_before_the_next_one(node, start):
     wait_until((node.dir / "runs").exists, 10, "the trap is set")
     assert node.ctl("evict", "m", "--fence", first.fence + 1).error == "stale_fence"
     answer = node.ok("evict", "m", timeout="30s")
-    assert first.wait() == LOST and "evicted" in first.err
+    assert first.wait() == LOST and "evicted" in first.err and "lock: lease_not_found: " in first.err
     assert (answer["fence"], answer["next"]["fence"]) == (first.fence, holding(second).fence)
     done = node.run("evict", "m", timeout="30s", text=True)
     assert done.stdout == f"evicted {answer['next']['value']} (fence {second.fence}); the lock is free\n"

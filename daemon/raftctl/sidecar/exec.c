@@ -186,7 +186,8 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
         if (code && !holder_may_pass(code)) {
             return code;
         }
-        if (x->tries_once && has_to_wait(x) && x->holder.is_taken) {
+        bool is_down = code == -RD_EDAEMON && !x->holder.lock.lease;
+        if (x->tries_once && (is_down || (has_to_wait(x) && x->holder.is_taken))) {
             return waited_enough(x, e);
         }
         guard_place(x);
@@ -380,7 +381,8 @@ static void follow(struct exec *x)
 
 static int lost(const struct exec *x, struct ctl_error *e)
 {
-    (void)ctl_fail(e, -RD_ENOT_LEADER, "%s with fence %" PRIu64 " is lost: %s. %s was %s within %s",
+    (void)ctl_fail(e, x->holder.kind->lost_code,
+                   "%s with fence %" PRIu64 " is lost: %s. %s was %s within %s",
                    x->holder.kind->what, x->holder.deadline.fence, x->why_lost, x->program,
                    x->job.killing || x->job.forsaken ? "killed" : "stopped",
                    human_duration_text(mono_now_ms() - x->lost_at).text);

@@ -18,6 +18,7 @@ struct holder_kind { /* an error of these functions ends the connection */
     void (*release)(struct holder *h); /* no process of the program is left */
     void (*orphaned)(void *holder);    /* the same in the guardian (spawn.h); NULL: not possible */
     bool outlasts_connection;
+    int lost_code;
     uint64_t retry_ms_max;                      /* between two attempts to connect */
     const char *what, *holds, *lacks, *silence; /* parts of sentences */
 };

@@ -132,6 +132,7 @@ const struct holder_kind holder_of_leadership = {
     .ask = ask,
     .take = take_reply,
     .release = release,
+    .lost_code = -RD_ENOT_LEADER,
     .retry_ms_max = 1000,
     .what = "leadership",
     .holds = "this node leads",

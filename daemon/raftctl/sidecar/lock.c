@@ -264,6 +264,7 @@ const struct holder_kind holder_of_lock = {
     .release = release,
     .orphaned = orphaned,
     .outlasts_connection = true,
+    .lost_code = -RD_ENO_LEASE,
     .retry_ms_max = RETRY_MS,
     .what = "the lock",
     .holds = "the lock is acquired",
