@@ -164,7 +164,8 @@ const struct command command_table[] = {
          "Waits until this node may act as leader, then runs CMD without a shell, as flock(1) "
          "does. Its environment has RAFTD_FENCE, RAFTD_TERM, RAFTD_NODE_ID and RAFTD_CLUSTER_ID. A "
          "service that CMD writes to should refuse a fence that is lower than the highest it has "
-         "seen.\n\nWhen this node no longer leads, CMD and all processes that it has started get "
+         "seen. Prefer `raftctl lock`, whose command continues when the leader changes.\n\nWhen "
+         "this node no longer leads, CMD and all processes that it has started get "
          "SIGTERM, and SIGKILL after --grace, but never later than the end of the lease. The lease "
          "ends 0.8 of the election timeout (400ms by default) after raftd last confirmed it. "
          "Leadership also counts as lost if raftd does not answer, or if SIGSTOP keeps raftctl "
@@ -221,8 +222,10 @@ const struct command command_table[] = {
          "RAFTD_LEASE. RAFTD_FENCE is higher for each new holder. An election is a lock with a "
          "--value.\n\nraftctl renews a lease with --ttl (default 10s). CMD goes on while the "
          "cluster elects a leader or raftd restarts, for at least 0.4 of the TTL. Without a "
-         "renewal, CMD is ended before the lease is. When CMD ends, the next holder starts at "
-         "once. If raftctl is killed, the next one waits for the lease to end.",
+         "renewal, CMD is ended before the lease is. The lowest sound TTL is 3s.\n\nThe next "
+         "holder "
+         "starts as soon as no process of CMD is left, also if raftctl or its whole control group "
+         "was killed. It waits for the TTL if raftctl is frozen or cut off, or if the host fails.",
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
                  "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",
