@@ -17,7 +17,7 @@ import time
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from delay import behind_delays
-from harness import Cluster, wait_until
+from harness import ELECTION_TIMEOUT_S, Cluster, wait_until
 from inject import NO_LEAK_CHECK, kill_traced, strace_words
 from load import percentiles
 
@@ -31,10 +31,11 @@ def slow_disks(cluster, sync_ms):
 
 
 class Elections:
-    def __init__(self, cluster, how, tell):
+    def __init__(self, cluster, how, tell, rest_s):
         self.cluster = cluster
         self.how = how
         self.tell = tell
+        self.rest_s = rest_s
         self.took = {}  # how -> ms
 
     def leader(self):
@@ -56,6 +57,7 @@ class Elections:
             node.wait_exit(WAIT_S)
         node.start(wait=False)
         wait_until(lambda: node.ctl("leader").code == 0, WAIT_S, f"n{node.id} follows")
+        time.sleep(self.rest_s)
 
     def one_round(self, how, number):
         leader = self.leader()
@@ -86,14 +88,14 @@ class Elections:
                          for how, times in self.took.items())
 
 
-def run_elections(cluster, how, rounds, sync_ms=0, delay_ms=0, tell=lambda text: None):
+def run_elections(cluster, how, rounds, sync_ms=0, delay_ms=0, tell=lambda text: None, rest_s=0):
     if delay_ms:
         behind_delays(cluster, delay_ms)
     if sync_ms:
         slow_disks(cluster, sync_ms)
     for node in cluster:
         node.start(wait=False)
-    return Elections(cluster, how, tell).run(rounds)
+    return Elections(cluster, how, tell, rest_s).run(rounds)
 
 
 def main():
@@ -106,7 +108,8 @@ def main():
     options = parser.parse_args()
     cluster = Cluster(options.nodes, name="slow-elections")
     return run_campaign("slow_elections", cluster, lambda: run_elections(
-        cluster, options.how or ["step-down", "term", "kill"], options.rounds, options.sync_ms, options.delay_ms, say))
+        cluster, options.how or ["step-down", "term", "kill"], options.rounds, options.sync_ms, options.delay_ms, say,
+        rest_s=ELECTION_TIMEOUT_S))  # a node that has just started gives no vote
 
 
 if __name__ == "__main__":

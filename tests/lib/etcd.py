@@ -24,7 +24,7 @@ class Node:
     def __init__(self, cluster: "Cluster", node_id: int, peer_port: int, api_port: int) -> None:
         self.cluster = cluster
         self.id = node_id
-        self.peer_url = f"http://{cluster.address}:{peer_port}"
+        self.peer_url = f"{'https' if cluster.peer_tls else 'http'}://{cluster.address}:{peer_port}"
         self.api = f"{cluster.address}:{api_port}"
         self.process: subprocess.Popen[bytes] | None = None
         self.paused = False
@@ -37,7 +37,7 @@ class Node:
                    "--initial-cluster=" + ",".join(f"n{node.id}={node.peer_url}" for node in self.cluster),
                    f"--listen-peer-urls={self.peer_url}", f"--initial-advertise-peer-urls={self.peer_url}",
                    f"--listen-client-urls=http://{self.api}", f"--advertise-client-urls=http://{self.api}",
-                   *self.cluster.flags]
+                   *(["--peer-auto-tls"] if self.cluster.peer_tls else []), *self.cluster.flags]
         with open(self.cluster.dir / f"n{self.id}.log", "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.paused = False
@@ -98,10 +98,12 @@ class Cluster:
 
     As a context manager it kills the nodes at the end, and removes the directory unless there was an exception."""
 
-    def __init__(self, count: int, flags: Sequence[str] = (), base: pathlib.Path | None = None) -> None:
+    def __init__(self, count: int, flags: Sequence[str] = (), base: pathlib.Path | None = None,
+                 peer_tls: bool = False) -> None:
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="raftd-etcd-", dir=base))
         self.address = free_address()
         self.flags = flags
+        self.peer_tls = peer_tls
         self.wrapper: Sequence[str] = ()  # a command that becomes etcd
         ports = free_ports(self.address, 2 * count)
         self.nodes = [Node(self, i + 1, ports[i], ports[count + i]) for i in range(count)]
