@@ -16,6 +16,10 @@ static inline mono_ms mono_earlier(mono_ms a, mono_ms b)
 {
     return a < b ? a : b;
 }
+static inline mono_ms mono_later(mono_ms a, mono_ms b)
+{
+    return a > b ? a : b;
+}
 /* The clock is rounded down: the true time is up to 1 ms after `now`. Use these two for each
  * duration that another process relies on. The first time at which `ms` have surely passed: */
 static inline mono_ms mono_after(mono_ms now, mono_ms ms)

@@ -338,6 +338,10 @@ static void inbound_failed(void *arg, int code, const char *why)
         log_debug("net", "inbound connection ended", LOG_U64("peer", in->id),
                   LOG_STR("address", in->conn->peer), LOG_STR("why", why));
     }
+    struct link *l = in->inside ? link_find(in->net, in->id) : NULL;
+    if (l) { /* its dial may have failed first */
+        link_owe_gone(l);
+    }
     inbound_forget(in);
 }
 

@@ -86,6 +86,8 @@ struct link {
     mono_ms renewed;    /* when link_renew() began, until the link is up; 0: not renewed */
     bool told_down;     /* the last line in the log says that there is no link */
     bool refused;       /* the last attempt was refused; a changed hello may be accepted */
+    bool unreachable;   /* the last attempt failed without a refusal, and no other has begun */
+    bool report_gone;   /* net_ops.gone has to be called, if that is still true */
     bool report_down;   /* net_ops.link_down has to be called */
     bool report_failed; /* net_ops.failed has to be called, with: */
     int failed_code;
@@ -110,6 +112,7 @@ void link_renew(struct link *l);
 void link_close(struct link *l); /* net_turn() frees it */
 /* Has net_ops.link_down() called from the loop, at once. */
 void link_owe_down(struct link *l);
+void link_owe_gone(struct link *l); /* the same for net_ops.gone(), if the peer is gone then */
 
 /* ---- Accepted side (inbound.c) ---- */
 

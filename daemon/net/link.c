@@ -54,6 +54,12 @@ void link_owe_down(struct link *l)
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
 
+void link_owe_gone(struct link *l)
+{
+    l->report_gone = true;
+    event_active(&l->net->reports, EV_TIMEOUT, 0);
+}
+
 /* Has net_ops.failed() called, with l->failed as its sentence. */
 static void link_owe_failed(struct link *l, int code)
 {
@@ -87,12 +93,23 @@ static void link_log(struct link *l, const char *message, int code)
     }
 }
 
-/* The attempt or the link has ended; l->why says why. Dials again after a wait, which is random
- * by a fifth so that nodes do not dial at the same time. */
-static void link_lost(struct link *l, int code)
+/* The wait is random by a fifth, so that nodes do not dial at the same time. */
+static void link_back_off(struct link *l)
 {
     struct net *n = l->net;
+    uint32_t fifth = l->backoff_ms / 5;
+
+    link_arm(l, (uint32_t)prng_range(&n->prng, l->backoff_ms - fifth, l->backoff_ms + fifth + 1));
+    l->backoff_ms =
+        l->backoff_ms > n->config.backoff_max_ms / 2 ? n->config.backoff_max_ms : l->backoff_ms * 2;
+}
+
+/* The attempt or the link has ended; l->why says why. If a link has worked for a while, the next
+ * dial follows at once, because it shows whether the peer is gone. */
+static void link_lost(struct link *l, int code)
+{
     bool was_up = l->state == LINK_UP;
+    bool has_worked = was_up && !l->refused && mono_now_ms() - l->since >= NET_BACKOFF_MIN_MS;
 
     link_let_go(l);
     link_set_state(l, LINK_WAITING);
@@ -102,11 +119,14 @@ static void link_lost(struct link *l, int code)
     } else {
         memcpy(l->failed, l->why, sizeof l->failed);
         link_owe_failed(l, -RD_EUNREACHABLE);
+        l->unreachable = !l->refused;
+        link_owe_gone(l);
     }
-    uint32_t fifth = l->backoff_ms / 5;
-    link_arm(l, (uint32_t)prng_range(&n->prng, l->backoff_ms - fifth, l->backoff_ms + fifth + 1));
-    l->backoff_ms =
-        l->backoff_ms > n->config.backoff_max_ms / 2 ? n->config.backoff_max_ms : l->backoff_ms * 2;
+    if (has_worked) {
+        link_arm(l, 0);
+    } else {
+        link_back_off(l);
+    }
 }
 
 /* ---- Hellos ---- */
@@ -116,8 +136,8 @@ static void link_refused(struct link *l, int code, const char *sentence)
 {
     bool was_up = l->state == LINK_UP;
 
-    link_lost(l, code);
     l->refused = true;
+    link_lost(l, code);
     if (!was_up) {
         (void)snprintf(l->failed, sizeof l->failed, "%s", sentence);
         link_owe_failed(l, code);
@@ -399,7 +419,7 @@ void link_dial(struct link *l)
     }
     (void)event_del(&l->timer);
     l->tries++;
-    l->refused = false;
+    l->refused = l->unreachable = false;
     link_set_state(l, LINK_RESOLVING);
     struct resolver_request *request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
     if (request) { /* NULL: it was answered, and the state has changed */

@@ -44,6 +44,10 @@ static void net_report(evutil_socket_t fd, short what, void *arg)
             l->report_failed = false;
             n->ops.failed(n->ops.arg, l->id, l->failed_code, l->failed);
         }
+        if (l->report_gone && l->unreachable && !inbound_find(n, l->id)) {
+            n->ops.gone(n->ops.arg, l->id);
+        }
+        l->report_gone = false;
     }
 }
 

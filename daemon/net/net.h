@@ -62,6 +62,10 @@ struct net_ops {
      * the code of the refusal, ours or the peer's (so -RD_EREMOVED may mean that we told the
      * peer). `why` is one sentence for an operator, with the address; borrowed. */
     void (*failed)(void *arg, raft_id peer, int code, const char *why);
+    /* The last dial to this target has failed, and no connection from it is left: its process has
+     * probably ended. Called as link_down is, after the peer's last messages, and again after each
+     * further dial. */
+    void (*gone)(void *arg, raft_id peer);
     /* The peer does not accept our hello; this holds until its next accepted one. The cluster
      * and the index in the refusal are only claims of the peer, so compare them. Borrowed. */
     void (*refused)(void *arg, raft_id peer, const struct peer_refusal *refusal);

@@ -14,11 +14,6 @@ static mono_ms before(mono_ms now, uint64_t ms)
     return ms < now ? now - ms : 1; /* 0 would mean never */
 }
 
-static mono_ms later(mono_ms a, mono_ms b)
-{
-    return a > b ? a : b;
-}
-
 void contact_told(struct node *n, const struct peer_progress *p, uint32_t row)
 {
     struct node_peer *peer = known_find(n, p->members[row].id);
@@ -26,7 +21,7 @@ void contact_told(struct node *n, const struct peer_progress *p, uint32_t row)
         p->members[row].silent_ms ? p->members[row].silent_ms : p->members[row].contact_ms;
 
     if (peer && ago != UINT64_MAX) {
-        peer->answered = later(peer->answered, before(n->now, ago));
+        peer->answered = mono_later(peer->answered, before(n->now, ago));
     }
 }
 
@@ -38,7 +33,7 @@ uint64_t contact_since_answer(const struct node *n, raft_id id, mono_ms now)
     (void)raft_peer_view(n->raft, id, &view);
     mono_ms last = view.contact;
     if (peer) {
-        last = later(last, later(peer->heard, peer->answered));
+        last = mono_later(last, mono_later(peer->heard, peer->answered));
     }
     last = last ? last : n->started;
     return now > last ? now - last : 1; /* 0 would mean that it answers */

@@ -37,6 +37,7 @@ static const struct {
     [LEADER_HISTORY_HANDED_LOW] = {"hand_over", "node # handed over; its disk space was low"},
     [LEADER_HISTORY_HANDED_STALLED] = {"hand_over", "node # handed over; its disk was stalled"},
     [LEADER_HISTORY_NOT_HANDED] = {"hand_over_failed", "a hand-over by node # failed"},
+    [LEADER_HISTORY_GONE] = {"leader_lost", "node # disconnected, and could not be dialled"},
 };
 
 const char *leader_history_word(const struct leader_history_change *change)
@@ -133,6 +134,9 @@ static enum leader_history_cause why_lost(const struct leader_history *c,
     }
     if (c->leader == f->self) {
         return f->has_expired ? LEADER_HISTORY_EXPIRED : LEADER_HISTORY_ELECTING;
+    }
+    if (f->is_gone) {
+        return LEADER_HISTORY_GONE;
     }
     if (f->now < c->led_at + f->timeout_ms) {
         return LEADER_HISTORY_ELECTING;

@@ -41,6 +41,7 @@ enum leader_history_cause {
     LEADER_HISTORY_HANDED_LOW,
     LEADER_HISTORY_HANDED_STALLED,
     LEADER_HISTORY_NOT_HANDED,
+    LEADER_HISTORY_GONE,
     LEADER_HISTORY_CAUSES,
 };
 
@@ -76,6 +77,7 @@ struct leader_history_facts { /* at the end of a turn */
     bool lacks_quorum;
     /* Without a break since `heard`, to the node that leader_history_subject() names. */
     bool is_linked;
+    bool is_gone;        /* a hint says so of that node */
     enum peer_disk disk; /* of that node */
 };
 

@@ -37,6 +37,11 @@ void node_link_down(struct node *n, raft_id id)
     node_messages_lost(n, id);
 }
 
+void node_peer_gone(struct node *n, raft_id peer)
+{
+    core_step(n, &(struct raft_event){.type = RAFT_EV_GONE, .peer = peer});
+}
+
 void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
     if (refusals_take_removal(n, peer, refusal)) {

@@ -240,6 +240,9 @@ void node_hello(struct node *n, const struct peer_hello *hello);
 void node_link_up(struct node *n, raft_id peer, const char *address);
 void node_link_down(struct node *n, raft_id peer);
 void node_messages_lost(struct node *n, raft_id peer); /* the link is up, but its queue was full */
+/* A hint that this peer's process has ended, given after its last messages. If it is the leader,
+ * it is replaced at once. A false hint costs at most an election. */
+void node_peer_gone(struct node *n, raft_id peer);
 /* A peer refused our hello. The refusal is shown as the reason of a node without a cluster or a
  * leader, until this peer accepts a hello. If it proves that this node was removed, the node
  * becomes silent. Copied. */

@@ -617,11 +617,15 @@ static bool is_waiting_for_handover(const struct node_task *t)
 }
 
 /* Another leader may have changed the membership since. So this node neither answers nor begins
- * a change until it has a lease, or until a majority has answered a message that it sent after
- * it was asked. */
-static bool leads_still(const struct node *n, const struct node_task *t)
+ * a change until it has a lease for reads, or until a majority has answered a message that it sent after
+ * it was asked. Of two voters, the other cannot be elected without this one, so that a dead one
+ * can still be removed by force. */
+static bool leads_still(const struct node *n, const struct node_task *t,
+                        const struct raft_view *view)
 {
-    return raft_lease_remaining(n->raft, n->now) > 0 ||
+    bool has_no_rival = membership_voters(raft_membership(n->raft)) <= 2 && !view->change_pending;
+
+    return (has_no_rival ? raft_lease_remaining : raft_read_lease_remaining)(n->raft, n->now) > 0 ||
            raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
 }
 
@@ -649,7 +653,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
         return;
     } else if (view->state != RAFT_LEADER || view->term != t->leads_in) {
         (void)refuse(n, t, -RD_ENOT_LEADER, "node %" PRIu32 " does not lead", n->config.raft.id);
-    } else if (view->leader_committed && leads_still(n, t)) {
+    } else if (view->leader_committed && leads_still(n, t, view)) {
         /* Until this leader has committed an entry, changes of earlier leaders may or may not be
          * committed, so no answer would be certain. */
         (void)task_table[t->change.kind](n, t);
@@ -721,6 +725,8 @@ void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change
         tell(n, &task, &reply);
     } else {
         *task_add(n) = task;
+        /* A read that no client waits for, so that the proof need not wait for a heartbeat. */
+        core_step(n, &(struct raft_event){.type = RAFT_EV_READ});
     }
 }
 

@@ -262,6 +262,7 @@ void node_witness(const struct node *n, struct leader_history *c)
         .lacks_quorum = lacks_quorum(n, &view),
         .is_linked =
             subject == n->config.raft.id || (peer && peer->up && peer->lost < view.leader_contact),
+        .is_gone = subject == view.gone,
         .disk = contact_disk(n, subject),
     };
     leader_history_note(c, &facts);

@@ -2,13 +2,8 @@
  * ensure that no two nodes have a valid claim. A hand-over ends the lease early. So the old
  * leader tells the new one how long its claims are valid, and the new leader waits for them to
  * expire (trap 51). If clients report that they no longer act on their claims, the wait is
- * shortened. */
+ * shortened. The winner of an early election waits as long as its votes demand. */
 #include "raft/internal.h"
-
-static mono_ms later(mono_ms a, mono_ms b)
-{
-    return a > b ? a : b;
-}
 
 /* ---- The leader ---- */
 
@@ -21,12 +16,12 @@ uint32_t raft_claim_remaining(const struct raft *r, mono_ms now)
 
 void raft_claim_told(struct raft *r, mono_ms until)
 {
-    r->claim_told = later(r->claim_told, until);
+    r->claim_told = mono_later(r->claim_told, until);
 }
 
 void raft_claim_held(struct raft *r, mono_ms until)
 {
-    r->claim_held = later(r->claim_held, until);
+    r->claim_held = mono_later(r->claim_held, until);
 }
 
 /* ---- The node that hands over ---- */
@@ -38,19 +33,19 @@ void raft_claim_held(struct raft *r, mono_ms until)
  * of that clock. */
 static uint32_t claims_left(const struct raft *r)
 {
-    mono_ms youngest = later(r->claim_told, r->claim_held);
+    mono_ms youngest = mono_later(r->claim_told, r->claim_held);
     mono_ms ours = (left_until(r, youngest) * 10 + 7) / 8;
     mono_ms handed = left_until(r, claims_after(r));
-    mono_ms longest = later(ours, handed);
+    mono_ms longest = mono_later(ours, handed);
 
     return longest ? (uint32_t)mono_after(0, longest) : 0;
 }
 
 uint32_t claims_live(const struct raft *r)
 {
-    mono_ms ours = later(r->claim_told, r->claim_held);
+    mono_ms ours = mono_later(r->claim_told, r->claim_held);
 
-    return (uint32_t)left_until(r, later(ours, claims_after(r)));
+    return (uint32_t)left_until(r, mono_later(ours, claims_after(r)));
 }
 
 void claims_hand_over(struct raft *r, struct raft_msg *m)
@@ -85,7 +80,7 @@ void claims_released(struct raft *r)
 
 mono_ms claims_after(const struct raft *r)
 {
-    return later(r->claims_received.until, r->claims_before);
+    return mono_later(r->claims_received.until, r->claims_before);
 }
 
 static bool is_received(const struct raft *r, const struct raft_msg *m)
@@ -103,6 +98,13 @@ void claims_receive(struct raft *r, const struct raft_msg *m)
     r->claims_before = claims_after(r);
     r->claims_received = (struct claims_handed){
         .peer = m->from, .term = m->term, .seq = m->seq, .until = r->now + m->hold_ms};
+}
+
+void claims_delay(struct raft *r, uint32_t ms)
+{
+    if (ms) {
+        r->claims_before = mono_later(r->claims_before, r->now + ms);
+    }
 }
 
 /* Only the sender of the claims can shorten them, and only those that it sent. Its term and

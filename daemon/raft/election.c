@@ -16,18 +16,6 @@ static void pre_vote_timer_set(struct raft *r)
 
 /* ---- Voters ---- */
 
-/* Could a vote now break the lease of a leader that this voter has acknowledged? It refuses for
- * T, not for its random timeout (trap 24). Only an election that the leader asked for is exempt. */
-static bool is_sticky(const struct raft *r, const struct raft_msg *m)
-{
-    if (m->transfer) {
-        return false;
-    }
-    bool heard = r->heard && r->now < r->heard + r->config.election_timeout_ms;
-
-    return r->state == RAFT_LEADER || heard || r->now < r->refuse_until;
-}
-
 static bool candidate_is_up_to_date(const struct raft *r, const struct raft_msg *m)
 {
     raft_term last_term = rlog_last_term(&r->log);
@@ -48,6 +36,10 @@ static void reply_vote(struct raft *r, const struct raft_msg *m, enum raft_msg_t
     if (granted) {
         reply->term = m->term;
     }
+    /* An earlier version closes the connection if a vote carries a time. */
+    if (granted && type == RAFT_MSG_VOTE_REPLY && m->early && !m->transfer) {
+        reply->hold_ms = loyalty_rest(r);
+    }
     effects_send(r, !save_hard_is_durable(r));
 }
 
@@ -57,7 +49,7 @@ static bool is_free_to_vote(const struct raft *r, const struct raft_msg *m)
 {
     bool waits = r->now < r->vote_until && r->vote != m->from;
 
-    return !waits && !r->disk_stalled && !is_sticky(r, m);
+    return !waits && !r->disk_stalled && !loyalty_refuses(r, m);
 }
 
 /* Two candidates that ask at the same time split the vote, more often the slower messages are.
@@ -93,7 +85,7 @@ void election_on_pre_vote(struct raft *r, const struct raft_msg *m)
 void election_on_vote(struct raft *r, const struct raft_msg *m)
 {
     if (m->term > r->term) {
-        if (is_sticky(r, m)) {
+        if (loyalty_refuses(r, m)) {
             reply_vote(r, m, RAFT_MSG_VOTE_REPLY, false);
             return;
         }
@@ -102,7 +94,7 @@ void election_on_vote(struct raft *r, const struct raft_msg *m)
     /* A new vote may break a lease also in the current term, because this voter may have learned
      * the term from any node. An earlier vote is only repeated. */
     bool promised = r->vote == m->from;
-    bool free_to_vote = r->vote == 0 && !is_sticky(r, m);
+    bool free_to_vote = r->vote == 0 && !loyalty_refuses(r, m);
     bool granted = m->term == r->term && (promised || free_to_vote) && r->leader == 0 &&
                    candidate_is_up_to_date(r, m);
 
@@ -149,6 +141,7 @@ static void count_votes(struct raft *r)
         return;
     }
     if (r->state == RAFT_PRE_CANDIDATE) {
+        claims_delay(r, r->gone ? loyalty_rest(r) : 0); /* for its own vote, if that is early */
         role_become_candidate(r, false);
         effects_reason(r, "won the pre-vote, stands in term #", r->term);
     } else {
@@ -207,6 +200,10 @@ void election_on_reply(struct raft *r, const struct raft_msg *m)
         !membership_is_voter(raft_in_force(r), m->from)) {
         return;
     }
+    if (pre && m->reject) {
+        loyalty_on_refusal(r);
+    }
+    claims_delay(r, m->hold_ms);
     record_vote(r, m->from, !m->reject);
 }
 
@@ -217,20 +214,32 @@ void election_on_late_vote(struct raft *r, const struct raft_msg *m)
     }
 }
 
+static struct raft_reason why_it_stands(const struct raft *r)
+{
+    mono_ms last = mono_later(r->led_until, r->heard.at);
+
+    if (last == 0) {
+        return (struct raft_reason){.text = "no leader heard yet"};
+    }
+    if (last == r->heard.at && r->gone == r->heard.leader) {
+        return (struct raft_reason){
+            .text = "node # disconnected, and could not be dialled; last heard # ms ago",
+            .numbers = {r->gone, r->now - last}};
+    }
+    return (struct raft_reason){.text = last == r->heard.at ? "no leader heard for # ms"
+                                                            : "no leader for # ms",
+                                .numbers = {r->now - last}};
+}
+
 static void campaign(struct raft *r)
 {
-    mono_ms last = r->led_until > r->heard ? r->led_until : r->heard;
-    const char *why = last == 0          ? "no leader heard yet"
-                      : last == r->heard ? "no leader heard for # ms"
-                                         : "no leader for # ms";
-
     read_fail_all(r, -RD_ENO_LEADER);
     r->state = RAFT_PRE_CANDIDATE;
     r->pre_votes++;
     patience_round_began(r);
     r->leader = 0;
     r->votes_count = 0;
-    effects_reason(r, why, r->now - last);
+    r->fx->reason = why_it_stands(r);
     pre_vote_timer_set(r);
     role_ask_votes(r, RAFT_MSG_PRE_VOTE, r->term + 1, false);
     record_vote(r, r->config.id, true);

@@ -81,7 +81,7 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
     if (r->state != RAFT_FOLLOWER || r->leader != m->from) {
         role_follow(r, r->term, m->from, "node # leads this term", m->from);
     }
-    r->heard = r->now;
+    loyalty_heard(r, m);
     patience_leader_heard(r);
     r->vote_until = 0;
     r->pre_votes = 0;

@@ -171,6 +171,13 @@ struct claims_handed {
     mono_ms until; /* when the last of these claims expires */
 };
 
+struct heard {  /* the last message of a leader */
+    mono_ms at; /* 0: there was none */
+    raft_id leader;
+    raft_term term;
+    bool early; /* see raft_msg.early */
+};
+
 struct patience {         /* patience.c: how long commits and answers took lately */
     mono_ms save_began;   /* start of the last save */
     mono_ms asked_at;     /* when the last requests for votes were sent */
@@ -216,17 +223,18 @@ struct raft {
     uint32_t stall_ms;      /* a leader that commits nothing for this time gives way; 0: never */
     uint32_t takeover_ms;   /* time that the target of the last hand-over may take to lead */
     uint32_t lease_base_ms; /* shortest T of the members */
-    mono_ms heard;          /* when a leader was last heard; 0: never. No vote for T after it */
-    mono_ms led_until;      /* when this node last stopped leading; 0: never */
-    uint32_t loyal_ms;      /* see raft_save.loyal_ms */
-    mono_ms refuse_until;   /* no votes before this time */
+    struct heard heard;
+    raft_id gone;         /* a hint says that this leader is gone; 0: none, or it was heard since */
+    mono_ms led_until;    /* when this node last stopped leading; 0: never */
+    uint32_t loyal_ms;    /* see raft_save.loyal_ms */
+    mono_ms refuse_until; /* no votes before this time */
     mono_ms election_deadline;
     mono_ms claim_told; /* end of the claims made to clients that do not report back */
     mono_ms claim_held; /* end of those made to clients that do; 0: they have ended */
     struct claims_handed claims_given; /* passed on by us, the last time */
     /* passed on to us, the last time: no claim of ours before they expire */
     struct claims_handed claims_received;
-    mono_ms claims_before; /* end of the claims passed on to us earlier */
+    mono_ms claims_before; /* end of the claims passed on to us earlier, or by votes */
     bool removed;          /* proved by a member, and no leader has contacted this node since */
     bool retiring;         /* about to stop */
 
@@ -253,7 +261,8 @@ struct raft {
     mono_ms heartbeat_deadline;
     /* when to send a new commit index; UINT64_MAX: no follower needs it */
     mono_ms commit_notice_deadline;
-    bool round_wanted; /* a read needs a round of heartbeats */
+    bool round_wanted;   /* a read needs a round of heartbeats, */
+    mono_ms round_after; /* which begins no earlier than this */
 
     uint64_t seq; /* of our last message */
     struct pending_read *reads;
@@ -336,8 +345,20 @@ void peers_free(struct raft *r);
 struct progress *peers_heard(struct raft *r, const struct raft_msg *m);
 uint32_t peers_live_voters(const struct raft *r, const struct raft_membership *m, mono_ms now);
 
+/* loyalty.c */
+uint32_t loyalty_short_ms(uint32_t timeout_ms);               /* R for this T */
+void loyalty_heard(struct raft *r, const struct raft_msg *m); /* `m` is a leader's */
+/* Could a vote for this candidate break a lease or a claim? An election that the leader asked for
+ * is exempt. */
+bool loyalty_refuses(const struct raft *r, const struct raft_msg *m);
+/* How long the winner of a vote that is given now has to delay its claims. */
+uint32_t loyalty_rest(const struct raft *r);
+void loyalty_on_gone(struct raft *r, raft_id peer);
+void loyalty_on_refusal(struct raft *r); /* of this node's pre-vote */
+
 /* leader_lease.c */
-uint32_t lease_ms(const struct raft *r); /* from the send time of an answered message */
+uint32_t lease_ms(const struct raft *r);      /* from the send time of an answered message */
+uint32_t lease_read_ms(const struct raft *r); /* the same for reads */
 /* When the lease for this election timeout ends; 0: there is none. */
 mono_ms lease_end(const struct raft *r, uint32_t timeout_ms, mono_ms now);
 
@@ -349,6 +370,7 @@ uint32_t claims_live(const struct raft *r);
 /* Fill in how long claims may be valid, and remember the message. `m` is a TimeoutNow. */
 void claims_hand_over(struct raft *r, struct raft_msg *m);
 void claims_receive(struct raft *r, const struct raft_msg *m); /* `m` is a TimeoutNow */
+void claims_delay(struct raft *r, uint32_t ms);                /* as a vote demands */
 void claims_on_left(struct raft *r, const struct raft_msg *m);
 void claims_released(struct raft *r);
 
@@ -362,6 +384,7 @@ void read_request(struct raft *r, uint64_t token);
 void read_on_request(struct raft *r, const struct raft_msg *m);
 void read_on_reply(struct raft *r, const struct raft_msg *m);
 void read_check_round(struct raft *r);
+mono_ms read_round_due(const struct raft *r); /* UINT64_MAX: no read needs one */
 void read_fail_all(struct raft *r, int code);
 
 /* role.c */

@@ -4,6 +4,8 @@
 
 /* election timeouts for which a leader that gave way does not stand again */
 enum { STUCK_TIMEOUTS = 4 };
+/* at most, so that readers do not fill a slow link with heartbeats */
+enum { ROUNDS_PER_R = 5 };
 
 void leader_start(struct raft *r)
 {
@@ -26,7 +28,8 @@ void leader_flush(struct raft *r)
     peers_drop_removed(r);
     if (r->now >= r->heartbeat_deadline) {
         replication_beat(r);
-    } else if (r->round_wanted) {
+    } else if (r->now >= read_round_due(r)) {
+        r->round_after = r->now + loyalty_short_ms(r->lease_base_ms) / ROUNDS_PER_R;
         replication_round(r);
     }
     replication_send(r);
@@ -73,6 +76,7 @@ mono_ms leader_deadline(const struct raft *r)
 {
     mono_ms deadline = mono_earlier(r->heartbeat_deadline, r->commit_notice_deadline);
 
+    deadline = mono_earlier(deadline, read_round_due(r));
     deadline = mono_earlier(deadline, transfer_deadline(r));
     if (r->transfer.phase == TRANSFER_NONE) {
         deadline = mono_earlier(deadline, stall_deadline(r));

@@ -1,4 +1,5 @@
-/* The lease of a leader: the time in which no other node can be elected (thesis 6.4.1). */
+/* The leases of a leader (thesis 6.4.1). While the one for reads lasts, no other node can be
+ * elected. While the long one lasts, no other node can claim to lead. */
 #include "raft/internal.h"
 
 static uint64_t value_stamp(const struct raft *r, raft_id voter, mono_ms now)
@@ -32,23 +33,44 @@ uint32_t lease_ms(const struct raft *r)
     return (uint32_t)lease_by(r->lease_base_ms);
 }
 
-mono_ms lease_end(const struct raft *r, uint32_t timeout_ms, mono_ms now)
+/* The voter adds 1 ms to R, so its rounding costs nothing here. */
+uint32_t lease_read_ms(const struct raft *r)
+{
+    return loyalty_short_ms(r->lease_base_ms) * 8 / 10;
+}
+
+static mono_ms end_after(const struct raft *r, mono_ms length, mono_ms now)
 {
     mono_ms stamp = r->state == RAFT_LEADER ? quorum_reached(r, value_stamp, now) : 0;
 
-    return stamp ? stamp + lease_by(timeout_ms) : 0;
+    return stamp ? stamp + length : 0;
 }
 
-uint32_t raft_lease_remaining(const struct raft *r, mono_ms now)
+mono_ms lease_end(const struct raft *r, uint32_t timeout_ms, mono_ms now)
+{
+    return end_after(r, lease_by(timeout_ms), now);
+}
+
+static uint32_t remaining(const struct raft *r, mono_ms length, mono_ms now)
 {
     /* After TimeoutNow the target may be elected in spite of the lease. A leader with a hung
      * disk is about to hand over. */
     if (r->transfer.phase == TRANSFER_SENT || r->disk_stalled) {
         return 0;
     }
-    mono_ms end = lease_end(r, r->lease_base_ms, now);
+    mono_ms end = end_after(r, length, now);
 
     return end > now ? (uint32_t)(end - now) : 0;
+}
+
+uint32_t raft_lease_remaining(const struct raft *r, mono_ms now)
+{
+    return remaining(r, lease_ms(r), now);
+}
+
+uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now)
+{
+    return remaining(r, lease_read_ms(r), now);
 }
 
 mono_ms raft_quorum_age(const struct raft *r, mono_ms now)

@@ -296,6 +296,12 @@ static int on_link_down(struct raft *r, const struct raft_event *e)
     return 0;
 }
 
+static int on_gone(struct raft *r, const struct raft_event *e)
+{
+    loyalty_on_gone(r, e->peer);
+    return 0;
+}
+
 static int on_found(struct raft *r, const struct raft_event *e)
 {
     const struct raft_membership *m = e->found.membership;
@@ -435,6 +441,7 @@ static event_handler *const event_table[RAFT_EV_COUNT] = {
     [RAFT_EV_PIECE_TAKEN] = on_piece_taken,
     [RAFT_EV_INSTALLED] = on_installed,
     [RAFT_EV_FLUSH] = on_flush,
+    [RAFT_EV_GONE] = on_gone,
 };
 
 int raft_step(struct raft *r, mono_ms now, const struct raft_event *event, struct raft_effects *fx)
@@ -469,7 +476,8 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .vote = r->vote,
         .leader = r->leader,
         .leader_committed = r->leader && rlog_term(&r->log, r->commit) == r->term,
-        .leader_contact = r->heard,
+        .leader_contact = r->heard.at,
+        .gone = r->gone,
         .commit = r->commit,
         .base = r->log.base.index,
         .last = r->log.last,

@@ -89,6 +89,7 @@ enum raft_event_type {
     RAFT_EV_PIECE_TAKEN,   /* a received piece was stored or refused: answer it */
     RAFT_EV_INSTALLED,     /* a snapshot is durable and is now the state: the log begins after it */
     RAFT_EV_FLUSH,         /* end of the turn: send what was collected */
+    RAFT_EV_GONE,          /* a hint, which may be false: the process of `peer` has ended */
     RAFT_EV_COUNT,
 };
 
@@ -285,6 +286,7 @@ struct raft_view {
     /* this node knows that the leader has committed an entry of its own term */
     bool leader_committed;
     mono_ms leader_contact; /* when another leader was last heard; 0: never */
+    raft_id gone; /* the last leader that a hint called gone, until it is heard again; 0: none */
     raft_index commit;
     raft_index base; /* the log holds the entries after it */
     raft_index last;
@@ -321,10 +323,15 @@ void raft_set_lease_base(struct raft *r, uint32_t election_timeout_ms);
  * get more time. */
 void raft_set_stall_timeout(struct raft *r, uint32_t ms);
 
-/* Milliseconds for which this leader may serve reads under its lease; 0: no lease, or not the
- * leader. The lease ends 0.8 T after the send time of the newest messages that a quorum of
- * voters has acknowledged (thesis 6.4.1 counts from the receipt of the answers). */
+/* Milliseconds for which no other node can claim to lead; 0: no lease, or not the leader. The
+ * lease ends 0.8 T after the send time of the newest messages that a quorum of voters has
+ * acknowledged (thesis 6.4.1 counts from the receipt of the answers). It is no proof that this
+ * node still leads: after a hint another one may be elected, and commit. */
 uint32_t raft_lease_remaining(const struct raft *r, mono_ms now);
+
+/* The same for the time in which no other node can be elected, so that this one may serve reads:
+ * 0.8 R, with R = T/25. */
+uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now);
 
 /* Milliseconds for which this node may claim to lead. It needs a lease, a committed entry of its
  * own term, and the expiry of all claims of earlier leaders. Never longer than the lease. */

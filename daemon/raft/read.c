@@ -61,13 +61,15 @@ static uint64_t value_ack_seq(const struct raft *r, raft_id voter, mono_ms now)
     return p ? p->ack_seq : UINT64_MAX;
 }
 
-/* Answer the reads whose round a majority has acknowledged. */
+/* Answer the reads whose round a majority has acknowledged. An earlier round may have brought a
+ * lease, which serves them all. */
 void read_check_round(struct raft *r)
 {
     if (r->reads_count == 0) {
         return;
     }
-    uint64_t reached = quorum_reached(r, value_ack_seq, r->now);
+    bool has_lease = raft_read_lease_remaining(r, r->now) > 0;
+    uint64_t reached = has_lease ? UINT64_MAX : quorum_reached(r, value_ack_seq, r->now);
     uint32_t done = 0;
 
     while (done < r->reads_count && r->reads[done].need_seq <= reached) {
@@ -82,13 +84,21 @@ static void leader_read(struct raft *r, struct pending_read *read)
     /* Until an entry of our own term is committed, our commit index may be lower than what was
      * acknowledged before. Our no-op comes after all of that (trap 38). */
     read->index = r->commit > r->term_start ? r->commit : r->term_start;
-    if (raft_lease_remaining(r, r->now) > 0) {
+    uint32_t lease = raft_read_lease_remaining(r, r->now);
+    if (lease > 0) {
         answer(r, read, 0);
+        /* Steady readers never wait, because the lease is renewed when a quarter of it is used. */
+        r->round_wanted |= lease * 4 <= lease_read_ms(r) * 3 && r->now >= r->round_after;
         return;
     }
     read->need_seq = r->seq + 1; /* only messages sent from now on count */
     reads_add(r, read);
     r->round_wanted = true;
+}
+
+mono_ms read_round_due(const struct raft *r)
+{
+    return r->round_wanted ? r->round_after : UINT64_MAX;
 }
 
 void read_request(struct raft *r, uint64_t token)

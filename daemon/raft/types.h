@@ -166,7 +166,8 @@ enum raft_decline {
  *               term          index          log_term       other
  *   PRE_VOTE    the next term last log index last log term
  *   VOTE        the new term  last log index last log term  transfer
- *   *_REPLY     voter's term                                reject, transfer as in the request
+ *   *_REPLY     voter's term                                reject, transfer as in the request;
+ *                                                           VOTE_REPLY: hold_ms
  *   APPEND      leader's term prev index     prev term      chain at prev, commit, entries,
  *                                                           hint (durable at the leader)
  *   APPEND_REPLY sender's     match; when rejected: the     reject, hint (where to try next),
@@ -204,7 +205,8 @@ struct raft_msg {
     bool reject;
     bool behind;   /* not sent: this message must not overtake earlier ones */
     bool transfer; /* the leader asked for this election: voters ignore the lease (thesis 4.2.3) */
-    uint32_t hold_ms; /* claims of the sender may be valid for this long on the receiver's clock */
+    bool early;    /* the sender follows the rules of early elections (loyalty.c) */
+    uint32_t hold_ms; /* earlier claims may be valid for this long on the receiver's clock */
     struct raft_entry *entries; /* owned, with one reference per payload; NULL when none */
     uint32_t entries_count;
     struct blob *data; /* SNAPSHOT: the piece; one reference owned */

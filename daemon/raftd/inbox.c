@@ -15,6 +15,7 @@ enum inbox_kind {
     INBOX_MESSAGE,
     INBOX_HELLO,
     INBOX_LINK_DOWN,
+    INBOX_GONE,
     INBOX_REFUSED,
     INBOX_UNREACHABLE,
 };
@@ -150,6 +151,16 @@ static void peer_down_cb(void *arg, raft_id peer)
     }
 }
 
+/* Not merged with an earlier hint, because a message between the two cancels that one. */
+static void peer_gone_cb(void *arg, raft_id peer)
+{
+    struct server *s = arg;
+
+    if (s->inbox_count < INBOX_MAX) {
+        (void)inbox_push(s, INBOX_GONE, peer);
+    }
+}
+
 struct net_ops raftd_inbox_ops(struct server *s)
 {
     return (struct net_ops){.arg = s,
@@ -159,6 +170,7 @@ struct net_ops raftd_inbox_ops(struct server *s)
                             .hello = peer_hello_cb,
                             .message = peer_message_cb,
                             .link_down = peer_down_cb,
+                            .gone = peer_gone_cb,
                             .refused = peer_refused_cb,
                             .failed = peer_failed_cb};
 }
@@ -210,6 +222,9 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         } else {
             node_link_down(n, item->from);
         }
+        break;
+    case INBOX_GONE:
+        node_peer_gone(n, item->from);
         break;
     case INBOX_REFUSED:
         node_refused(n, item->from, item->refusal);

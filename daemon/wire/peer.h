@@ -12,7 +12,7 @@
 #include "wire/frame.h"
 
 enum {
-    PEER_HOLD_MS_MAX = 3600000,                     /* hold_ms of TimeoutNow and ClaimsLeft */
+    PEER_HOLD_MS_MAX = 3600000,                     /* hold_ms of Raft messages */
     PEER_ENTRIES_MAX = 4096,                        /* entries in one append */
     PEER_PAYLOAD_MAX = FRAME_PEER_MAX - 128 * 1024, /* payload of one append */
     PEER_IS_PART = 1,                               /* see peer_decode() */

@@ -36,7 +36,8 @@ SAME(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
 static bool head_is_valid(const Raftd__Peer__Raft *m)
 {
     int type = (int)m->type; /* any value may arrive, so compare it as a number */
-    bool may_hold = type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT;
+    bool may_hold =
+        type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT || type == RAFT_MSG_VOTE_REPLY;
 
     return type >= RAFT_MSG_PRE_VOTE && type < RAFT_MSG_TYPE_COUNT && m->from != 0 && m->to != 0 &&
            field_is_uuid(&m->cluster) && field_is_number(m->term) && field_is_number(m->seq) &&
@@ -164,6 +165,7 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     m.hint = msg->hint;
     m.reject = msg->reject;
     m.transfer = msg->transfer;
+    m.early = msg->early;
     m.hold_ms = msg->hold_ms;
     m.offset = msg->offset;
     m.done = msg->done;
@@ -229,6 +231,7 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
         .hint = m->hint,
         .reject = m->reject != 0,
         .transfer = m->transfer != 0,
+        .early = m->early != 0,
         .hold_ms = m->hold_ms,
         .offset = m->offset,
         .done = m->done != 0,

@@ -249,7 +249,9 @@ static void add_entries(struct raft_msg *m, struct cursor *in)
 /* Only messages that the wire accepts reach a core. */
 static void make_passable(struct raft_msg *m, struct cursor *in)
 {
-    if (m->type != RAFT_MSG_TIMEOUT_NOW && m->type != RAFT_MSG_CLAIMS_LEFT) {
+    m->early = m->seq % 4 != 3;
+    if (m->type != RAFT_MSG_TIMEOUT_NOW && m->type != RAFT_MSG_CLAIMS_LEFT &&
+        m->type != RAFT_MSG_VOTE_REPLY) {
         m->hold_ms = 0;
     }
     m->hold_ms %= PEER_HOLD_MS_MAX + 1;
@@ -497,15 +499,15 @@ static void transfer(struct core *c, struct cursor *in)
 
 static void happen(struct core *c, struct cursor *in)
 {
-    static const enum raft_event_type types[] = {RAFT_EV_PAUSED,          RAFT_EV_DISK,
-                                                 RAFT_EV_LINK_DOWN,       RAFT_EV_REMOVED,
-                                                 RAFT_EV_CLAIMS_RELEASED, RAFT_EV_RETIRE};
+    static const enum raft_event_type types[] = {
+        RAFT_EV_PAUSED,          RAFT_EV_DISK,   RAFT_EV_LINK_DOWN, RAFT_EV_REMOVED,
+        RAFT_EV_CLAIMS_RELEASED, RAFT_EV_RETIRE, RAFT_EV_GONE};
     uint8_t how = cursor_u8(in);
     struct raft_event e = {.type = types[(how & 15) % (sizeof types / sizeof types[0])]};
 
     if (e.type == RAFT_EV_DISK) {
         e.disk.stalled = how & 16;
-    } else if (e.type == RAFT_EV_LINK_DOWN) {
+    } else if (e.type == RAFT_EV_LINK_DOWN || e.type == RAFT_EV_GONE) {
         e.peer = 1 + how / 16 % PEERS;
     }
     step(c, &e);

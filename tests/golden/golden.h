@@ -22,6 +22,7 @@
  *   advance MS                  time passes, and each core gets its ticks on time
  *   campaign ID                 its election timer runs out; the others' do not
  *   tick ID     paused ID     disk ID stall|ok     linkdown ID PEER
+ *   gone ID PEER                a hint that the process of this peer has ended
  *   propose ID TEXT             read ID TOKEN
  *   change ID add|promote|demote|remove ID [auto] [force]     transfer ID TARGET|best
  *   removed ID     retire ID
@@ -41,7 +42,7 @@
  *   needs ID                    the entries still needed, and the members that need a snapshot
  *   settle                      deliver and save until nothing is left to do
  *   quietly COMMAND...          without its trace
- *   inject FROM->TO TYPE key=value...   a message that no core sent
+ *   inject FROM->TO TYPE key=value...   a message that no core sent; early=0: by an earlier version
  *   status [ID]   timer ID   log ID   members ID   queue */
 #ifndef RAFTD_TESTS_GOLDEN_GOLDEN_H
 #define RAFTD_TESTS_GOLDEN_GOLDEN_H

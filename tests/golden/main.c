@@ -324,6 +324,13 @@ static void run_linkdown(struct golden *g, const struct words *w)
     golden_step(g, running(g, w->word[1])->id, &e);
 }
 
+static void run_gone(struct golden *g, const struct words *w)
+{
+    struct raft_event e = {.type = RAFT_EV_GONE, .peer = core_id(g, w->word[2])};
+
+    golden_step(g, running(g, w->word[1])->id, &e);
+}
+
 static void run_propose(struct golden *g, const struct words *w)
 {
     struct blob *data = blob_copy(w->word[2], strlen(w->word[2]));
@@ -538,6 +545,7 @@ static void run_inject(struct golden *g, const struct words *w)
         .hint = number_of(w, "hint", 0),
         .reject = number_of(w, "reject", 0) != 0,
         .transfer = number_of(w, "transfer", 0) != 0,
+        .early = number_of(w, "early", 1) != 0,
         .hold_ms = (uint32_t)number_of(w, "hold", 0),
         .offset = number_of(w, "offset", 0),
         .done = number_of(w, "done", 0) != 0,
@@ -623,7 +631,7 @@ static const struct command commands[] = {
     {"taken", 3, run_taken},         {"install", 2, run_install},
     {"needs", 2, run_needs},         {"held", 3, run_held},
     {"released", 2, run_released},   {"shortest", 3, run_shortest},
-    {"stuck", 3, run_stuck},
+    {"stuck", 3, run_stuck},         {"gone", 3, run_gone},
 };
 
 static void split(char *line, struct words *w)

@@ -108,6 +108,9 @@ void msgs_text(const struct raft_msg *m, struct buf *out)
     case RAFT_MSG_PRE_VOTE_REPLY:
     case RAFT_MSG_VOTE_REPLY:
         buf_put_str(out, m->reject ? " refused" : " granted");
+        if (m->hold_ms) {
+            buf_printf(out, " hold=%" PRIu32, m->hold_ms);
+        }
         break;
     case RAFT_MSG_APPEND:
         append_text(m, out);

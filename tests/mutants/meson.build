@@ -7,7 +7,8 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
   foreach source : sources
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
-      depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml'),
+      depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
+        'early.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}

@@ -15,7 +15,8 @@ import tomllib
 
 HERE = pathlib.Path(__file__).resolve().parent
 DAEMON = HERE.parents[1] / "daemon"
-TABLES = ("mutants.toml", "level-2.toml", "contest.toml", "lag.toml", "journal.toml", "stopwatches.toml")
+TABLES = ("mutants.toml", "level-2.toml", "contest.toml", "lag.toml", "journal.toml", "stopwatches.toml",
+          "early.toml")
 
 
 def mutants():

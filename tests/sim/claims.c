@@ -1,24 +1,29 @@
 /* Invariant 15: leases, and the claims that nodes give to sidecars. A lease counts at the moment
  * of the check. A claim stays valid until it expires, even if the node that gave it stops. */
+#include "hints.h"
 #include "sim.h"
 
 #include <string.h>
 
 typedef unsigned long long ull;
 
-static uint32_t lease_of(const struct sim *s, const struct sim_host *h)
+/* An earlier version serves reads for the whole of the long lease. */
+static uint32_t read_lease_of(const struct sim *s, const struct sim_host *h)
 {
-    return host_is_up(h) ? raft_lease_remaining(node_raft(h->node), host_clock(s, h)) : 0;
+    return (hints_is_earlier(s, h) ? raft_lease_remaining : raft_read_lease_remaining)(
+        node_raft(h->node), host_clock(s, h));
 }
 
+/* A lease for reads has ended before the next leader is elected. */
 static void check_leases(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         const struct sim_host *other = &s->hosts[i];
 
-        if (other != h && lease_of(s, other) > 0) {
-            sim_breaks(s, h, 15, "has a lease of term %llu, and node %u one of %llu", (ull)v->term,
-                       other->id, (ull)other->view.term);
+        if (other != h && host_is_up(other) && other->view.state == RAFT_LEADER &&
+            read_lease_of(s, other->view.term < v->term ? other : h) > 0) {
+            sim_breaks(s, h, 15, "leads term %llu, node %u leads %llu, and the first has a lease",
+                       (ull)v->term, other->id, (ull)other->view.term);
         }
     }
 }
@@ -134,7 +139,7 @@ void claims_check(struct sim *s, struct sim_host *h, const struct raft_view *v)
     uint32_t claim = raft_claim_remaining(node_raft(h->node), now);
     uint32_t lease = raft_lease_remaining(node_raft(h->node), now);
     check_numbers(s, h, v, claim, lease);
-    if (lease > 0 && s->knobs.bounded_clocks) {
+    if (s->knobs.bounded_clocks) {
         check_leases(s, h, v);
     }
     /* If leaders hand over only because their disks hang, they pass on every claim. */

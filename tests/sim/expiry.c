@@ -309,7 +309,7 @@ static void check_reply(struct sim *s, struct sim_host *h, const struct peer_lea
     }
     /* A hand-over or a promotion may have ended the leader's lease after the proof. */
     if (!x->waited && h->force.voters > 1 && !h->view.transfer && x->members == h->force.index &&
-        raft_lease_remaining(node_raft(h->node), x->turn_at) == 0) {
+        raft_read_lease_remaining(node_raft(h->node), x->turn_at) == 0) {
         sim_breaks(s, h, 20, "answers about leases at once, without a proof that it leads");
     }
     for (const struct peer_lease *item = m->items; item < m->items + m->count; item++) {

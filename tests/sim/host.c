@@ -494,6 +494,10 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
     case SIM_EV_REFUSAL:
         node_refused(h->node, (raft_id)e->peer + 1, e->refusal);
         return false;
+    case SIM_EV_GONE:
+        sim_trace(s, h, "gets a hint that node %u is gone", e->peer + 1U);
+        node_peer_gone(h->node, (raft_id)e->peer + 1);
+        return false;
     case SIM_EV_FAILED:
         node_unreachable(h->node, (raft_id)e->peer + 1, -(int)e->number, "no link");
         return false;

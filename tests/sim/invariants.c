@@ -25,7 +25,9 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [13] = "Only voters with the data directory that the membership names count: no learner, no "
            "removed server, no other directory under the same id.",
     [14] = "A read returns at least what was complete when it was asked.",
-    [15] = "Leases and claims of two nodes never overlap as long as the clocks keep their bounds.",
+    [15] =
+        "As long as the clocks keep their bounds, claims of two nodes never overlap, and a lease "
+        "for reads ends before the next leader is elected. That holds with false hints, too.",
     [16] = "Each request gets one answer, the answer is true, and the request takes effect at most "
            "once.",
     [17] = "Queues and messages stay within their limits.",
@@ -65,4 +67,7 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [29] = "After `recover` or `restore`, fences grow, no contestant of the outdated line wins or "
            "is renewed, and a client gets the lock. Only a holder that is not in that line may "
            "work beside a later one, until its last renewal ends.",
+    [30] =
+        "If all voters get a hint that the leader is gone, another is elected within 3 R and the "
+        "time of a vote, unless the vote is split. The hints of a minority change no term.",
 };

@@ -1,6 +1,7 @@
 /* Injects faults. Each seed allows a random subset of them, so that rare combinations get enough
  * runs. */
 #include "contestants.h"
+#include "hints.h"
 #include "sim.h"
 
 enum fault {
@@ -22,6 +23,7 @@ enum fault {
     FAULT_NEAR_MISS, /* the leader is cut off for about T, and comes back with its lease */
     FAULT_LURE,      /* one host misses the leader, while the hosts that hear it restart */
     FAULT_RESTORED,  /* a data directory is put back to an earlier state */
+    FAULT_HINTS,     /* hosts are told that a host is gone, which lives and reaches them */
     FAULT_COUNT,
 };
 
@@ -33,7 +35,8 @@ void nemesis_setup(struct sim *s)
     }
     if (sim_chance(s,
                    150000)) { /* only the faults that endanger leases, with quiet times between */
-        s->knobs.faults = 1U << FAULT_NEAR_MISS | 1U << FAULT_LURE;
+        s->knobs.faults =
+            1U << FAULT_NEAR_MISS | 1U << FAULT_LURE | (s->knobs.faults & 1U << FAULT_HINTS);
         s->knobs.nemesis_every = sim_timeouts(s, 3);
         s->knobs.hosts = sim_chance(s, 700000) ? 3 : 5;
         s->knobs.bounded_clocks = true;
@@ -62,10 +65,14 @@ static uint32_t victim(struct sim *s)
     return sim_chance(s, 500000) ? (uint32_t)sim_range(s, 0, s->knobs.hosts) : leader_or_any(s);
 }
 
+/* In some simulations the firewall sends resets. */
 static void block(struct sim *s, uint32_t from, uint32_t to)
 {
     if (from != to) {
         s->links[from][to].blocked = true;
+    }
+    if (s->knobs.faults & (1U << FAULT_HINTS) && sim_dice(s, 4)) {
+        hints_give(s, to, from);
     }
 }
 
@@ -162,6 +169,7 @@ static void partition(struct sim *s, enum fault f)
     case FAULT_NEAR_MISS:
     case FAULT_LURE:
     case FAULT_RESTORED:
+    case FAULT_HINTS:
     case FAULT_COUNT:
     default:
         return;
@@ -194,6 +202,17 @@ static void lure(struct sim *s)
         if (i != leader && i != lured && sim_chance(s, 700000)) {
             sim_push(s, SIM_EV_STRIKE, sim_range(s, s->now + sim_timeouts(s, 1), until),
                      (uint8_t)i);
+        }
+    }
+}
+
+static void false_hints(struct sim *s)
+{
+    uint32_t gone = victim(s);
+
+    for (uint32_t i = 0; i < s->knobs.hosts; i++) {
+        if (sim_dice(s, 4)) {
+            hints_give(s, i, gone);
         }
     }
 }
@@ -390,6 +409,9 @@ void nemesis_act(struct sim *s)
         return;
     case FAULT_RESTORED:
         restored(s);
+        return;
+    case FAULT_HINTS:
+        false_hints(s);
         return;
     case FAULT_SPLIT:
     case FAULT_ISOLATE:

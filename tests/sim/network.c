@@ -1,5 +1,6 @@
 /* The network: connections between hosts, hellos, and messages that are lost, duplicated, late
  * or out of order. */
+#include "hints.h"
 #include "sim.h"
 
 #include <stdio.h>
@@ -86,6 +87,9 @@ static void post(struct sim *s, struct sim_host *h, uint32_t to, const struct pe
     e->durable = host_durable(h);
     e->msg = mem_alloc(sizeof *e->msg);
     network_copy(s, msg, e->msg);
+    if (msg->type == PEER_RAFT) {
+        hints_translate(s, &e->msg->raft);
+    }
 }
 
 bool network_is_mixed(const struct sim *s)
@@ -157,6 +161,9 @@ void network_host_down(struct sim *s, const struct sim_host *h)
         s->links[at][i].hello_version = 0;
         link_close(s, i, at, notice);
         s->links[i][at].hello_version = 0;
+        if (notice == 1000) {
+            hints_give(s, i, at);
+        }
     }
 }
 

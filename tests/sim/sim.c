@@ -1,6 +1,7 @@
 /* One simulation: the settings of a seed, the loop of events, and the end. */
 #include "sim.h"
 #include "contestants.h"
+#include "hints.h"
 #include "outage.h"
 
 #include <stdio.h>
@@ -463,6 +464,7 @@ static void dispatch(struct sim *s, struct sim_event *e)
     case SIM_EV_LINK_DOWN:
     case SIM_EV_REFUSAL:
     case SIM_EV_FAILED:
+    case SIM_EV_GONE:
     case SIM_EV_WRITTEN:
     case SIM_EV_PERSISTED:
     case SIM_EV_CHECKPOINTED:
@@ -633,40 +635,60 @@ static void outlast_leases(struct sim *s, sim_us grace)
     }
 }
 
-static void run_outage(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
+static struct sim *begin(uint64_t seed, uint64_t kind, const struct sim_options *options)
 {
     struct sim *s = mem_zalloc(sizeof *s);
 
     s->seed = seed;
     s->verbose = options->verbose;
-    prng_seed(&s->level_2_prng, seed ^ UINT64_C(0x07a6e) << 40);
+    prng_seed(&s->level_2_prng, seed ^ kind << 40);
     prng_seed(&s->prng, seed);
     current = s;
+    return s;
+}
+
+static void end(struct sim *s, struct sim_stats *total)
+{
+    add_stats(total, &s->stats);
+    finish(s);
+    if (s->outage) {
+        vdisk_done(&s->outage->backup.disk);
+        states_done(&s->outage->backup.rows);
+        mem_free(s->outage);
+    }
+    current = NULL;
+    mem_free(s);
+}
+
+static void run_hints(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
+{
+    struct sim *s = begin(seed, 0x4177, options);
+
+    limits_usual(&s->config);
+    hints_setup(s);
+    setup_hosts(s);
+    hints_run(s);
+    end(s, total);
+}
+
+static void run_outage(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
+{
+    struct sim *s = begin(seed, 0x07a6e, options);
+
     limits_usual(&s->config);
     outage_setup(s);
     setup_hosts(s);
     (void)sim_run_until(s, SIM_NEVER, outage_is_over);
-    add_stats(total, &s->stats);
-    finish(s);
-    vdisk_done(&s->outage->backup.disk);
-    states_done(&s->outage->backup.rows);
-    mem_free(s->outage);
-    current = NULL;
-    mem_free(s);
+    end(s, total);
 }
 
 static void run_with_model(uint64_t seed, const struct sim_options *options,
                            struct sim_stats *total)
 {
-    struct sim *s = mem_zalloc(sizeof *s);
+    struct sim *s = begin(seed, 0x1ea5e5, options);
 
-    s->seed = seed;
-    s->verbose = options->verbose;
     s->level_1 = options->level_1;
     s->is_founded_earlier = options->level_1 || options->no_contests || seed % 4 < 2;
-    prng_seed(&s->level_2_prng, seed ^ UINT64_C(0x1ea5e5) << 40);
-    prng_seed(&s->prng, seed);
-    current = s;
     setup(s);
     if (!s->level_1 && !options->no_contests) {
         contestants_setup(s);
@@ -702,10 +724,7 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
         }
         watchers_finish(s);
     }
-    add_stats(total, &s->stats);
-    finish(s);
-    current = NULL;
-    mem_free(s);
+    end(s, total);
 }
 
 void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
@@ -714,5 +733,8 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     /* One seed in four, so that it takes less than a twentieth of the time. */
     if (!options->level_1 && !options->no_contests && seed % 4 == 0) {
         run_outage(seed, options, total);
+    }
+    if (seed % 3 == 0) {
+        run_hints(seed, options, total);
     }
 }

@@ -46,6 +46,7 @@ enum sim_event_type {
     SIM_EV_LINK_DOWN,    /* `host` learns that its link to `peer` is gone */
     SIM_EV_REFUSAL,      /* `host` learns that `peer` refuses its hello, or the other way round */
     SIM_EV_FAILED,       /* `host` did not reach `peer`; `number` is the error */
+    SIM_EV_GONE,         /* `host` gets a hint that the process of `peer` has ended */
     SIM_EV_WRITTEN,      /* the save in flight reached the disk */
     SIM_EV_PERSISTED,    /* the host learns that it did */
     SIM_EV_CHECKPOINTED, /* the state's rows are durable */
@@ -524,7 +525,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 29 };
+enum { SIM_INVARIANTS = 30 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */

@@ -173,6 +173,13 @@ static void member_link_down(void *arg, raft_id peer)
     m->downs[peer]++;
 }
 
+static void member_gone(void *arg, raft_id peer)
+{
+    struct member *m = arg;
+
+    m->gones[peer < 8 ? peer : 0]++;
+}
+
 static void member_failed(void *arg, raft_id peer, int code, const char *why)
 {
     struct member *m = arg;
@@ -206,6 +213,7 @@ struct member *world_open_silent(struct world *w, raft_id id)
                                 .hello = member_hello,
                                 .message = member_message,
                                 .link_down = member_link_down,
+                                .gone = member_gone,
                                 .failed = member_failed,
                                 .refused = member_refused};
     struct tls_context *tls = w->with_tls ? certs_context(id) : NULL;

@@ -35,6 +35,7 @@ struct member {
     uint32_t hellos_count;
     struct peer_hello last_hello;
     uint32_t downs[8];    /* link_down() per peer id */
+    uint32_t gones[8];    /* gone() per peer id */
     uint32_t refusals[8]; /* refused() per peer id */
     struct peer_refusal last_refusal;
     uint32_t fails[8]; /* failed() per peer id */

@@ -324,6 +324,47 @@ static void a_peer_that_is_back_is_dialled_at_once(void **state)
     stage_done(&s);
 }
 
+static void a_peer_is_gone_when_no_connection_is_left(void **state)
+{
+    struct stage s;
+
+    (void)state;
+    stage_open(&s);
+    int fd = stage_up(&s, 1);
+    int inbound = say_hello(&s, 1);
+    s.m->net->config.backoff_max_ms = stage_link(&s)->backoff_ms = 60000;
+    still_ms(&s.w, NET_BACKOFF_MIN_MS + 1, world_is_up(&s.w, 1, 2));
+    assert_int_equal(close(fd), 0);
+    fd = raw_accept(&s.w, s.listener); /* at once; a proxy accepts it, and then ends it */
+    assert_int_equal(close(fd), 0);
+    until(&s.w, s.m->fails[2] == 1);
+    struct peer_msg last = heartbeat(2, 1, 1);
+    raw_send_msg(inbound, &last);
+    assert_int_equal(close(inbound), 0);
+    assert_int_equal(s.m->gones[2], 0);
+    until(&s.w, s.m->gones[2] == 1);
+    assert_int_equal(s.m->seen_count, 1);
+    link_dial(stage_link(&s)); /* the other order: the dial fails last */
+    assert_int_equal(close(raw_accept(&s.w, s.listener)), 0);
+    until(&s.w, s.m->gones[2] == 2);
+    stage_done(&s);
+}
+
+static void a_peer_that_refuses_is_not_gone(void **state)
+{
+    struct peer_refusal refusal = {.code = -RD_EINVALID, .why = "no"};
+    struct stage s;
+
+    (void)state;
+    stage_open(&s);
+    int fd = stage_accept(&s);
+    raw_send_msg(fd, &(struct peer_msg){.type = PEER_REFUSAL, .refusal = &refusal});
+    until(&s.w, s.m->fails[2] == 1);
+    assert_int_equal(s.m->gones[2], 0);
+    assert_int_equal(close(fd), 0);
+    stage_done(&s);
+}
+
 /* A host that lost power closes nothing, so the link to its earlier process only seems to be
  * alive. */
 static void link_to_an_earlier_process_is_given_up(void **state)
@@ -606,6 +647,8 @@ int main(void)
         cmocka_unit_test(hello_changes),
         cmocka_unit_test(a_peer_that_reads_no_hello_loses_its_link),
         cmocka_unit_test(a_peer_that_is_back_is_dialled_at_once),
+        cmocka_unit_test(a_peer_is_gone_when_no_connection_is_left),
+        cmocka_unit_test(a_peer_that_refuses_is_not_gone),
         cmocka_unit_test(link_to_an_earlier_process_is_given_up),
         cmocka_unit_test(an_impostor_does_not_end_the_link),
         cmocka_unit_test(a_flood_of_hellos_ends_the_link),

@@ -399,6 +399,44 @@ static void a_learner_that_lags_is_promoted_only_by_force(void **state)
     rig_done(&g);
 }
 
+static void a_leader_that_was_replaced_early_does_not_answer(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct peer_change again = rig_add(4);
+
+    rig_grow(&g, 4, 3);
+    assert_code(add_learner(&g, 1, 4), 0);
+    rig_run(&g, 600);
+    rig_cut(&g, 1, true);
+    for (raft_id id = 2; id <= 3; id++) {
+        node_begin(g.nodes[id], g.now, 0);
+        node_peer_gone(g.nodes[id], 1);
+    }
+    assert_code(remove_server(&g, 2, 4, false), 0);
+    assert_true(rig_public(&g, 1).is_leader); /* its claim is still valid */
+    again.learner = true;
+    rig_change(&g, 1, 7, &again, 3000);
+    rig_run(&g, 20);
+    assert_null(rig_answer(&g, 7));
+    rig_done(&g);
+}
+
+static void a_change_does_not_wait_for_a_heartbeat(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    for (int i = 0; i < 4; i++) {
+        rig_run(&g, 130);
+        mono_ms asked = g.now;
+        assert_code(promote(&g, 1, 9, false), -RD_ENOT_FOUND);
+        assert_in_range(g.now - asked, 0, 5);
+    }
+    rig_done(&g);
+}
+
 static void too_few_live_voters_need_force(void **state)
 {
     (void)state;
@@ -608,6 +646,8 @@ int main(void)
         cmocka_unit_test(a_removed_members_data_are_not_added),
         cmocka_unit_test(a_hello_from_before_the_removal_does_not_count),
         cmocka_unit_test(a_learner_that_lags_is_promoted_only_by_force),
+        cmocka_unit_test(a_leader_that_was_replaced_early_does_not_answer),
+        cmocka_unit_test(a_change_does_not_wait_for_a_heartbeat),
         cmocka_unit_test(too_few_live_voters_need_force),
         cmocka_unit_test(one_change_at_a_time),
         cmocka_unit_test(a_node_without_a_cluster_refuses),

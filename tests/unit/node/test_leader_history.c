@@ -70,6 +70,20 @@ static void test_a_loss_counts_from_the_last_heartbeat(void **state)
     }
 }
 
+/* A learner sees no time without a leader. */
+static void test_an_early_election_has_its_cause(void **state)
+{
+    (void)state;
+    for (int is_voter = 0; is_voter <= 1; is_voter++) {
+        begin(1);
+        f.is_gone = true;
+        turn(21, is_voter ? 0 : 2, 6);
+        assert_int_equal(turn(0, 2, 6), LEADER_HISTORY_ELECTED);
+        assert_int_equal(newest()->gap_ms, 21);
+        assert_int_equal(leader_history_get(&c, c.count - 2)->cause, LEADER_HISTORY_GONE);
+    }
+}
+
 static void test_only_the_offered_election_is_a_hand_over(void **state)
 {
     static const struct {
@@ -230,6 +244,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_loss_counts_from_the_last_heartbeat),
+        cmocka_unit_test(test_an_early_election_has_its_cause),
         cmocka_unit_test(test_only_the_offered_election_is_a_hand_over),
         cmocka_unit_test(test_a_slow_hand_over_and_a_leader_that_leaves),
         cmocka_unit_test(test_a_leader_is_cut_off),

@@ -193,7 +193,7 @@ static void a_keepalive_is_repeated_until_its_deadline(void **state)
     rig_run(g, 1);
     g->drop = NULL;
     node_messages_lost(g->nodes[2], 1);
-    rig_run(g, 2);
+    rig_run(g, 4); /* with the leader's round of heartbeats */
     assert_code(rig_answer(g, token), 0);
 }
 
@@ -315,7 +315,7 @@ static void a_leader_forgets_its_times_at_a_hand_over(void **state)
     struct peer_change change = change_of(PEER_CHANGE_TRANSFER, 2);
 
     grant(g, 1);
-    rig_run(g, TTL_MS - 1);
+    rig_run(g, TTL_MS - 3); /* the hand-over begins with a round of heartbeats */
     assert_code(rig_do(g, 1, &change), 0);
     rig_run(g, 900); /* less than the grace */
     raft_term term = rig_view(g, 2).term;

@@ -173,8 +173,10 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
         .hint = sample_number(p),
         .reject = prng_chance(p, 500000),
         .transfer = prng_chance(p, 500000),
+        .early = prng_chance(p, 500000),
     };
-    if (type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT) {
+    if (type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT ||
+        type == RAFT_MSG_VOTE_REPLY) {
         out->hold_ms = (uint32_t)prng_range(p, 0, PEER_HOLD_MS_MAX + 1);
     }
     if (type == RAFT_MSG_SNAPSHOT || type == RAFT_MSG_SNAPSHOT_REPLY) {
@@ -436,6 +438,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->reject, b->reject);
     assert_int_equal(a->transfer, b->transfer);
     assert_int_equal(a->hold_ms, b->hold_ms);
+    assert_int_equal(a->early, b->early);
     assert_int_equal(a->offset, b->offset);
     assert_int_equal(a->done, b->done);
     assert_blob_equal(a->data, b->data);

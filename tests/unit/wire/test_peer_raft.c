@@ -359,6 +359,8 @@ static void test_hold(void **arg)
     ACCEPTS("TimeoutNow's reply", hold(TYPE(TIMEOUT_NOW_REPLY), 0));
     REFUSES("TimeoutNow's reply with hold_ms", hold(TYPE(TIMEOUT_NOW_REPLY), PEER_HOLD_MS_MAX));
     REFUSES("TimeoutNow with entries", raft.type = TYPE(TIMEOUT_NOW));
+    ACCEPTS("a vote with hold_ms", hold(TYPE(VOTE_REPLY), PEER_HOLD_MS_MAX));
+    REFUSES("a pre-vote with hold_ms", hold(TYPE(PRE_VOTE_REPLY), 1));
     ACCEPTS("claims for another hour", hold(TYPE(CLAIMS_LEFT), PEER_HOLD_MS_MAX));
     ACCEPTS("no claims any more", hold(TYPE(CLAIMS_LEFT), 0));
     REFUSES("claims for more than an hour", hold(TYPE(CLAIMS_LEFT), PEER_HOLD_MS_MAX + 1));

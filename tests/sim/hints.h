@@ -1,0 +1,18 @@
+/* hints.h - hints that a process is gone, true and false ones, and the early elections after them. */
+#ifndef RAFTD_TESTS_SIM_HINTS_H
+#define RAFTD_TESTS_SIM_HINTS_H
+
+#include "sim.h"
+
+/* Its process is of a version without early elections. */
+bool hints_is_earlier(const struct sim *s, const struct sim_host *h);
+/* Changes a message to what remains of it if its sender or receiver is such a process. */
+void hints_translate(const struct sim *s, struct raft_msg *m);
+/* Host `to` is told soon that the process of host `gone` has ended. Both are indexes. */
+void hints_give(struct sim *s, uint32_t to, uint32_t gone);
+
+/* A simulation of its own, in which only the clocks take time. */
+void hints_setup(struct sim *s);
+void hints_run(struct sim *s);
+
+#endif
