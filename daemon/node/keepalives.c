@@ -153,9 +153,8 @@ void keepalives_lost(struct node *n, raft_id peer)
 /* ---- Renewals that this node has heard of ---- */
 
 /* A reply shows that there is a leader, so times that have passed are no longer needed. */
-static void note_renewals(struct node *n, const struct peer_leases *reply)
+static void note_renewals(struct node *n, const struct peer_leases *reply, struct timers *renewed)
 {
-    struct timers *renewed = &n->keepalives.renewed;
     const struct timer *first;
 
     while ((first = timers_first(renewed)) != NULL && first->at < n->now) {
@@ -176,6 +175,7 @@ void keepalives_applied(struct node *n)
 
     for (uint32_t i = 0; (id = state_changed_lease(n->state, i)) != 0; i++) {
         timers_remove(&n->keepalives.renewed, id);
+        timers_remove(&n->keepalives.foreign, id);
     }
 }
 
@@ -184,6 +184,13 @@ mono_ms node_lease_lasts_until(const struct node *n, uint64_t id)
     const struct timer *timer = timers_find(&n->keepalives.renewed, id);
 
     return timer ? timer->at : 0;
+}
+
+bool node_lease_is_renewed_elsewhere(const struct node *n, uint64_t id)
+{
+    const struct timer *timer = timers_find(&n->keepalives.foreign, id);
+
+    return timer && timer->at >= n->now;
 }
 
 /* ---- Answers ---- */
@@ -207,7 +214,10 @@ void keepalives_on_reply(struct node *n, const struct peer_leases *reply)
     struct keepalives *k = &n->keepalives;
     uint32_t at = 0;
 
-    note_renewals(n, reply);
+    note_renewals(n, reply, &k->renewed);
+    if (reply->process != n->config.process) {
+        note_renewals(n, reply, &k->foreign);
+    }
     for (uint32_t i = 0; i < k->count && reply->process == n->config.process; i++) {
         struct keepalive *r = &k->open[i];
 
@@ -247,4 +257,5 @@ void keepalives_free(struct node *n)
     }
     mem_free(n->keepalives.open);
     timers_clear(&n->keepalives.renewed);
+    timers_clear(&n->keepalives.foreign);
 }

@@ -26,6 +26,7 @@ struct keepalives {
     raft_id leader; /* the reachable leader as of the last turn, and its term */
     raft_term term;
     struct timers renewed; /* for node_lease_lasts_until() */
+    struct timers foreign; /* the same, only for renewals through other members */
 };
 
 void keepalives_turn(struct node *n);

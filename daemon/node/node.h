@@ -292,6 +292,8 @@ void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint3
 /* One TTL after the last renewal through any member, as far as this node has heard; 0: it knows
  * none. Only for a node with an `api_url`. */
 mono_ms node_lease_lasts_until(const struct node *n, uint64_t id);
+/* Has it heard of one through another member within the last TTL? */
+bool node_lease_is_renewed_elsewhere(const struct node *n, uint64_t id);
 void node_compact(struct node *n, uint64_t revision); /* state_compact(). Also between two turns */
 /* A client's linearizable read. Answer code 0: read the state now, in this turn. */
 void node_read(struct node *n, uint64_t token, mono_ms deadline);
