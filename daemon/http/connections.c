@@ -264,6 +264,7 @@ static void conn_free(struct http_conn *c)
     if (c->tunnel) {
         tunnel_let_go(c->tunnel);
     }
+    mem_free(c->memory);
     mem_free(c);
 }
 

@@ -51,6 +51,7 @@ struct http_conn {
     struct http_server *http;
     struct bufferevent *bev; /* with a reference of ours */
     struct tunnel *tunnel;   /* NULL: plain */
+    void *memory;            /* http_connection_memory() */
     struct evbuffer_cb_entry *input_cb, *output_cb;
     enum conn_phase phase;
     uint32_t patience_ms;

@@ -359,6 +359,19 @@ size_t http_unsent(const struct http_request *r)
     return r->req ? evbuffer_get_length(bufferevent_get_output(r->conn->bev)) : 0;
 }
 
+int http_socket(const struct http_request *r)
+{
+    return r->conn->tunnel ? tunnel_socket(r->conn->tunnel) : bufferevent_getfd(r->conn->bev);
+}
+
+void *http_connection_memory(struct http_request *r, size_t size)
+{
+    if (!r->conn->memory) {
+        r->conn->memory = mem_zalloc(size);
+    }
+    return r->conn->memory;
+}
+
 /* Users share the rows of the limit, so no number of names or hosts can fill the log. */
 void http_log_wrong_secret(const struct http_request *r, const char *user)
 {

@@ -143,6 +143,9 @@ bool http_accepts(const struct http_request *r, const char *type);
  * False: there is none. */
 bool http_query_next(const char **query, struct buf *name, struct buf *value);
 bool http_query_has(const struct http_request *r, const char *name);
+int http_socket(const struct http_request *r); /* to the client, also under HTTPS; -1: closed */
+/* The same memory for all requests of a connection, zeroed at first. `size` does not change. */
+void *http_connection_memory(struct http_request *r, size_t size);
 
 /* ---- Answering. Nothing is sent to a client that is gone ---- */
 

@@ -91,6 +91,7 @@ static void tunnel_close(struct tunnel *t)
     (void)event_del(&t->fd_writable);
     (void)event_del(&t->deadline);
     (void)close(t->fd);
+    t->fd = -1;
     t->state = TUNNEL_CLOSED;
     if (!t->is_held) {
         TAILQ_INSERT_TAIL(&ts->dead, t, link);
@@ -452,6 +453,11 @@ void tunnel_let_go(struct tunnel *t)
 const char *tunnel_peer(const struct tunnel *t)
 {
     return t->peer;
+}
+
+int tunnel_socket(const struct tunnel *t)
+{
+    return t->fd;
 }
 
 /* ---- All of them ---- */

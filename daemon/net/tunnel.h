@@ -56,6 +56,7 @@ int tunnels_enter(struct tunnels *ts, int fd, struct tunnel **out);
 void tunnel_let_go(struct tunnel *t);
 
 const char *tunnel_peer(const struct tunnel *t); /* the address of the client */
+int tunnel_socket(const struct tunnel *t);       /* its connection; -1: that is closed */
 
 /* Does steps of handshakes and frees closed tunnels. Call it once per turn, outside callbacks. */
 void tunnels_turn(struct tunnels *ts);
