@@ -28,6 +28,7 @@
 #include "admin/credentials.h"
 #include "base/buf.h"
 #include "call/call.h"
+#include "owners/owners.h"
 #include "wire/admin.h"
 
 struct admin;
@@ -62,6 +63,7 @@ struct entrance *admin_add_entrance(struct calls *calls);
 struct admin_ops {
     void *server;
     struct entrance *entrance; /* of admin_add_entrance(), for the commands with a method */
+    struct owners *owners;     /* for those of them that name a control group */
     const struct admin_command *const *tables; /* NULL after the last */
     /* Does this client (admin_call_client()) have a claim that it has not released yet? */
     bool (*holds)(void *server, uint64_t client);

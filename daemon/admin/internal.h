@@ -48,6 +48,7 @@ struct admin_conn {
     int fd;
     struct event *read_event, *write_event;
     struct credentials who;
+    struct origin origin;
     bool may_change;
     bool dirty;       /* has output for admin_flush() */
     bool blocked;     /* the socket is full; write_event is set */

@@ -136,8 +136,15 @@ void admin_native_run(struct admin_call *call, const struct method *method, stru
     if (method == &native_methods[NATIVE_REVOKE] && r->text[0]) {
         log_removal(r);
     }
-    call->native = native_call(call->conn->admin->ops.entrance, method, r,
-                               &(struct native_options){0}, &sink, call);
+    struct admin_conn *c = call->conn;
+    struct blob *cgroup = blob_take(&r->cgroup);
+
+    call->native =
+        native_call(c->admin->ops.entrance, method, r, &(struct native_options){0}, &sink, call);
+    if (cgroup) {
+        owners_check_named(c->admin->ops.owners, call->native, &c->origin, c->who.pid, cgroup);
+        blob_unref(cgroup);
+    }
     call->native->outlasts_leader = method == &native_methods[NATIVE_WATCH];
     start(call);
 }

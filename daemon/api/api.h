@@ -9,6 +9,7 @@
 
 #include "api/users.h"
 #include "http/server.h"
+#include "owners/owners.h"
 
 struct api;
 
@@ -16,6 +17,7 @@ struct api_config {
     struct http_listen listen; /* without addresses and sockets, the port is off */
     struct tls_context *tls;   /* NULL: plain HTTP. Counted */
     struct users *users;       /* NULL: no credentials are needed. Taken, also after an error */
+    struct owners *owners;     /* borrowed */
     bool is_open;              /* other hosts may connect */
     uint32_t streams_max;
 };

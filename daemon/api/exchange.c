@@ -6,11 +6,23 @@
 #include "api/json.h"
 #include "base/err.h"
 #include "base/jw.h"
+#include "call/calls.h"
 
 static void exchange_free(struct exchange *x)
 {
     buf_done(&x->body);
     mem_free(x);
+}
+
+void exchange_start(struct exchange *x, const struct user *user)
+{
+    x->call->user = user;
+    if (owners_has_list(x->owners)) {
+        owners_check_listed(x->owners, x->call,
+                            http_connection_memory(x->request, sizeof(struct origin)),
+                            http_socket(x->request));
+    }
+    calls_start(x->call);
 }
 
 void exchange_put(struct exchange *x, const char *type)

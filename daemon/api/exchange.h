@@ -9,6 +9,7 @@
 struct exchange {
     TAILQ_ENTRY(exchange) link; /* until the gateway has read it */
     struct http_server *server;
+    struct owners *owners;
     struct api_stats *stats;
     struct http_request *request;
     const struct etcd_method *method; /* NULL: the path is not a call of etcd */
@@ -23,6 +24,8 @@ struct exchange {
 
 extern const struct sink exchange_v3;
 extern const struct sink exchange_v2; /* for a range of one key */
+
+void exchange_start(struct exchange *x, const struct user *user); /* its new call */
 
 /* The parts that all sinks share. */
 void exchange_cut(void *exchange, const struct call_error *why);

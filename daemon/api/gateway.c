@@ -140,9 +140,8 @@ static void start(struct gateway *g, struct exchange *x, const struct sink *sink
     code = code ? code : read(x, &requests, &why);
     if (code == 0) {
         x->call = call_new(g->entrance, &x->method->method, sink, x);
-        x->call->user = user;
         feed(x->call, &requests);
-        calls_start(x->call);
+        exchange_start(x, user);
         return;
     }
     if (code == -RD_EINVALID) {
@@ -253,6 +252,7 @@ static void *on_request(void *gateway, struct http_request *request)
 
     path = path ? path : after("/v3beta/", http_path(request));
     *x = (struct exchange){.server = g->server,
+                           .owners = g->owners,
                            .stats = &g->stats,
                            .request = request,
                            .method = path ? etcd_find(path) : NULL,
@@ -300,7 +300,7 @@ int gateway_open(struct gateway *g, struct event_base *base, struct entrance *en
         .on_gone = on_gone,
         .put_refusal = put_refusal};
 
-    *g = (struct gateway){.entrance = entrance, .users = port->users};
+    *g = (struct gateway){.entrance = entrance, .owners = port->owners, .users = port->users};
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&g->fresh[lane]);
     }

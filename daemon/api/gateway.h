@@ -15,6 +15,7 @@ TAILQ_HEAD(exchanges, exchange);
 struct gateway {
     struct entrance *entrance;
     struct http_server *server;
+    struct owners *owners;
     struct users *users; /* NULL: no credentials are needed */
     struct api_stats stats;
     struct exchanges fresh[LANES];

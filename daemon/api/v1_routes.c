@@ -262,9 +262,8 @@ void v1_start(struct entrance *entrance, struct exchange *x, const struct user *
         exchange_v1.end(x, NULL, &(struct call_error){.code = code, .why = query.why});
     } else {
         x->call = native_call(entrance, method, &query.request, &query.options, &exchange_v1, x);
-        x->call->user = user;
         x->call->needs_level_2 = true; /* even a stale read: the node may have no data yet */
-        calls_start(x->call);
+        exchange_start(x, user);
     }
     admin_request_done(&query.request);
 }

@@ -129,8 +129,17 @@ struct call *call_new(struct entrance *entrance, const struct method *method,
     return call;
 }
 
+void call_set_owner(struct call *call, struct owner *owner)
+{
+    call->owner = owner;
+    owner->calls++;
+}
+
 static void free_parts(struct call *call)
 {
+    if (call->owner) {
+        call->owner->calls--;
+    }
     if (call->own_done) {
         call->own_done(call);
     }
@@ -238,6 +247,11 @@ void *call_own(struct call *call, size_t size, call_step *done)
 const struct state *call_state(const struct call *call)
 {
     return node_state(call->calls->config.node);
+}
+
+void call_note_renewal(struct call *call)
+{
+    ties_renew(&call->calls->ties, call_state(call), call->lease, call->owner);
 }
 
 bool call_lacks_level(const struct call *call)

@@ -12,6 +12,7 @@
 
 #include "base/user_line.h"
 #include "call/pool.h"
+#include "call/ties.h"
 #include "node/node.h"
 #include "state/watch.h"
 
@@ -122,6 +123,8 @@ struct call {
     bool outlasts_leader; /* CALL_ISOLATED_T applies only while the node is behind */
     bool needs_level_2;   /* as METHOD_LEVEL_2 */
 
+    struct owner *owner; /* call_set_owner() */
+
     STAILQ_HEAD(, call_input) inputs;
     uint32_t inputs_count; /* a transport stops reading while there are many */
     bool expects_more;
@@ -133,6 +136,7 @@ struct call {
     call_step *undo;       /* runs without the client after any end, unless the entrance drains */
     call_step *checkpoint; /* calls_checkpoint(). It may send, and nothing else */
     bool needs_answer;     /* calls_abandon() takes effect only after the next step */
+    bool grants;           /* its next write grants its `lease` */
 
     void *own; /* call_own() */
     call_step *own_done;
@@ -195,6 +199,7 @@ struct calls {
     struct mem_cache blocks; /* of calls */
     struct call *running;
     struct call_queue asking, blocked;
+    struct ties ties;
     struct pool scratch; /* for the message that is being built */
     struct buf text;     /* call_text() */
 };
@@ -204,6 +209,8 @@ struct calls {
 /* The method runs in calls_start(). */
 struct call *call_new(struct entrance *entrance, const struct method *method,
                       const struct sink *sink, void *client);
+/* A lease that the call grants or renews ends with this owner. */
+void call_set_owner(struct call *call, struct owner *owner);
 /* Adds a request. The call takes the pool, and frees it after this request and the earlier ones. */
 void call_feed(struct call *call, void *request, struct pool pool);
 void call_half_close(struct call *call); /* no more requests will come */
@@ -225,6 +232,8 @@ void *call_own(struct call *call, size_t size, call_step *done);
 void *call_request(const struct call *call); /* the oldest one; NULL: none */
 void call_drop_request(struct call *call);
 const struct state *call_state(const struct call *call);
+/* Its client means to renew its `lease`. ASK_RENEW notes this, too, but a read before it may fail. */
+void call_note_renewal(struct call *call);
 bool call_lacks_level(const struct call *call); /* it needs level 2, and this node is at level 1 */
 struct buf *call_text(struct call *call);       /* empty, and shared by all steps */
 mono_ms call_patience(const struct call *call);

@@ -89,6 +89,7 @@ static void cut_at_stop(struct call *call)
 void calls_done(struct calls *calls)
 {
     each_call(calls, cut_at_stop);
+    ties_done(&calls->ties);
     mem_free(calls->slots);
     mem_cache_done(&calls->blocks);
     buf_done(&calls->text);
@@ -232,6 +233,7 @@ static void ask_node(struct node *node, struct call *call)
     } else if (call->ask == ASK_READ) {
         node_read(node, call->token, call->deadline);
     } else if (call->ask == ASK_RENEW) {
+        call_note_renewal(call);
         node_renew_lease(node, call->token, call->lease, call->deadline);
     } else if (call->leases_count) {
         node_time_leases(node, call->token, call->leases, call->leases_count, call->deadline);
@@ -255,6 +257,25 @@ bool calls_own(uint64_t token)
     return token & CALL_TOKEN;
 }
 
+/* A renewal promises a whole TTL, which a revocation on its way would cut short. */
+static void follow_ties(struct call *call)
+{
+    struct ties *ties = &call->calls->ties;
+
+    if (call->ask == ASK_WRITE && call->grants) {
+        call->grants = false;
+        if (call->code == 0) {
+            ties_grant(ties, call_state(call), call->lease, call->result.index, call->owner);
+        }
+    } else if (call->ask == ASK_RENEW) {
+        const struct tie *tie = ties_find(ties, call_state(call), call->lease);
+
+        if (tie && tie->is_revoked) {
+            call->time = (struct peer_lease){.id = call->lease, .keep = true};
+        }
+    }
+}
+
 /* The next step may run in a later turn. A read is still linearizable then. */
 void calls_answer(struct calls *calls, struct node_answer *answer)
 {
@@ -274,6 +295,7 @@ void calls_answer(struct calls *calls, struct node_answer *answer)
     if (call->code) {
         refusal_explain(answer, call->why, sizeof call->why);
     }
+    follow_ties(call);
     call->ask = ASK_NOTHING;
     call_resume(call);
 }

@@ -217,5 +217,6 @@ void contestant_enter(struct call *call, const void *value, size_t value_size)
     const struct contestant *c = call->contestant;
 
     call->txn = contest_enter(&c->contest, value, value_size, c->ttl_s);
+    call->grants = c->ttl_s > 0;
     call_check_leases(call, enter_unless_evicted);
 }

@@ -275,7 +275,7 @@ static bool is_unix(const char *address)
 }
 
 /* Without this check, the error at the start would blame another process. */
-static void check_unused(struct load *l, const char *section, const struct config_addresses *list,
+static void check_unused(struct load *l, const char *section, const struct config_list *list,
                          const char *address, const char *owner)
 {
     for (uint32_t i = 0; i < list->count && !is_refused(l, section, "listen"); i++) {
@@ -287,7 +287,7 @@ static void check_unused(struct load *l, const char *section, const struct confi
     }
 }
 
-static void check_port(struct load *l, const char *section, const struct config_addresses *list,
+static void check_port(struct load *l, const char *section, const struct config_list *list,
                        bool https)
 {
     const struct config *c = &l->config;
@@ -315,7 +315,7 @@ bool config_api_may_be_remote(const struct config *c)
 }
 
 /* The first of the addresses that reach furthest. */
-static const char *widest(const struct config_addresses *list)
+static const char *widest(const struct config_list *list)
 {
     const char *best = list->items[0];
 

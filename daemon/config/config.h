@@ -12,11 +12,11 @@
 #include "base/log.h"
 #include "base/units.h"
 
-enum { CONFIG_FOUNDERS_MAX = 9, CONFIG_HTTP_MAX = 8 };
+enum { CONFIG_FOUNDERS_MAX = 9, CONFIG_LIST_MAX = 8 };
 
-struct config_addresses {
+struct config_list {
     uint32_t count;
-    char items[CONFIG_HTTP_MAX][UNITS_ADDRESS_SIZE]; /* "host:port" or "unix:/path" */
+    char items[CONFIG_LIST_MAX][UNITS_ADDRESS_SIZE]; /* "host:port", "unix:/path" or "/group" */
 };
 
 struct config {
@@ -48,16 +48,17 @@ struct config {
     uint32_t admin_mode;
     char admin_group[65];
     /* [http] */
-    struct config_addresses http_listen;
+    struct config_list http_listen;
     uint64_t http_max_watchers;
     bool http_show_locks;
     bool http_https; /* on TCP addresses; needs [tls] */
     /* [api] */
-    struct config_addresses api_listen;
+    struct config_list api_listen;
     char api_advertise[280];
     bool api_https, api_open;
     char api_client_ca[1024], api_users[1024];
     uint64_t api_max_streams;
+    struct config_list api_lease_cgroups;
     /* [tls] */
     char tls_cert[1024], tls_key[1024], tls_ca[1024]; /* all set or all empty */
     bool tls_optional;                                /* members without TLS are accepted, too */

@@ -151,6 +151,14 @@ const struct option option_table[OPTIONS] = {
     {"api", "max_streams", "1024",
      "Number of streams, campaigns and lock requests that may be open at the same time.",
      0, 65536, FIELD(api_max_streams), OPTION_COUNT, 0},
+    {"api", "lease_cgroup", "",
+     "Control group of a local application, such as system.slice/lavinmq.service. When no "
+     "process is left in it, raftd revokes the leases that it has granted or renewed, without "
+     "waiting for their TTL. Only for an application whose work ends with its processes, and "
+     "whose leases no later process uses. Not for Patroni: PostgreSQL outlives it, so there "
+     "would be two primaries. One line for each, at most 8.",
+     0, 0, FIELD(api_lease_cgroups), OPTION_CGROUP,
+     OPTION_EMPTY_OK | OPTION_REPEATABLE | OPTION_RELOADABLE},
 
     {"tls", "cert", "",
      "PEM file with the certificate of this node, followed by the intermediate certificates up "

@@ -23,7 +23,8 @@ enum option_kind {
     OPTION_LISTEN,    /* struct host_port */
     OPTION_ADVERTISE, /* char[size], an address that can be dialled */
     OPTION_MEMBER,    /* config.members, repeatable */
-    OPTION_HTTP,      /* struct config_addresses, repeatable */
+    OPTION_HTTP,      /* struct config_list, repeatable */
+    OPTION_CGROUP,    /* the same, with control groups */
     OPTION_LEVEL,     /* enum log_level */
     OPTION_FORMAT,    /* enum log_format */
     OPTION_YES_NO,    /* bool */
@@ -46,7 +47,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 37 };
+enum { OPTIONS = 38 };
 extern const struct option option_table[OPTIONS];
 
 /* Does the user mean this name? Case does not matter, and '-' or a blank stands for '_'. */

@@ -165,15 +165,62 @@ static int parse_http(const char *value, char text[UNITS_ADDRESS_SIZE], struct b
     return 0;
 }
 
-static int set_http(const char *value, struct config_addresses *list, struct buf *why)
+/* Leaves out the mount, or the "0::" of /proc/self/cgroup. */
+static const char *below_mount(const char *value)
 {
+    static const char *const starts[] = {"/sys/fs/cgroup/unified", "/sys/fs/cgroup", "0::"};
+
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        size_t size = strlen(starts[i]);
+
+        if (strncmp(value, starts[i], size) == 0 && (value[size] == '/' || !value[size])) {
+            return value + size;
+        }
+    }
+    return value;
+}
+
+/* The canonical text is that of systemd: "/system.slice/lavinmq.service". */
+static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
+{
+    const char *path = below_mount(value);
+    struct buf whole = BUF_INIT;
+
+    if (!strchr(value, '/') && (strstr(value, ".service") || strstr(value, ".scope"))) {
+        buf_printf(why,
+                   "\"%.100s\" is a unit, not its control group; write what `systemctl show -P "
+                   "ControlGroup %.100s` prints, such as /system.slice/%.100s",
+                   value, value, value);
+        return -RD_EINVALID;
+    }
+    buf_printf(&whole, "/%s", path + (path[0] == '/'));
+    buf_put_str(&whole, whole.data[whole.size - 1] == '/' ? "" : "/");
+    const char *p = buf_str(&whole);
+    bool is_valid = whole.size > 1 && whole.size <= UNITS_ADDRESS_SIZE && !strstr(p, "//") &&
+                    !strstr(p, "/./") && !strstr(p, "/../") && !strpbrk(p, ",*");
+    if (is_valid) {
+        (void)snprintf(text, whole.size, "%s", p);
+    } else {
+        buf_printf(why,
+                   "\"%.300s\" is not one control group below the root; write a path of at most %d "
+                   "bytes without .. and *, such as system.slice/lavinmq.service",
+                   value, UNITS_ADDRESS_SIZE - 1);
+    }
+    buf_done(&whole);
+    return is_valid ? 0 : -RD_EINVALID;
+}
+
+static int set_list(const struct option *o, const char *value, struct config *c, struct buf *why)
+{
+    struct config_list *list = field_of(o, c);
+    bool is_http = o->kind == OPTION_HTTP;
     char text[UNITS_ADDRESS_SIZE] = "";
 
     if (*value == 0) {
         list->count = 0;
         return 0;
     }
-    if (parse_http(value, text, why)) {
+    if ((is_http ? parse_http : parse_cgroup)(value, text, why)) {
         return -RD_EINVALID;
     }
     for (uint32_t i = 0; i < list->count; i++) {
@@ -182,9 +229,10 @@ static int set_http(const char *value, struct config_addresses *list, struct buf
             return -RD_EINVALID;
         }
     }
-    if (list->count == CONFIG_HTTP_MAX) {
-        buf_printf(why, "more than %d addresses; delete some, or listen on 0.0.0.0 or [::]",
-                   CONFIG_HTTP_MAX);
+    if (list->count == CONFIG_LIST_MAX) {
+        buf_printf(why, "more than %d %s", CONFIG_LIST_MAX,
+                   is_http ? "addresses; delete some, or listen on 0.0.0.0 or [::]"
+                           : "groups; delete some");
         return -RD_EINVALID;
     }
     memcpy(list->items[list->count++], text, sizeof text);
@@ -364,7 +412,8 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_MEMBER:
         return set_member(value, c, why);
     case OPTION_HTTP:
-        return set_http(value, field_of(o, c), why);
+    case OPTION_CGROUP:
+        return set_list(o, value, c, why);
     case OPTION_LEVEL:
         return set_level(value, c, why);
     case OPTION_FORMAT:
@@ -380,7 +429,7 @@ uint32_t option_lines(const struct option *o, const struct config *c)
     if (o->kind == OPTION_MEMBER) {
         return c->members_count;
     }
-    return o->kind == OPTION_HTTP ? ((const struct config_addresses *)field_in(o, c))->count : 1;
+    return o->flags & OPTION_REPEATABLE ? ((const struct config_list *)field_in(o, c))->count : 1;
 }
 
 static void print_number(const struct option *o, const struct config *c, struct buf *out)
@@ -421,7 +470,8 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
         buf_printf(out, "%" PRIu32 "@%s", c->members[nth].id, c->members[nth].address);
         break;
     case OPTION_HTTP:
-        buf_put_str(out, ((const struct config_addresses *)field_in(o, c))->items[nth]);
+    case OPTION_CGROUP:
+        buf_put_str(out, ((const struct config_list *)field_in(o, c))->items[nth]);
         break;
     case OPTION_LEVEL:
         buf_put_str(out, log_level_name(c->log_level));

@@ -41,6 +41,7 @@ void etcd_grant(struct call *call)
         return;
     }
     call->lease = request->id ? (uint64_t)request->id : call_draw_lease(call);
+    call->grants = true;
     const struct state_op grant = {
         .type = STATE_OP_GRANT, .lease = call->lease, .ttl_s = ttl_of(call)};
     call_write(call, state_txn_of(NULL, &grant), granted);

@@ -47,6 +47,9 @@ static void ask_leader(struct call *call)
 
 void native_renew(struct call *call)
 {
+    if (!user_is_confined(call->user)) {
+        call_note_renewal(call);
+    }
     call_read(call, ask_leader);
 }
 

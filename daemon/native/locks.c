@@ -180,6 +180,7 @@ static void renew(struct call *call)
 void native_hold(struct call *call)
 {
     if (begin(call)) {
+        call_note_renewal(call);
         call_read(call, renew);
     }
 }

@@ -21,6 +21,7 @@ void native_draw_lease(struct call *call)
 
     if (r->ttl_ms) {
         r->lease = call->lease = call_draw_lease(call);
+        call->grants = true;
         r->ttl_ms = node_lease_ttl_s(call->calls->config.node, r->ttl_ms) * 1000;
     }
 }

@@ -42,7 +42,7 @@ bool raftd_access_take(struct server *s, struct raftd_access *access)
 /* Sockets from systemd replace the addresses, which they occupy. */
 static int find_sockets(const struct server *s, struct http_listen *out, struct buf *errors)
 {
-    const struct config_addresses *listen = &s->config->api_listen;
+    const struct config_list *listen = &s->config->api_listen;
 
     *out = (struct http_listen){.file = {.option = "[api] listen", .mode = SOCKET_MODE}};
     out->file.group_set = admin_group(s->admin, &out->file.group);
@@ -61,7 +61,8 @@ static int find_sockets(const struct server *s, struct http_listen *out, struct 
 int raftd_api_open(struct server *s)
 {
     const struct config *c = s->config;
-    struct api_config config = {.is_open = config_api_may_be_remote(c),
+    struct api_config config = {.owners = s->owners,
+                                .is_open = config_api_may_be_remote(c),
                                 .streams_max = (uint32_t)c->api_max_streams};
     struct raftd_access access;
     struct buf errors = BUF_INIT;

@@ -220,6 +220,7 @@ static int run(const struct options *o)
         struct buf advice = BUF_INIT;
         raftd_certs_advise(&config, o->source.path, &advice);
         server_address_advise(&config, o->source.path, &advice);
+        server_groups_advise(&config, o->source.path, &advice);
         print_errors(&advice);
         (void)printf("%s: valid\n", o->source.path);
         return printed();

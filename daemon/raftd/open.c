@@ -38,6 +38,13 @@ static void store_cb(evutil_socket_t fd, short what, void *arg)
     s->store_ready = true;
 }
 
+static void owners_cb(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    owners_wake(arg);
+}
+
 static void timer_cb(evutil_socket_t fd, short what, void *arg)
 {
     struct server *s = arg;
@@ -249,6 +256,8 @@ static int open_calls(struct server *s)
     random_bytes(&s->lease_ids, sizeof s->lease_ids);
     calls_init(&s->calls, &config);
     s->socket = admin_add_entrance(&s->calls);
+    s->owners = owners_open(s->socket);
+    server_groups_take(s);
     return 0;
 }
 
@@ -283,6 +292,7 @@ static int open_admin(struct server *s)
                                         .group = s->config->admin_group};
     const struct admin_ops ops = {.server = s,
                                   .entrance = s->socket,
+                                  .owners = s->owners,
                                   .tables = tables,
                                   .holds = commands_holds,
                                   .cancel = commands_cancel};
@@ -331,6 +341,8 @@ static void open_events(struct server *s)
     s->events[2] = evsignal_new(s->base, SIGTERM, signal_cb, s);
     s->events[3] = evsignal_new(s->base, SIGINT, signal_cb, s);
     s->events[4] = evsignal_new(s->base, SIGHUP, signal_cb, s);
+    s->events[5] =
+        event_new(s->base, owners_fd(s->owners), EV_READ | EV_PERSIST, owners_cb, s->owners);
     for (size_t i = 0; i < sizeof s->events / sizeof s->events[0]; i++) {
         rd_assert(s->events[i] && event_add(s->events[i], NULL) == 0);
     }
@@ -430,6 +442,7 @@ void raftd_close(struct server *s)
     close_events(s);
     calls_checkpoint(&s->calls);
     calls_done(&s->calls);
+    owners_close(s->owners);
     if (s->admin) {
         commands_stop(s);
         admin_flush(s->admin);

@@ -154,6 +154,7 @@ static int turn(struct server *s)
     calls_begin(&s->calls, s->now);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
     api_take(s->api);
+    owners_take(s->owners);
     calls_ask(&s->calls);
     /* after raftd_commit_take(), because the commit may have ended just now */
     raftd_stall_turn(s);
@@ -200,6 +201,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, monitor_due(s->monitor));
     at = mono_earlier(at, api_due(s->api));
+    at = mono_earlier(at, owners_due(s->owners));
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, raftd_checkpoint_due(s));
     at = mono_earlier(at, raftd_certs_due(s));

@@ -26,6 +26,7 @@ OTHER = {
     "http.listen": "127.0.0.1:17403", "http.max_watchers": 3, "http.https": "yes", "http.show_locks": "no",
     "api.listen": "127.0.0.1:17404", "api.advertise": "http://other:2379", "api.https": "yes",
     "api.client_ca": "/etc/other.ca", "api.users": "/etc/other.users", "api.open": "yes", "api.max_streams": 3,
+    "api.lease_cgroup": "system.slice/other.service",
     "tls.cert": "other.crt", "tls.key": "other.key", "tls.ca": "other.ca",
     "tls.optional": "yes", "log.level": "debug", "log.format": "json",
 }
@@ -72,7 +73,7 @@ def test_every_option(node):
     """The answer lists each changed key alone, under the right one of its two heads. The way back
     works, too. Keys that need a restart change nothing."""
     taken = {"node.uri", "raft.shutdown_transfer_timeout", "storage.stall_timeout", "log.level", "tls.cert", "tls.key",
-             "tls.ca"}
+             "tls.ca", "api.lease_cgroup"}
     follows = {"node.listen": {"node.advertise"}, "api.client_ca": {"http.show_locks"},
                "api.users": {"http.show_locks"}}
     assert set(all_keys(node)) == set(OTHER), "OTHER has every option"

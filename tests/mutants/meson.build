@@ -8,7 +8,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
-        'early.toml'),
+        'early.toml', 'ties.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -28,6 +28,10 @@ foreach name : ['node/contest', 'node/handover', 'node/lag', 'node/leases', 'nod
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
     dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc, build_by_default: false)
 endforeach
+unit_mutants += executable('call-ties-mutants', '../unit/call/test_ties.c', '../unit/call/desk.c', woven['call'],
+  objects: [node_fixture.extract_all_objects(recursive: false), native_lib.extract_all_objects(recursive: false)],
+  link_whole: mutated, dependencies: [base, libbsd_headers, health, wire, cmocka], include_directories: inc,
+  build_by_default: false)
 mutated_store = static_library('mutated_store', woven['store'], 'switch.c',
   dependencies: store_deps, include_directories: inc, build_by_default: false)
 foreach name : ['journal', 'ring', 'commit']

@@ -254,6 +254,25 @@ static void put_http(const json_t *status, struct buf *out)
     }
 }
 
+static void put_groups(const json_t *status, struct buf *out)
+{
+    const json_t *groups = json_object_get(status, "lease_cgroups");
+
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const json_t *group = json_array_get(groups, i);
+        const char *trouble = answer_text(group, "trouble");
+
+        buf_put_str(out, "cgroup    ");
+        terminal_safe(out, answer_or_dash(group, "path"));
+        buf_printf(out, ", leases %" PRIu64, answer_number(group, "leases", 0));
+        if (trouble) {
+            buf_put_str(out, "; no effect: ");
+            terminal_safe(out, trouble);
+        }
+        buf_put_u8(out, '\n');
+    }
+}
+
 /* "yes", or for how long the member has not answered. */
 static void answers_cell(struct table *t, const json_t *member)
 {
@@ -342,6 +361,7 @@ void render_status(const struct result *r, struct buf *out)
     put_log(r->answer, out);
     put_tls(r->answer, out);
     put_http(r->answer, out);
+    put_groups(r->answer, out);
     if (json_is_true(json_object_get(json_object_get(r->answer, "membership"), "pending"))) {
         buf_put_str(out, "change    a membership change is not committed yet\n");
     }

@@ -13,6 +13,7 @@
 #include "monitor/monitor.h"
 #include "net/net.h"
 #include "node/node.h"
+#include "owners/owners.h"
 #include "raftd/server/holders.h"
 #include "raftd/server/stall.h"
 #include "raftd/server/systemd.h"
@@ -90,6 +91,7 @@ struct server {
     struct net *net;
     struct calls calls;
     struct entrance *socket; /* of the admin socket */
+    struct owners *owners;
     struct admin *admin;
     struct monitor *monitor;
     struct api *api;
@@ -104,7 +106,7 @@ struct server {
     mono_ms progress_said_at; /* and when the log gets one */
 
     struct event *timer;
-    struct event *events[5]; /* the two eventfds of the store, and three signals */
+    struct event *events[6]; /* the two eventfds of the store, three signals, and the owners */
     bool store_ready;        /* the store's eventfd was readable */
     mono_ms timer_at;        /* when it fires; UINT64_MAX: not set */
     bool stop_wanted;
@@ -169,6 +171,12 @@ struct server {
 void server_address_advise(const struct config *config, const char *path, struct buf *out);
 /* Sets `only_local`, and logs that warning. At the start and when the membership changes. */
 void server_address_review(struct server *s);
+
+/* groups.c: [api] lease_cgroup. Appends a warning for each group that has no effect. */
+void server_groups_advise(const struct config *config, const char *path, struct buf *out);
+void server_groups_take(struct server *s); /* at the start, and after a reload */
+const char *server_groups_trouble(const struct config *config, const struct owners *owners,
+                                  const char *group); /* as owners_trouble() */
 
 /* health.c: logs once when a member stops answering or the quorum is lost, and once when that is
  * over. After each turn. */

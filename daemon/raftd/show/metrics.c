@@ -187,6 +187,8 @@ static const struct metric metrics[] = {
     {"raftd_level", GAUGE, "2, or 1 in a cluster that can still go back to raftd 0.1.0: see upgrading.md.", NUMBER(status.level)},
     {"raftd_keys", GAUGE, "Keys in the replicated state.", NUMBER(status.keys)},
     {"raftd_key_leases", GAUGE, "Key leases in the replicated state.", NUMBER(status.leases)},
+    {"raftd_cgroup_leases", GAUGE, "Key leases that this node revokes as soon as the control group of their client is empty.", NUMBER(group_leases)},
+    {"raftd_cgroup_revocations_total", COUNTER, "Key leases that this node has revoked because the control group of their client was empty.", NUMBER(group_revocations)},
     {"raftd_key_watches", GAUGE, "Watches of keys on this node.", NUMBER(status.key_watches)},
     {"raftd_key_watches_cancelled_total", COUNTER, "Watches of keys that needed a revision which the history no longer had.", NUMBER(watches_cancelled)},
     {"raftd_history_oldest_revision", GAUGE, "The first revision that can be watched on this node; 0 if there is none.", NUMBER(status.history.oldest)},

@@ -16,6 +16,7 @@ struct metrics_view {
     struct call_count writes, reads;
     uint64_t watches_cancelled; /* these three of the admin socket */
     uint32_t watches, holders;
+    uint64_t group_leases, group_revocations;
     double started_s, cpu_s; /* wall clock time of the start; CPU time used */
 };
 

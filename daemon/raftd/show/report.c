@@ -184,6 +184,19 @@ static void put_tls(struct jw *j, const struct report_tls *tls)
     jw_object_end(j);
 }
 
+static void put_groups(struct jw *j, const struct report_status *s)
+{
+    jw_array(j, "lease_cgroups");
+    for (const struct report_group *g = s->groups; g < s->groups + s->groups_count; g++) {
+        jw_object(j, NULL);
+        jw_str(j, "path", g->path);
+        jw_u64(j, "leases", g->leases);
+        jw_str_or_null(j, "trouble", g->trouble);
+        jw_object_end(j);
+    }
+    jw_array_end(j);
+}
+
 static void put_data(struct jw *j, const struct report_status *s)
 {
     jw_u64(j, "level", s->level);
@@ -234,6 +247,7 @@ void report_status(struct buf *out, const struct report_status *s)
     put_member_list(&j, &s->members);
     put_tls(&j, &s->tls);
     put_process(&j, s);
+    put_groups(&j, s);
     jw_object_end(&j);
 }
 

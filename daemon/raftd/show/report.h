@@ -15,6 +15,7 @@
 
 enum {
     REPORT_HTTP_MAX = 8,
+    REPORT_GROUPS_MAX = 8,
     REPORT_TROUBLE_SIZE = 400, /* an address, the longest refusal, and a count */
     REPORT_DATE_SIZE = 32,
     REPORT_LINE_SIZE = 2048, /* of the verdict; a longer one is cut */
@@ -66,6 +67,12 @@ struct report_health {
     uint64_t age_ms; /* since that leader's report; REPORT_UNKNOWN: there is none */
 };
 
+struct report_group { /* of [api] lease_cgroup */
+    const char *path;
+    uint64_t leases;     /* that end with it */
+    const char *trouble; /* why it has no effect; NULL: it has */
+};
+
 struct report_status {
     struct uuid cluster; /* not set: none */
     const char *cluster_name;
@@ -81,6 +88,8 @@ struct report_status {
     uint64_t revision;
     unsigned level;
     uint64_t keys, leases, key_watches;
+    struct report_group groups[REPORT_GROUPS_MAX];
+    uint32_t groups_count;
     struct state_history history;
     uint64_t history_max_bytes;
     raft_index digest_index;

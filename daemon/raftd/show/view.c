@@ -323,6 +323,20 @@ void show_told(struct server *s, const struct node_public *p)
     }
 }
 
+static void view_groups(const struct server *s, struct report_status *out)
+{
+    const struct config_list *list = &s->config->api_lease_cgroups;
+
+    for (; out->groups_count < list->count; out->groups_count++) {
+        const char *path = list->items[out->groups_count];
+
+        out->groups[out->groups_count] =
+            (struct report_group){.path = path,
+                                  .leases = owners_leases(s->owners, path),
+                                  .trouble = server_groups_trouble(s->config, s->owners, path)};
+    }
+}
+
 void show_status(struct server *s, struct report_status *out)
 {
     const struct process_view *process = view_process(s->now);
@@ -347,6 +361,7 @@ void show_status(struct server *s, struct report_status *out)
     view_raft(s, out);
     view_disk(s, out);
     view_data(s, out);
+    view_groups(s, out);
     show_certs(s, &out->tls);
     view_verdict(s, out);
 }

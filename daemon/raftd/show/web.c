@@ -195,6 +195,8 @@ static void put_metrics(void *server, struct buf *out)
         .watches_cancelled = s->socket->watches_cancelled,
         .watches = s->watches,
         .holders = holders_alive(&s->holders, s->now),
+        .group_leases = owners_leases(s->owners, NULL),
+        .group_revocations = owners_revoked(s->owners),
         .started_s = started_s(s),
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };

@@ -61,6 +61,7 @@ static void table_has_the_released_keys(void **state)
                                 "api.users=\n"
                                 "api.open=no\n"
                                 "api.max_streams=1024\n"
+                                "api.lease_cgroup= repeatable reloadable\n"
                                 "tls.cert= reloadable\n"
                                 "tls.key= reloadable\n"
                                 "tls.ca= reloadable\n"

@@ -263,7 +263,7 @@ static void http_addresses(void **state)
     char text[32];
 
     (void)state;
-    for (int i = 1; i <= CONFIG_HTTP_MAX; i++) {
+    for (int i = 1; i <= CONFIG_LIST_MAX; i++) {
         (void)snprintf(text, sizeof text, "127.0.0.1:%d", i);
         assert_takes("http", "listen", text, text);
     }
@@ -273,6 +273,29 @@ static void http_addresses(void **state)
     assert_refuses("http", "listen", "off", NOT_AN_ADDRESS("off"));
     assert_int_equal(option_set(option_find("http", "listen"), "", &config, NULL), 0);
     assert_int_equal(option_lines(option_find("http", "listen"), &config), 0);
+}
+
+#define NOT_ONE_GROUP(text)                                                                        \
+    "\"" text "\" is not one control group below the root; write a path of at most 269 bytes "     \
+    "without .. and *, such as system.slice/lavinmq.service"
+
+static void control_groups(void **state)
+{
+    (void)state;
+    assert_takes("api", "lease_cgroup", "system.slice/a.service", "/system.slice/a.service");
+    assert_takes("api", "lease_cgroup", "/b.scope/", "/b.scope");
+    assert_takes("api", "lease_cgroup", "/sys/fs/cgroup/c", "/c");
+    assert_takes("api", "lease_cgroup", "/sys/fs/cgroup/unified/d", "/d");
+    assert_takes("api", "lease_cgroup", "0::/e", "/e");
+    assert_takes("api", "lease_cgroup", "f", "/f");
+    assert_refuses("api", "lease_cgroup", "/f", "/f is listed twice; delete one");
+    assert_refuses("api", "lease_cgroup", "a.service",
+                   "\"a.service\" is a unit, not its control group; write what `systemctl show -P "
+                   "ControlGroup a.service` prints, such as /system.slice/a.service");
+    assert_refuses("api", "lease_cgroup", "/", NOT_ONE_GROUP("/"));
+    assert_refuses("api", "lease_cgroup", "/sys/fs/cgroup", NOT_ONE_GROUP("/sys/fs/cgroup"));
+    assert_refuses("api", "lease_cgroup", "a/..", NOT_ONE_GROUP("a/.."));
+    assert_refuses("api", "lease_cgroup", "a/*", NOT_ONE_GROUP("a/*"));
 }
 
 static void words(void **state)
@@ -367,6 +390,7 @@ int main(void)
         cmocka_unit_test_setup(members, reset),
         cmocka_unit_test_setup(nine_members, reset),
         cmocka_unit_test_setup(http_addresses, reset),
+        cmocka_unit_test_setup(control_groups, reset),
         cmocka_unit_test_setup(words, reset),
         cmocka_unit_test(released_values),
     };

@@ -87,6 +87,8 @@ static struct report_status sample_leader(void)
         .keys = 5,
         .leases = 4,
         .key_watches = 3,
+        .groups = {{"/a", 1, NULL}, {"/b", 0, "why"}},
+        .groups_count = 2,
         .history = {7, 6, 500},
         .history_max_bytes = 4096,
         .digest_index = 20,
@@ -164,7 +166,9 @@ static void test_status_of_a_leader(void **state)
            "\"state_bytes\":100,\"log_commit_p50_us\":210,\"free_bytes\":7000,"
            "\"reserve_bytes\":8000,\"format\":1,\"state_used_bytes\":90,"
            "\"state_max_bytes\":2097152},"
-           "\"process\":{\"rss_bytes\":5000000,\"fds\":12,\"uptime_ms\":1500}}");
+           "\"process\":{\"rss_bytes\":5000000,\"fds\":12,\"uptime_ms\":1500},"
+           "\"lease_cgroups\":[{\"path\":\"/a\",\"leases\":1,\"trouble\":null},"
+           "{\"path\":\"/b\",\"leases\":0,\"trouble\":\"why\"}]}");
 }
 
 /* A fresh node: what it does not know is null, and nothing else is missing. */
@@ -210,7 +214,7 @@ static void test_status_of_an_unconfigured_node(void **state)
         "\"disk\":{\"state\":\"stalled\",\"log_commit_p99_us\":0,\"log_bytes\":0,"
         "\"state_bytes\":0,\"log_commit_p50_us\":0,\"free_bytes\":null,\"reserve_bytes\":0,"
         "\"format\":0,\"state_used_bytes\":0,\"state_max_bytes\":0},"
-        "\"process\":{\"rss_bytes\":0,\"fds\":0,\"uptime_ms\":0}}");
+        "\"process\":{\"rss_bytes\":0,\"fds\":0,\"uptime_ms\":0},\"lease_cgroups\":[]}");
 }
 
 static void test_failure_tolerance_never_wraps(void **state)
