@@ -33,7 +33,8 @@ WRITERS = 8
 PUT = named("raftd-bench/key", value=b64("x" * 128))
 # For one election timeout after its start, a raftd gives no vote. The range is one interval of the heartbeats.
 REST_S = (0.6, 0.7)
-LANES = 8
+LANES = 6
+ETCD_HOLDERS = 100  # side by side, because each round takes a TTL
 
 Turn = contextlib.AbstractContextManager[Any]
 
@@ -71,7 +72,8 @@ def leader_of(cluster: Any) -> tuple[Any, int]:
         seen = {(state.get("leader"), state.get("raftTerm")) for state in states.values()}
         return next(((node, int(state["raftTerm"])) for node, state in states.items()
                      if "raftTerm" in state and seen == {(state["header"]["member_id"], state["raftTerm"])}), None)
-    return wait_until(agreed, 60, f"the nodes in {cluster.dir} have one leader")
+    return wait_until(agreed, 60, f"the nodes in {cluster.dir} have one leader",
+                      0.2 if isinstance(cluster, etcd.Cluster) else 0.01)
 
 
 def raftd_cluster(build: pathlib.Path, count: int, options: dict[str, Any] | None = None) -> harness.Cluster:
@@ -168,6 +170,7 @@ class Leader(NamedTuple):
         return samples
 
     def on_etcd(self, rounds: int, lanes: int) -> list[float]:
+        lanes = round(lanes * 3 / self.nodes)  # an idle etcd uses the processor, too
         with contextlib.ExitStack() as stack:
             clusters = [stack.enter_context(etcd.Cluster(self.nodes, peer_tls=self.tls)) for _ in range(lanes)]
             samples = self.measure(clusters, contextlib.nullcontext(), rounds)
@@ -238,9 +241,9 @@ class Holder(NamedTuple):
                 return side_by_side([functools.partial(self.kill, cluster, self.raftd_words, pair, turn, 0.1)
                                      for pair in pairs], rounds)
 
-    def on_etcd(self, rounds: int, lanes: int) -> list[float]:
-        """A round takes a TTL, so there are far more lanes. The deaths spread over the interval of the renewals."""
-        with group_pairs(min(lanes * lanes * 2, rounds)) as pairs, etcd.Cluster(3) as cluster:
+    def on_etcd(self, rounds: int, _: int) -> list[float]:
+        """The deaths spread over the interval of the renewals."""
+        with group_pairs(min(ETCD_HOLDERS, rounds)) as pairs, etcd.Cluster(3) as cluster:
             start_all([cluster])
             return side_by_side([functools.partial(self.kill, cluster, self.etcd_words, pair, contextlib.nullcontext(),
                                                    TTL_S / 3) for pair in pairs], rounds)
