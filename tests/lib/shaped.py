@@ -41,8 +41,9 @@ class Wires:
         return f"10.77.0.{node.id}"
 
     def inside(self, node, *words):
-        subprocess.run(["nsenter", f"--net=/proc/{self.holders[node.id].pid}/ns/net", *map(str, words)], check=True,
-                       stdout=subprocess.DEVNULL)
+        """Runs a command in the node's namespace, and returns its output."""
+        return subprocess.check_output(["nsenter", f"--net=/proc/{self.holders[node.id].pid}/ns/net", *map(str, words)],
+                                       text=True)
 
     def add(self, node):
         # The namespace exists as long as a process in it.
