@@ -35,7 +35,7 @@ import cgroups
 from admin_socket import AdminSocket
 from campaign import run_campaign, say
 from contestant import WORK, Contestant
-from harness import ELECTION_TIMEOUT_S, Cluster, wait_until
+from harness import ELECTION_TIMEOUT_S, SLOWDOWN, Cluster, wait_until
 from leader_claims import PACE_S, Claims, Poller
 from load import percentiles
 from shaped import Wires, can_make_namespaces
@@ -45,7 +45,7 @@ DIRECTIONS = {"to": ["input"], "from": ["output"], "to and from": ["input", "out
 PEER_FIELD = {"input": "saddr", "output": "daddr"}
 LINK_AGE_S = 0.07  # the end of a younger link gives no hint
 REQUEST_TIMEOUT_MS = 20  # so that a node that cannot answer is soon asked again
-TTL_S = 2
+TTL_S = 2 * SLOWDOWN
 HOLDER_EVERY = 22  # rounds
 
 
@@ -231,14 +231,14 @@ class FirewallRounds:
         leader, _ = self.whole()
         node = self.cluster.others(leader)[0] if number % 2 else leader
         with contextlib.ExitStack() as stack:
-            holder, successor = self.line_up(stack, node, f"short-{number}", f"{TTL_S}s")
+            holder, successor = self.line_up(stack, node, f"short-{number}", f"{TTL_S:g}s")
             if "frozen" in faults:
                 holder.group.freeze()
             if "cut off" in faults:
                 stack.enter_context(Firewall(self.wires, node, self.cluster.others(node), "to and from", "reset"))
             assert successor.works(30), f"a holder that is {' and '.join(faults)} is not replaced"
             took = time.monotonic() - holder.started
-        assert took >= TTL_S, f"a holder that is {' and '.join(faults)} lost its lock of {TTL_S} s after {took:.3f} s"
+        assert took >= TTL_S, f"a holder that is {' and '.join(faults)} lost its lock after {took:.3f} s"
         self.kept.append(1000 * took)
 
     def start_clients(self, stack):
@@ -261,7 +261,7 @@ class FirewallRounds:
             self.until(self.claims.current, "a first claim")
             for number, fault in zip(range(rounds), itertools.cycle(faults)):
                 assert any(self.one_round(fault) for _ in range(5)), f"{fault}: the fault did not land in 5 attempts"
-                if number % HOLDER_EVERY == 0:
+                if (number + 1) % HOLDER_EVERY == 0:
                     self.holder_round()
                     self.tell(f"{number + 1} rounds, {sum(map(len, self.early.values()))} early elections")
             self.check()
@@ -282,8 +282,8 @@ class FirewallRounds:
             f"{self.register.writes} writes, {self.register.reads} reads, 0 stale; {self.register.asked_outdated} reads"
             " were sent to an old leader after its successor's first write",
             f"{len(self.waiting)} holders, half of them frozen, kept their locks through all rounds",
-            f"{len(self.kept)} frozen or cut-off holders with a TTL of {TTL_S} s were replaced, the first"
-            f" {min(self.kept):.0f} ms after its start"])
+            f"{len(self.kept)} frozen or cut-off holders with a TTL of {TTL_S:g} s were replaced" +
+            (f", the earliest {min(self.kept):.0f} ms after its start" if self.kept else "")])
 
 
 def run_rounds(cluster, rounds, seed, faults=FAULTS, tell=lambda text: None):
