@@ -156,3 +156,32 @@ int v1_query_read(const char *query, unsigned allowed, struct v1_query *out)
     buf_done(&value);
     return code;
 }
+
+/* ---- A body ---- */
+
+static bool is_field_at(const char *body, const char *at, size_t size)
+{
+    static const char of_part[] = "name=\""; /* in a form with several parts */
+    size_t before = sizeof of_part - 1;
+    const char *after = at + size;
+
+    if ((size_t)(at - body) >= before && memcmp(at - before, of_part, before) == 0) {
+        return *after == '"';
+    }
+    after += strspn(after, "\"' \t\r\n");
+    return (at == body || strchr("?&{,\"'\n", at[-1])) && (*after == '=' || *after == ':');
+}
+
+const char *v1_query_named_in(const char *body, unsigned allowed)
+{
+    for (enum v1_parameter p = 0; p < V1_PARAMETERS; p++) {
+        const char *name = parameters[p].name;
+
+        for (const char *at = body; allowed & 1U << p && (at = strstr(at, name)) != NULL; at++) {
+            if (is_field_at(body, at, strlen(name))) {
+                return name;
+            }
+        }
+    }
+    return NULL;
+}

@@ -36,6 +36,8 @@ enum v1_parameter {
 int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
 /* `allowed` has a bit for each parameter. Another one is refused: it may be a misspelt condition. */
 int v1_query_read(const char *query, unsigned allowed, struct v1_query *out);
+/* One of these parameters that the text names, as a form or JSON does. NULL: none. */
+const char *v1_query_named_in(const char *body, unsigned allowed);
 int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -194,17 +194,17 @@ static int read_value(struct http_request *r, struct v1_query *out)
 }
 
 /* `curl -X DELETE -d if_revision=7` would delete without its condition. */
-static int refuse_parameters_in_body(struct http_request *r, struct v1_query *out)
+static int refuse_parameters_in_body(const struct route *route, struct http_request *r,
+                                     struct v1_query *out)
 {
     struct buf body = BUF_INIT;
 
     http_take_body(r, &body);
-    bool has_some = strpbrk(buf_str(&body), "=:") != NULL;
+    const char *name = v1_query_named_in(buf_str(&body), route->parameters);
     buf_done(&body);
-    return has_some
-               ? v1_query_refuse(out, -RD_EINVALID,
-                                 "DELETE reads no body: put its parameters after a ? in the path")
-               : 0;
+    return name ? v1_query_refuse(out, -RD_EINVALID,
+                                  "DELETE reads no body: put %s after a ? in the path", name)
+                : 0;
 }
 
 static int read_headers(const struct route *route, struct exchange *x, struct v1_query *out)
@@ -241,7 +241,7 @@ static int read_request(const struct route *route, struct exchange *x, struct v1
         code = read_value(r, out);
     }
     if (code == 0 && route->verb == HTTP_DELETE) {
-        code = refuse_parameters_in_body(r, out);
+        code = refuse_parameters_in_body(route, r, out);
     }
     const char *wrong = code == 0 && route->check ? route->check(&out->request) : NULL;
     return wrong ? v1_query_refuse(out, -RD_EINVALID, "%s", wrong) : code;
