@@ -198,18 +198,24 @@ static void enter(struct call *call)
 static void enter_if_confirmed(struct call *call)
 {
     if (!call_failed(call) && !contestant_is_evicted(call)) {
-        enter(call);
+        call->contestant->enter(call);
     }
 }
 
 /* The key of an evicted lease would only block the lock. This node may lag, so the leader decides. */
-static void enter_unless_evicted(struct call *call)
+void contestant_unless_evicted(struct call *call, call_step *next)
 {
+    call->contestant->enter = next;
     if (own_is_evicted(call_state(call), call->lease)) {
         call_ask(call, ASK_TIME, call_deadline(call), enter_if_confirmed);
     } else {
-        enter(call);
+        next(call);
     }
+}
+
+static void enter_unless_evicted(struct call *call)
+{
+    contestant_unless_evicted(call, enter);
 }
 
 void contestant_enter(struct call *call, const void *value, size_t value_size)

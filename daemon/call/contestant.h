@@ -17,6 +17,7 @@ struct contestant {
     mono_ms wait_ends; /* UINT64_MAX: never */
     call_step *won;    /* the call's `time` is that of the lease */
     call_step *lost;   /* the wait has ended, and the key is deleted */
+    call_step *enter;  /* of contestant_unless_evicted() */
     mono_ms renew_at;
     uint32_t leaves; /* tries so far */
 };
@@ -28,6 +29,8 @@ struct contestant *contestant_begin(struct call *call, const void *name, size_t 
 bool contestant_watch(struct call *call);
 /* The last thing that a step does. The value has at most STATE_VALUE_MAX bytes. */
 void contestant_enter(struct call *call, const void *value, size_t value_size);
+/* The same for a step that puts the key itself. An evicted lease ends the call instead. */
+void contestant_unless_evicted(struct call *call, call_step *next);
 /* After the leader's answer about the call's lease. True: the call has ended. */
 bool contestant_is_evicted(struct call *call);
 

@@ -125,10 +125,15 @@ static void enter_now(struct call *call)
                entered);
 }
 
+static void enter_unless_evicted(struct call *call)
+{
+    contestant_unless_evicted(call, enter_now);
+}
+
 void native_enter(struct call *call)
 {
     if (begin(call)) {
-        native_write_unless(call, native_lacks_leases, enter_now);
+        native_write_unless(call, native_lacks_leases, enter_unless_evicted);
     }
 }
 

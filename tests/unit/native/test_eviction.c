@@ -75,6 +75,8 @@ static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
         desk_native(&c, desk.port, NATIVE_LOCK, i ? "a" : "b", "again", LEASE(1), 0);
         assert_int_equal(desk_failure(&c), -RD_ENO_LEASE);
     }
+    desk_native(&c, desk.socket, NATIVE_ENTER, "b", "again", LEASE(1), 0);
+    assert_int_equal(desk_failure(&c), -RD_ENO_LEASE);
     assert_int_equal(state_revision(state_now()), revision);
 
     struct admin_request locked = fence;
