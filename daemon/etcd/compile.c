@@ -1,6 +1,9 @@
 /* The nested transactions are listed from the outside in, and encoded from the inside out. */
 #include "etcd/compile.h"
 
+#include "state/answer.h"
+#include "state/own.h"
+
 struct branch {
     uint32_t txn; /* its position in the list */
     bool is_else;
@@ -23,6 +26,7 @@ struct write {
 
 struct compiler {
     const struct user *user;
+    const struct state *state;
     struct compiled *out;
     bool in_parts;
     struct branch at;
@@ -80,6 +84,53 @@ static enum etcd_failure compile_compare(const struct compiler *c, const Etcd__C
     }
     c->out->needs_contest |= !failure && to->type == STATE_COMPARE_LEASE && is_contestant(to);
     return failure;
+}
+
+static bool has_keys(const struct state *state, const struct span *keys)
+{
+    const struct state_op count = {.type = STATE_OP_RANGE,
+                                   .flags = STATE_COUNT_ONLY,
+                                   .key = keys->key,
+                                   .key_size = keys->key_size,
+                                   .end = keys->end,
+                                   .end_size = keys->end_size};
+    struct state_answer *found = mem_zalloc(sizeof *found);
+    struct blob *txn = state_txn_of(NULL, &count);
+    struct state_result result;
+
+    state_read(state, txn->data, txn->size, &result, found);
+    bool has = found->steps_count > 0 && found->steps[0].count > 0;
+    blob_unref(txn);
+    answer_free(found);
+    return has;
+}
+
+/* Keeps the last compare away from raftd's own keys. An empty span is compared as a missing key, so
+ * one of two parts that is empty now only has to stay empty. */
+static enum etcd_failure cut_compare(struct compiler *c, struct state_txn *txn)
+{
+    const struct state_compare whole = txn->compares[txn->compares_count - 1];
+    struct span parts[2];
+    uint32_t count = own_cut(&SPAN_OF(&whole), parts);
+
+    if (count == 2 && txn->compares_count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    bool is_compared[2] = {count < 2 || has_keys(c->state, &parts[0])};
+    is_compared[1] = count == 2 && (!is_compared[0] || has_keys(c->state, &parts[1]));
+    c->out->used_state |= count == 2;
+    c->elements += count == 2;
+    txn->compares_count -= count > 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct state_compare *to = &txn->compares[txn->compares_count++];
+
+        *to = is_compared[i] ? whole : (struct state_compare){.type = STATE_COMPARE_VERSION};
+        to->key = parts[i].key;
+        to->key_size = parts[i].key_size;
+        to->end = parts[i].end;
+        to->end_size = parts[i].end_size;
+    }
+    return ETCD_OK;
 }
 
 /* ---- Operations ---- */
@@ -165,6 +216,42 @@ static enum etcd_failure compile_delete(struct compiler *c, const Etcd__RequestO
     return set_keys(c, r->key, r->range_end, to);
 }
 
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, struct span parts[2])
+{
+    const Etcd__DeleteRangeRequest *r = op->request_delete_range;
+
+    if (op->request_case != ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+        return 0;
+    }
+    const struct span keys = {r->key.data, r->range_end.data, (uint16_t)r->key.len,
+                              (uint16_t)r->range_end.len};
+    return own_cut(&keys, parts);
+}
+
+/* Keeps the last operation of a branch away from raftd's own keys. */
+static enum etcd_failure cut_delete(struct compiler *c, const Etcd__RequestOp *op,
+                                    struct state_op *ops, uint32_t *ops_count)
+{
+    struct state_op part = ops[*ops_count - 1];
+    struct span parts[2];
+    uint32_t count = compile_cut_delete(op, parts);
+
+    if (count == 2 && *ops_count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    part.flags &= count == 2 ? STATE_PREVIOUS : UINT8_MAX;
+    c->elements += count == 2;
+    *ops_count -= count > 0;
+    for (uint32_t i = 0; i < count; i++) {
+        part.key = parts[i].key;
+        part.key_size = parts[i].key_size;
+        part.end = parts[i].end;
+        part.end_size = parts[i].end_size;
+        ops[(*ops_count)++] = part;
+    }
+    return ETCD_OK;
+}
+
 /* Its failure counts at its place among the operations, as in etcd. */
 static enum etcd_failure compile_nested(struct compiler *c, const Etcd__RequestOp *op,
                                         struct state_op *to)
@@ -226,6 +313,27 @@ static enum etcd_failure list_children(struct compiler *c, uint32_t position)
     return depth > STATE_DEPTH_MAX ? ETCD_TOO_LARGE : ETCD_OK;
 }
 
+/* A list may be full because earlier elements were cut in two. */
+static enum etcd_failure add_compare(struct compiler *c, const Etcd__Compare *from,
+                                     struct state_txn *txn)
+{
+    if (txn->compares_count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    enum etcd_failure failure = compile_compare(c, from, &txn->compares[txn->compares_count++]);
+    return failure ? failure : cut_compare(c, txn);
+}
+
+static enum etcd_failure add_op(struct compiler *c, const Etcd__RequestOp *op, struct state_op *ops,
+                                uint32_t *count)
+{
+    if (*count == STATE_OPS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    enum etcd_failure failure = compile_op(c, op, &ops[(*count)++]);
+    return failure ? failure : cut_delete(c, op, ops, count);
+}
+
 static enum etcd_failure encode(struct compiler *c, uint32_t position)
 {
     const Etcd__TxnRequest *r = c->txns[position].request;
@@ -234,13 +342,12 @@ static enum etcd_failure encode(struct compiler *c, uint32_t position)
 
     state_txn_init(&txn);
     for (size_t i = 0; !failure && i < r->n_compare; i++) {
-        failure = compile_compare(c, r->compare[i], &txn.compares[txn.compares_count++]);
+        failure = add_compare(c, r->compare[i], &txn);
     }
     for (size_t i = 0; !failure && i < r->n_success + r->n_failure; i++) {
         c->at = (struct branch){position, i >= r->n_success};
-        failure =
-            compile_op(c, op_at(r, i),
-                       c->at.is_else ? &txn.else_ops[txn.else_count++] : &txn.ops[txn.ops_count++]);
+        failure = c->at.is_else ? add_op(c, op_at(r, i), txn.else_ops, &txn.else_count)
+                                : add_op(c, op_at(r, i), txn.ops, &txn.ops_count);
     }
     return failure || state_txn_encode(&txn, &c->txns[position].encoded) == 0 ? failure
                                                                               : ETCD_TOO_LARGE;
@@ -288,13 +395,16 @@ static enum etcd_failure compile_all(struct compiler *c)
     for (uint32_t i = c->txns_count; i-- > 0;) {
         c->txns[i].failure = encode(c, i);
     }
+    if (c->elements > STATE_ELEMENTS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
     return c->txns[0].failure || !has_duplicate(c) ? c->txns[0].failure : ETCD_DUPLICATE_KEY;
 }
 
 enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
-                              bool in_parts, struct compiled *out)
+                              const struct state *state, bool in_parts, struct compiled *out)
 {
-    struct compiler c = {.user = user, .out = out, .in_parts = in_parts};
+    struct compiler c = {.user = user, .state = state, .out = out, .in_parts = in_parts};
 
     *out = (struct compiled){0};
     list(&c, request, (struct branch){0}, 1);

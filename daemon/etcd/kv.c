@@ -1,5 +1,6 @@
 /* Calls on keys. A range, put or delete is a transaction with one operation. */
 #include "base/check.h"
+#include "base/err.h"
 #include "etcd/compile.h"
 #include "etcd/handlers.h"
 
@@ -9,9 +10,16 @@
  * and then by this time. */
 enum { REVOCATION_LEAD_MS = 50 };
 
+struct kv_call {
+    Etcd__RequestOp op;
+    bool has_read;
+    struct state_answer *below; /* what the first of two deletes has found */
+    uint32_t deleted_below;
+};
+
 static const Etcd__RequestOp *op_of(const struct call *call)
 {
-    return call->own;
+    return &((const struct kv_call *)call->own)->op;
 }
 
 /* ---- The answer to one operation ---- */
@@ -99,24 +107,32 @@ static bool changes_keys(const struct answer_step *step)
     return step->type == STATE_OP_PUT || (step->type == STATE_OP_DELETE && step->count > 0);
 }
 
-/* Adds the answer to its level. A nested transaction begins the next level. */
-static void add_step(struct call *call, struct level *in, const struct answer_step *step,
-                     uint64_t revision)
+/* Adds the answer to its level. A nested transaction begins the next level. Returns the number of
+ * steps that belong to the operation. */
+static uint32_t add_step(struct call *call, struct level *in, const struct answer_step *step,
+                         uint64_t revision)
 {
     rd_assert(in->answer);
     Etcd__RequestOp **ops = in->answer->succeeded ? in->request->success : in->request->failure;
     Etcd__ResponseOp *answer = etcd_message(call, &etcd__response_op__descriptor);
-    const struct found f = {call, ops[in->answer->n_responses], *step,
-                            etcd_message(call, &etcd__response_header__descriptor)};
+    struct found f = {call, ops[in->answer->n_responses], *step,
+                      etcd_message(call, &etcd__response_header__descriptor)};
+    struct span parts[2];
+    bool is_cut = compile_cut_delete(f.op, parts) == 2;
 
+    if (is_cut) {
+        f.step.count += step[1].count;
+        f.step.keys += step[1].keys;
+    }
     answer->response_case = (Etcd__ResponseOp__ResponseCase)f.op->request_case;
     answer->response_txn = answers[step->type](&f); /* all members of the oneof share this place */
     in->answer->responses[in->answer->n_responses++] = answer;
     if (step->type == STATE_OP_TXN) {
         in[1] = (struct level){f.op->request_txn, answer->response_txn};
     } else {
-        f.header->revision = (int64_t)revision;
+        f.header->revision = (int64_t)(changes_keys(&f.step) ? call->result.revision : revision);
     }
+    return is_cut ? 2 : 1;
 }
 
 /* Operations before the first change have the revision before that of the transaction. */
@@ -129,11 +145,11 @@ static void add_steps(struct call *call, Etcd__TxnResponse *answer)
     while (unchanged < found->steps_count && !changes_keys(&found->steps[unchanged])) {
         unchanged++;
     }
-    for (uint32_t i = 0; i < found->steps_count; i++) {
+    for (uint32_t i = 0; i < found->steps_count;) {
         bool is_before = i < unchanged && unchanged < found->steps_count;
 
-        add_step(call, &levels[found->steps[i].depth - 1], &found->steps[i],
-                 call->result.revision - is_before);
+        i += add_step(call, &levels[found->steps[i].depth - 1], &found->steps[i],
+                      call->result.revision - is_before);
     }
 }
 
@@ -180,9 +196,64 @@ static void read_now(struct call *call)
     reply(call);
 }
 
+static void delete_part(struct call *call, uint32_t number, call_step *next)
+{
+    bool wants_keys = op_of(call)->request_delete_range->prev_kv;
+    struct span parts[2];
+
+    rd_assert(compile_cut_delete(op_of(call), parts) == 2);
+    const struct state_op op = {.type = STATE_OP_DELETE,
+                                .flags =
+                                    wants_keys ? STATE_IN_PARTS | STATE_PREVIOUS : STATE_IN_PARTS,
+                                .key = parts[number].key,
+                                .key_size = parts[number].key_size,
+                                .end = parts[number].end,
+                                .end_size = parts[number].end_size};
+    call_write(call, state_txn_of(NULL, &op), next);
+}
+
+static void deleted_above(struct call *call)
+{
+    struct kv_call *own = call->own;
+    struct state_answer *above = call->found;
+
+    if (call->code == 0) {
+        answer_add_keys_of(own->below, above);
+        call->found = own->below;
+        own->below = above;
+        call->result.deleted += own->deleted_below;
+    }
+    reply(call);
+}
+
+static void deleted_below(struct call *call)
+{
+    struct kv_call *own = call->own;
+
+    if (!etcd_failed(call)) {
+        own->below = call->found;
+        own->deleted_below = call->result.deleted;
+        call->found = NULL;
+        delete_part(call, 1, deleted_above);
+    }
+}
+
+/* A delete that was cut around raftd's own keys is two operations, and only a single one may take
+ * several entries. */
+static void written(struct call *call)
+{
+    struct span parts[2];
+
+    if (call->code == -RD_ETOO_LARGE && compile_cut_delete(op_of(call), parts) == 2) {
+        delete_part(call, 0, deleted_below);
+    } else {
+        reply(call);
+    }
+}
+
 static void write_now(struct call *call)
 {
-    call_write(call, blob_take(&call->txn), reply);
+    call_write(call, blob_take(&call->txn), written);
 }
 
 static void write_if_allowed(struct call *call)
@@ -197,23 +268,29 @@ static void write_soon(struct call *call)
     }
 }
 
-static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
+static void compile_and_run(struct call *call)
 {
-    Etcd__RequestOp *op = call_own(call, sizeof *op, NULL);
+    struct kv_call *own = call->own;
+    Etcd__RequestOp *op = &own->op;
     Etcd__TxnRequest single = ETCD__TXN_REQUEST__INIT;
     struct compiled compiled;
 
-    etcd__request_op__init(op);
-    op->request_case = kind;
-    op->request_txn = call_request(call); /* all members of the oneof share this place */
+    if (own->has_read && etcd_failed(call)) {
+        return;
+    }
     single.n_success = 1;
     single.success = &op;
-    enum etcd_failure failure =
-        compile_txn(is_txn(call) ? op->request_txn : &single, call->user, !is_txn(call), &compiled);
+    enum etcd_failure failure = compile_txn(is_txn(call) ? op->request_txn : &single, call->user,
+                                            call_state(call), !is_txn(call), &compiled);
+    blob_unref(call->txn);
     call->txn = compiled.txn;
     call->kind = failure || compiled.writes ? call->kind : CALL_READ;
     if (failure) {
         etcd_fail(call, failure);
+    } else if (compiled.used_state && !own->has_read &&
+               (compiled.writes || !compiled.is_serializable)) {
+        own->has_read = true;
+        call_read(call, compile_and_run);
     } else if (compiled.writes && compiled.needs_contest) {
         call_read(call, write_soon);
     } else if (compiled.writes) {
@@ -223,6 +300,21 @@ static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
     } else {
         call_read(call, read_now);
     }
+}
+
+static void own_done(struct call *call)
+{
+    answer_free(((struct kv_call *)call->own)->below);
+}
+
+static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
+{
+    struct kv_call *own = call_own(call, sizeof *own, own_done);
+
+    etcd__request_op__init(&own->op);
+    own->op.request_case = kind;
+    own->op.request_txn = call_request(call); /* all members of the oneof share this place */
+    compile_and_run(call);
 }
 
 void etcd_range(struct call *call)

@@ -16,6 +16,13 @@ void answer_add_key(struct state_answer *a, struct kv_item *item)
     }
 }
 
+void answer_add_keys_of(struct state_answer *a, const struct state_answer *other)
+{
+    for (uint32_t i = 0; i < other->keys_count; i++) {
+        answer_add_key(a, other->keys[i].item);
+    }
+}
+
 static uint32_t keys_of_steps(const struct state_answer *a)
 {
     uint32_t count = a->steps_count;

@@ -32,6 +32,7 @@ struct state_answer { /* all zeros: empty */
 };
 
 struct state_kv answer_key(const struct state_answer *a, uint32_t number);
+void answer_add_keys_of(struct state_answer *a, const struct state_answer *other);
 void answer_free(struct state_answer *a); /* one from mem_zalloc(), or NULL */
 
 /* For this directory. Each does nothing if the answer is NULL. */

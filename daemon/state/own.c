@@ -7,6 +7,19 @@
 
 static const char loss_key[] = OWN_PREFIX "lost-after"; /* its value is an index, as u64 */
 
+uint32_t own_cut(const struct span *span, struct span parts[2])
+{
+    static const uint8_t first[] = OWN_PREFIX, after[] = "\0raftd0";
+    const uint16_t size = sizeof first - 1;
+
+    if (span->end_size == 0 || !span_has(span, first, size)) {
+        return 0;
+    }
+    parts[0] = (struct span){span->key, first, span->key_size, size};
+    parts[1] = (struct span){after, span->end, size, span->end_size};
+    return span_has(span, after, size) ? 2 : 1;
+}
+
 struct own_key own_eviction_key(uint64_t lease)
 {
     struct own_key key = {sizeof OWN_PREFIX - 1, OWN_PREFIX};

@@ -23,6 +23,11 @@ static inline bool own_is_key(const void *key, size_t size)
     return size >= sizeof OWN_PREFIX - 1 && memcmp(key, OWN_PREFIX, sizeof OWN_PREFIX - 1) == 0;
 }
 
+/* An entry that deletes or compares a span includes these keys. So a client's span is cut into its
+ * parts below and above them. Returns their number: 0 if it reaches none of these keys, else 1 or 2.
+ * The span does not begin with one of them. */
+uint32_t own_cut(const struct span *span, struct span parts[2]);
+
 /* The leader renews no lease that has this key. The key ends with its lease. It has no slash before
  * the id, which would make it a contestant. */
 struct own_key own_eviction_key(uint64_t lease);

@@ -37,6 +37,42 @@ def test_a_holder_that_does_not_listen_keeps_the_lock_for_its_ttl(make_cluster):
     assert node.run("holder", "m", text=True).stdout.endswith(", evicted\n")
 
 
+def test_no_range_of_etcd_reaches_the_key_of_an_eviction(api_node):
+    everything = {"key": b64("\0"), "range_end": b64("\0")}
+    with Client(api_node.api) as client:
+        def put(*keys):
+            for key in keys:
+                client.ok("kv/put", {"key": b64(key), "value": b64("v")})
+
+        def holds(span=everything, **compare):
+            return client.ok("kv/txn", {"compare": [{**span, **compare}]}).get("succeeded", False)
+
+        def deleted(answer):
+            assert int(answer.get("deleted", 0)) == len(answer.get("prev_kvs", []))
+            assert client.call(f"/v1/leases/{lease}").status == 404, "the eviction is undone"
+            return [kv["key"] for kv in answer.get("prev_kvs", [])]
+
+        lease = client.ok("/v1/locks/m?ttl=1h", b"v")["lease"]
+        client.ok("/v1/evictions/m")
+        assert holds({**everything, "range_end": b64("a")}, target="VERSION", version=0)
+        for path, key in (("kv/range", "m"), ("kv/put", "\0a"), ("kv/deleterange", f"m/{lease}")):
+            client.ok(path, {"key": b64(key), **({"value": b64("v")} if path == "kv/put" else {})})
+            assert holds(target="VALUE", value=b64("v")) and not holds(target="VERSION", version=0)
+        put("z")
+        delete = {**everything, "prev_kv": True}
+        assert deleted(client.ok("kv/deleterange", {**delete, "range_end": b64("\0raftd/z")})) == [b64("\0a")]
+        put("\0a")
+        first, second = client.ok("kv/txn", {"success": [{"request_delete_range": delete},
+                                                         {"request_range": everything}]})["responses"]
+        assert deleted(first["response_delete_range"]) == [b64("\0a"), b64("z")] and "response_range" in second
+        assert not holds(target="VALUE", value=b64("v")) and holds(target="VERSION", version=0)
+        for count in (1, 10001):
+            put("\0a")
+            assert api_node.run("batch", stdin="".join(f"put k{i} v\n" for i in range(count)).encode(),
+                                timeout="60s").returncode == 0
+            assert len(deleted(client.ok("kv/deleterange", delete))) == count + 1
+
+
 def test_a_command_that_removes_a_holder_names_evict(api_node):
     with Client(api_node.api) as client:
         for words in (["remove-lease", "{}"], ["del", "m/{}"], ["del", "--prefix", "m/"], ["put", "m/{}", "v"]):

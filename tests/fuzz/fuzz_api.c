@@ -131,8 +131,10 @@ static void check_txn(const Etcd__TxnRequest *request, const struct user *user, 
     struct buf seen = BUF_INIT, twin = BUF_INIT;
     struct state_survey survey;
     struct compiled c;
-    enum etcd_failure failure = compile_txn(request, user, in_parts, &c);
+    struct state *empty = state_new();
+    enum etcd_failure failure = compile_txn(request, user, empty, in_parts, &c);
 
+    state_free(empty);
     if (failure) {
         rd_assert(!c.txn && etcd_error(failure).why && (user || failure != ETCD_DENIED));
         return;

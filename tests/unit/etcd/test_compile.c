@@ -23,7 +23,9 @@ static struct compiled check_as(const struct user *user, const char *text,
     struct compiled out;
 
     assert_int_equal(read_json(text, TYPE(txn_request), &in, &why), 0);
-    enum etcd_failure failure = compile_txn(in.items[0], user, false, &out);
+    struct state *empty = state_new();
+    enum etcd_failure failure = compile_txn(in.items[0], user, empty, false, &out);
+    state_free(empty);
     if (failure != expected) {
         fail_msg("%d instead of %d for %.200s", (int)failure, (int)expected, text);
     }
