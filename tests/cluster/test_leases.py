@@ -65,6 +65,18 @@ def test_a_renewed_lease_outlives_its_leaders(trio):
     assert node.ok("get", "renewed")["lease"] == lease
 
 
+def test_a_lease_ends_during_frequent_hand_overs(trio):
+    ttl = f"{8 * ELECTION_TIMEOUT_S:g}s"
+    lease = trio[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
+    trio[1].ok("put", "abandoned", "v", "--ttl", ttl)
+
+    def has_ended():
+        trio[1].ctl("step-down")
+        return trio[2].ok("renew-lease", lease) and is_gone(trio[3], "abandoned")
+    wait_until(has_ended, 30, "the lease that is not renewed expires")
+    assert trio[3].ok("get", "renewed")["lease"] == lease
+
+
 def test_many_leases_and_many_keys(make_cluster):
     """More than one reply lists, and more than one revision deletes."""
     node = make_cluster(1, options=CALM).formed()[1]

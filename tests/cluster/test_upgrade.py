@@ -156,6 +156,34 @@ def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, ol
     cluster.settled()
 
 
+@each_version
+def test_an_old_version_skips_the_payload_of_a_no_op(make_cluster, old):
+    """The new leader announces that it logs renewals, and logs one if the old version has leases."""
+    cluster = make_cluster(2)
+    make_old(cluster, old)
+    new, other = cluster.formed()
+    change_to(new, BUILD)
+    has_leases = PROTOCOLS[old.name] == PROTOCOL
+    lease = new.ok("put", "k", "v", *["--ttl", "1h"] * has_leases).get("lease")
+    for node in (other, new):
+        if cluster.leader() is not node:
+            new.ok("step-down")
+    if has_leases:
+        before = new.status()["last_index"]
+        other.ok("renew-lease", lease)
+        assert new.status()["last_index"] > before
+    assert len({s["digest"]["value"] for s in cluster.settled()}) == 1
+    for node in cluster:
+        node.ok("backup", node.dir / "backup")
+    new.stop()
+    other.kill()
+    make_old(cluster, old)
+    assert new.ok("check", "--data-dir", new.data)["ok"]
+    for node in cluster:
+        node.start()
+    assert other.ok("get", "k")["value"] == "v" and len({s["digest"]["value"] for s in cluster.settled()}) == 1
+
+
 @first_version
 def test_a_rolling_upgrade_with_quotes_and_comments(make_cluster, old):
     """The old version reads quotes and comments as a part of the value."""

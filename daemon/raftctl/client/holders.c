@@ -125,7 +125,7 @@ static int look_for_next(struct ctl *ctl, struct blob *name, json_t *evicted, st
     return ctl_may_pass(code) ? 0 : code;
 }
 
-/* A new leader gives the lease its full TTL again, so the wait allows for two. */
+/* A new leader may give the lease its full TTL again, so the wait allows for two. */
 static int await_next(struct ctl *ctl, const struct invocation *inv, struct blob *name,
                       json_t *evicted, struct ctl_error *e)
 {
