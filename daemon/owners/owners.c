@@ -17,7 +17,7 @@
 enum {
     TICK_MS = 1000, /* the kernel drops a delayed event if the group is removed */
     /* A process leaves its group a moment before it has ended. If it takes longer, it has moved. */
-    ASTRAY_MS = 250,
+    ASTRAY_MS = 500,
     ASTRAY_POLL_MS = 2,
     SWEPT_PER_TICK = 1024,
     EVENTS_MAX = 64,
@@ -55,7 +55,8 @@ struct owners {
     uint64_t list; /* counts the lists */
     bool sees_tcp;
     bool is_woken;
-    bool is_busy; /* a group is astray, or has ties although it is not watched */
+    bool is_busy;     /* a group is astray, or has ties although it is not watched */
+    bool has_backlog; /* of revocations that could not start yet */
     mono_ms tick_at, poll_at;
 };
 
@@ -401,6 +402,7 @@ static bool visit(struct group *g, bool is_tick)
     }
     if (g->fate == ENDED) {
         revocations_start(g->all->entrance, owner, log_revoked);
+        g->all->has_backlog = g->all->has_backlog || owner->ties_count > 0;
     }
     while (g->fate == DISMISSED && owner->ties_count > 0) {
         tie_loosen(LIST_FIRST(&owner->ties));
@@ -431,6 +433,7 @@ void owners_take(struct owners *o)
     }
     if (is_tick || o->is_busy) {
         o->poll_at = UINT64_MAX;
+        o->has_backlog = false;
         for (struct group *g = LIST_FIRST(&o->groups), *next; g; g = next) {
             next = LIST_NEXT(g, link);
             is_busy = visit(g, is_tick) || is_busy;
@@ -441,6 +444,9 @@ void owners_take(struct owners *o)
 
 mono_ms owners_due(const struct owners *o)
 {
+    if (o->has_backlog && o->entrance->calls->ties.revoking < REVOCATIONS_MAX) {
+        return now_of(o);
+    }
     return o->count ? mono_earlier(o->tick_at, o->poll_at) : UINT64_MAX;
 }
 

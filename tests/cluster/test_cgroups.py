@@ -146,7 +146,7 @@ def test_what_is_no_proof(api_node, new_group):
     other = new_group()
     bystander = Tenant(other, iter([None]))
     liars = [Tenant(group, contestant(node, path.format(group.path, other.path)))
-             for path in ("/{1}", "/{1}/../../{0}", "/{0}/..", "{0}", "/", "/{0}\0", "/missing")
+             for path in ("/{1}", "/{1}/../{0}", "/{0}/..", "{0}", "/", "/{0}\0", "/missing")
              for group in [new_group()]]
     until_logged(node, MOVED)
     for tenant in (moved, bystander, *liars):
