@@ -22,7 +22,7 @@ executable('sim-mutants', sim_sources, woven['call'], link_whole: mutated,
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
 unit_mutants = []
-foreach name : ['node/contest', 'node/handover', 'node/lag', 'node/leases', 'node/repeats', 'node/transactions',
+foreach name : ['node/changes', 'node/contest', 'node/handover', 'node/lag', 'node/leases', 'node/repeats', 'node/transactions',
     'state/level_2']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,

@@ -403,22 +403,20 @@ static void a_leader_that_was_replaced_early_does_not_answer(void **state)
 {
     (void)state;
     struct rig g;
-    struct peer_change again = rig_add(4);
+    struct peer_change removal = change_of(PEER_CHANGE_REMOVE, 4);
 
     rig_grow(&g, 4, 3);
-    assert_code(add_learner(&g, 1, 4), 0);
     rig_run(&g, 600);
     rig_cut(&g, 1, true);
     for (raft_id id = 2; id <= 3; id++) {
         node_begin(g.nodes[id], g.now, 0);
         node_peer_gone(g.nodes[id], 1);
     }
-    assert_code(remove_server(&g, 2, 4, false), 0);
+    assert_code(add_learner(&g, 2, 4), 0);
     assert_true(rig_public(&g, 1).is_leader); /* its claim is still valid */
-    again.learner = true;
-    rig_change(&g, 1, 7, &again, 3000);
+    rig_change(&g, 1, 7, &removal, 3000);
     rig_run(&g, 20);
-    assert_null(rig_answer(&g, 7));
+    assert_null(rig_answer(&g, 7)); /* it would say that 4 is no member */
     rig_done(&g);
 }
 
