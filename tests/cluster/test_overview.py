@@ -100,6 +100,25 @@ def test_failures(make_cluster):
     records(second.start(), reason="this node started; no stop was recorded")
 
 
+def test_a_dead_leader_is_replaced_before_the_timeout(make_cluster):
+    cluster = make_cluster(1, founding=False, options={"raft.election_timeout": "20s"})
+    first = cluster.bootstrapped()
+    others = cluster.grown(3).others(first)
+    cluster.linked()
+    first.kill()
+    others[0].ok("put", "k", "v")
+    assert others[1].ok("get", "k")["value"] == "v"
+    leader = cluster[others[0].status()["leader"]["id"]]
+    assert "the previous leader's claim expires" in leader.get("/v1/leader").obj["message"]
+    reason = f"node {first.id} disconnected, and could not be dialled"
+    assert reason in leader.log_text()
+    for node in others:
+        records(node, cause="leader_lost", reason=reason)
+        assert records(node, cause="election", previous=first.id)["gap_ms"] < 20000
+    for node in others:  # on SIGTERM, the leader would wait for a successor
+        node.kill()
+
+
 @pytest.mark.parametrize("damage", [lambda path: path.write_bytes(b"\1\0" * 50000), os.mkfifo, os.mkdir],
                          ids=["bytes", "fifo", "directory"])
 def test_a_damaged_history_begins_again(alone, damage):
