@@ -264,13 +264,18 @@ static bool is_in_list(const struct owners *o, const char *path)
     return false;
 }
 
+static void clear_list(struct owners *o)
+{
+    while (o->paths_count > 0) {
+        mem_free(o->paths[--o->paths_count]);
+    }
+}
+
 void owners_set_list(struct owners *o, const char *const *paths, uint32_t count)
 {
     struct group *g;
 
-    while (o->paths_count > 0) {
-        mem_free(o->paths[--o->paths_count]);
-    }
+    clear_list(o);
     for (; o->paths_count < count; o->paths_count++) {
         o->paths[o->paths_count] = mem_strdup(paths[o->paths_count]);
     }
@@ -482,7 +487,7 @@ void owners_close(struct owners *o)
         next = LIST_NEXT(g, link);
         group_free(g);
     }
-    owners_set_list(o, NULL, 0);
+    clear_list(o);
     unwatch(&o->epoll);
     mem_free(o);
 }
