@@ -616,17 +616,31 @@ static bool is_waiting_for_handover(const struct node_task *t)
     return t->hands_over || (t->change.kind == PEER_CHANGE_TRANSFER && t->state == NODE_TASK_BEGUN);
 }
 
+/* Could another leader make the result wrong? A step-down says nothing about the membership. While
+ * a change is pending, most others only wait or are refused for that. And of two voters, the other
+ * cannot be elected without this one, so a dead one can still be removed by force. */
+static bool fears_a_rival(const struct node *n, const struct node_task *t,
+                          const struct raft_view *view)
+{
+    if (t->change.kind == PEER_CHANGE_TRANSFER) {
+        return t->change.id != 0;
+    }
+    if (view->change_pending) {
+        return t->change.kind == PEER_CHANGE_ADD || t->change.kind == PEER_CHANGE_ADDRESS;
+    }
+    return membership_voters(raft_membership(n->raft)) > 2;
+}
+
 /* Another leader may have changed the membership since. So this node neither answers nor begins
- * a change until it has a lease for reads, or until a majority has answered a message that it sent after
- * it was asked. Of two voters, the other cannot be elected without this one, so that a dead one
- * can still be removed by force. */
+ * a change until it has a lease, or until a majority has answered a message that it sent after
+ * it was asked. */
 static bool leads_still(const struct node *n, const struct node_task *t,
                         const struct raft_view *view)
 {
-    bool has_no_rival = membership_voters(raft_membership(n->raft)) <= 2 && !view->change_pending;
+    uint32_t lease = fears_a_rival(n, t, view) ? raft_read_lease_remaining(n->raft, n->now)
+                                               : raft_lease_remaining(n->raft, n->now);
 
-    return (has_no_rival ? raft_lease_remaining : raft_read_lease_remaining)(n->raft, n->now) > 0 ||
-           raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
+    return lease > 0 || raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
 }
 
 /* The task is not asked for any more, so it takes no step. If it has not begun, it is kept for a

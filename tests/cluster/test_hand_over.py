@@ -100,9 +100,10 @@ def test_during_a_change_of_the_membership(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "10s"}).formed()
     leader = cluster.leader()
     others = cluster.others(leader)
-    for node in others:
-        node.pause()
+    others[1].pause()
     pending = leader.ctl("remove-server", others[0].id, timeout="300ms")
+    wait_until(lambda: leader.status()["membership"]["pending"], 5, "the change is in the log")
+    others[0].pause()
     assert pending.error == "unknown_outcome", pending
     answer, took = timed(leader, "step-down")
     assert (answer.code, answer.error) == (1, "change_pending"), answer

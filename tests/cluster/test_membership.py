@@ -311,9 +311,9 @@ def test_a_change_that_is_not_committed_is_shown_as_pending(calm):
     leader = calm.leader()
     others = calm.others(leader)
     before = leader.ok("members")["index"]
-    for node in others:
-        node.pause()
+    others[1].pause()
     assert leader.ctl("remove-server", others[0].id, timeout="1s").error == "unknown_outcome"
+    others[0].pause()
     wait_until(lambda: leader.status()["state"] != "leader", 15, "the leader steps down")
     shown = leader.ok("members")
     assert (shown["index"], len(shown["members"]), shown["pending"]) == (before, 3, True)

@@ -158,7 +158,9 @@ def test_watch_shows_every_change(trio):
         changed = watch.until(lambda x: x["leader"] is not None, 10, "a new leader")
         assert changed["leader"]["id"] in (one.id, two.id)
         assert changed["term"] > first["term"] and changed["fence"] == changed["term"]
-        assert changed["is_leader"] == (changed["leader"]["id"] == one.id)
+        if changed["leader"]["id"] == one.id and not changed["is_leader"]:
+            watch.until(lambda x: x["is_leader"], 10, "the old leader's claims have expired")
+        assert changed["leader"]["id"] == one.id or not changed["is_leader"]
         one.stop()
         last = watch.until(lambda x: "error" in x, 5, "the end of the stream")
         assert last["error"]["code"] in ("not_ready", "unreachable")

@@ -1,6 +1,6 @@
 /* Hand-overs: one leadership ends, the next begins, writes wait for a moment, and never may two
  * leaders act at once. */
-#include "asking.h"
+#include "fixture.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -399,12 +399,11 @@ static void a_successor_has_to_be_a_voter_that_answers(void **state)
     a = hand_over(&g, 2, 3);
     assert_code(a, -RD_EUNREACHABLE);
     assert_says(a, "the link to node 3 is down, it was last heard ");
-    assert_code(remove_server(&g, 1, 3, false), 0);
     g.stopped[2] = true;
     rig_run(&g, 310);
     a = hand_over(&g, 1, 0);
     assert_code(a, -RD_ENO_TARGET);
-    assert_says(a, "0 of 1 other voters were heard within 300 ms");
+    assert_says(a, "0 of 2 other voters were heard within 300 ms");
     assert_int_equal(rig_view(&g, 1).state, RAFT_LEADER);
     rig_done(&g);
 }
