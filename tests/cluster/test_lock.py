@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 
+import cgroups
 import lock_rounds
 import pytest
 from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, WAITED, Exec, Scanner, comm
@@ -15,6 +16,7 @@ from harness import CALM, RAFTCTL, Conversation, as_nobody, wait_until
 from proxy import behind_proxies, isolated
 from test_exec import STUBBORN, give_up
 from test_exec import run as run_exec
+from test_http import metrics
 from test_upgrade import _old, first_version, later_versions, make_old, upgraded_node  # noqa: F401 (a fixture)
 
 LONG = ("--ttl", "1h", "--grace", "1h")  # no renewal, expiry or grace time helps a test to pass
@@ -184,6 +186,40 @@ def test_a_late_guardian_spares_a_later_lease_with_its_id(api_node, start):
     (api_node.dir / "away").rename(api_node.sock)
     wait_until(lambda: not Scanner.environment(guardian), 30, "the guardian has ended")
     assert "removing a lease" in api_node.log_text() and api_node.ok("holder", "m")["fence"] == fence
+
+
+@pytest.fixture(name="unit")
+def _unit():
+    if why := cgroups.why_unavailable():
+        pytest.skip(why)
+    with contextlib.ExitStack() as stack:
+        yield lambda parent=None: stack.enter_context(cgroups.Group(parent))
+
+
+def test_an_empty_group_releases_the_lock_unless_a_process_has_left_it(node, unit, start):
+    def tied():
+        return int(metrics(node)["raftd_cgroup_leases"])
+
+    def kill(group):
+        group.freeze()  # so that no guardian acts
+        group.kill()
+        group.wait_for("populated 0")
+
+    home, other, last, elsewhere = unit(), unit(), unit(), unit()
+    first = holding(start(node, prefix=home.command(), command=unit(home).command("sleep", "1d")))
+    second = waiting(start(node, prefix=other.command(), command=("sh", "-c", "sleep 1d & wait")))
+    kill(home)
+    holding(second, 2)
+    assert not first.commands()
+    wait_until(lambda: tied() == 1, 30, "raftd watches the group of the next holder")
+    elsewhere.add(next(each.pid for each in second.commands() if each.pid != each.group))
+    wait_until(lambda: tied() == 0, 30, "raftctl has taken its group back")
+    third = waiting(start(node, prefix=last.command()))
+    kill(other)
+    second.wait()
+    kill(last)
+    wait_until(lambda: len(leases(node)) < 2, 30, "raftd has seen the later kill")
+    assert node.ok("holder", "m")["fence"] == second.fence and second.commands() and not third.commands()
 
 
 def test_other_keys_and_nested_names_do_not_count(node, start):
