@@ -70,7 +70,7 @@ struct sink {
     bool (*fits)(void *client, size_t answer_size);
 };
 
-enum call_ask { ASK_NOTHING, ASK_WRITE, ASK_READ, ASK_RENEW, ASK_TIME };
+enum call_ask { ASK_NOTHING, ASK_WRITE, ASK_READ, ASK_RENEW, ASK_CONFIRM, ASK_TIME };
 
 struct call_watch {
     struct watch *open; /* NULL: the place is free */

@@ -235,6 +235,8 @@ static void ask_node(struct node *node, struct call *call)
     } else if (call->ask == ASK_RENEW) {
         call_note_renewal(call);
         node_renew_lease(node, call->token, call->lease, call->deadline);
+    } else if (call->ask == ASK_CONFIRM) {
+        node_confirm_lease(node, call->token, call->lease, call->deadline);
     } else if (call->leases_count) {
         node_time_leases(node, call->token, call->leases, call->leases_count, call->deadline);
     } else {

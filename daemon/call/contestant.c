@@ -159,7 +159,7 @@ static void look(struct call *call)
         give_up(call);
     } else if (standing == CONTEST_HOLDS || now >= c->renew_at) {
         plan_renewal(c, next_renewal(call));
-        call_ask(call, c->owns_lease ? ASK_RENEW : ASK_TIME, call_deadline(call), asked);
+        call_ask(call, c->owns_lease ? ASK_RENEW : ASK_CONFIRM, call_deadline(call), asked);
     } else if (contestant_watch(call)) {
         wait_until(call, mono_earlier(c->wait_ends, c->renew_at));
     }
@@ -207,7 +207,7 @@ void contestant_unless_evicted(struct call *call, call_step *next)
 {
     call->contestant->enter = next;
     if (own_is_evicted(call_state(call), call->lease)) {
-        call_ask(call, ASK_TIME, call_deadline(call), enter_if_confirmed);
+        call_ask(call, ASK_CONFIRM, call_deadline(call), enter_if_confirmed);
     } else {
         next(call);
     }

@@ -5,7 +5,7 @@
 enum { OPEN_MAX = 4096 };
 
 static void open_request(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
-                         bool keep, mono_ms deadline)
+                         struct peer_lease ask, mono_ms deadline)
 {
     struct keepalives *k = &n->keepalives;
 
@@ -19,10 +19,10 @@ static void open_request(struct node *n, uint64_t token, const uint64_t *ids, ui
         return;
     }
     struct peer_leases *items = mem_zalloc(peer_leases_size(count));
-    k->seq++;
+    ask.seq = ++k->seq;
     for (; items->count < count; items->count++) {
-        items->items[items->count] =
-            (struct peer_lease){.seq = k->seq, .id = ids[items->count], .keep = keep};
+        ask.id = ids[items->count];
+        items->items[items->count] = ask;
     }
     k->open = mem_grow(k->open, k->count, &k->capacity, sizeof *k->open);
     k->open[k->count++] =
@@ -32,13 +32,18 @@ static void open_request(struct node *n, uint64_t token, const uint64_t *ids, ui
 
 void node_renew_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline)
 {
-    open_request(n, token, &id, 1, true, deadline);
+    open_request(n, token, &id, 1, (struct peer_lease){.keep = true}, deadline);
+}
+
+void node_confirm_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline)
+{
+    open_request(n, token, &id, 1, (struct peer_lease){.binds = true}, deadline);
 }
 
 void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
                       mono_ms deadline)
 {
-    open_request(n, token, ids, count, false, deadline);
+    open_request(n, token, ids, count, (struct peer_lease){0}, deadline);
 }
 
 static void end_request(struct keepalive *r)

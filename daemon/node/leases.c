@@ -209,10 +209,11 @@ void leases_on_index(struct node *n, const struct raft_read *read)
     }
 }
 
-/* The first renewal of an inherited lease has to clear its stopwatch on all nodes. */
+/* The first promise about an inherited lease has to clear its stopwatch on all nodes. */
 static bool needs_entry(const struct node *n, const struct peer_lease *item)
 {
-    const struct state_lease *lease = item->keep ? state_lease(n->state, item->id) : NULL;
+    const struct state_lease *lease =
+        item->keep || item->binds ? state_lease(n->state, item->id) : NULL;
 
     return lease && stopwatch_of(n, lease) && !lease->ended && expiry_of(n, lease) != REVOKING &&
            !own_is_evicted(n->state, item->id);
@@ -283,7 +284,8 @@ static void answer_item(struct node *n, struct peer_lease *item)
     const struct state_lease *lease = state_lease(n->state, item->id);
     mono_ms now = lease_clock(n);
 
-    *item = (struct peer_lease){.seq = item->seq, .id = item->id, .keep = item->keep};
+    *item = (struct peer_lease){
+        .seq = item->seq, .id = item->id, .keep = item->keep, .binds = item->binds};
     item->is_outdated = own_is_outdated(n->state, item->id);
     item->is_evicted = own_is_evicted(n->state, item->id);
     if (!lease || lease->ended || (item->keep && item->is_evicted)) {

@@ -286,7 +286,9 @@ void node_transact(struct node *n, uint64_t token, struct blob *txn, mono_ms dea
 uint64_t node_lease_ttl_s(const struct node *n, uint64_t wanted_ms);
 /* A keepalive. If the answer has a TTL, the lease does not expire within one TTL from this call. */
 void node_renew_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline);
-/* Asks the leader for the remaining time of 1 to PEER_LEASES_MAX leases. */
+/* Asks for its remaining time, and renews nothing. No leader ends the lease before that time. */
+void node_confirm_lease(struct node *n, uint64_t token, uint64_t id, mono_ms deadline);
+/* Asks for the remaining time of 1 to PEER_LEASES_MAX leases, as the present leader counts it. */
 void node_time_leases(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
                       mono_ms deadline);
 /* One TTL after the last renewal through any member, as far as this node has heard; 0: it knows

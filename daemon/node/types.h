@@ -135,7 +135,8 @@ enum { PEER_LEASES_MAX = 1024 };
 struct peer_lease {
     uint64_t seq; /* counts the requests of the asking process; one request may have many items */
     uint64_t id;
-    bool keep; /* renew it */
+    bool keep;  /* renew it */
+    bool binds; /* its time has to hold under later leaders, as that of a renewal does */
     /* The leader fills in the rest: */
     bool is_ending;   /* not renewed: it has expired, and its revocation is not committed yet */
     bool is_evicted;  /* node/eviction.h. For a renewal, the TTL is then 0 */

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "wire/peer_internal.h"
 
-enum { ITEM_SIZE = 4 * 8 + 1, KEEP = 1, ENDING = 2, EVICTED = 4, OUTDATED = 8 };
+enum { ITEM_SIZE = 4 * 8 + 1, KEEP = 1, ENDING = 2, EVICTED = 4, OUTDATED = 8, BINDS = 16 };
 
 static bool item_is_valid(const struct peer_leases *l, const struct peer_lease *item)
 {
@@ -30,7 +30,7 @@ void peer_leases_encode(const struct peer_leases *l, struct buf *out)
         buf_put_u64(out, item->remaining_ms);
         buf_put_u8(out, (uint8_t)((item->keep ? KEEP : 0) | (item->is_ending ? ENDING : 0) |
                                   (item->is_evicted ? EVICTED : 0) |
-                                  (item->is_outdated ? OUTDATED : 0)));
+                                  (item->is_outdated ? OUTDATED : 0) | (item->binds ? BINDS : 0)));
     }
     peer_end(out, at);
 }
@@ -45,6 +45,7 @@ static bool take_item(struct cursor *c, struct peer_leases *l)
     item->remaining_ms = cursor_u64(c);
     uint8_t flags = cursor_u8(c);
     item->keep = flags & KEEP;
+    item->binds = flags & BINDS;
     item->is_ending = flags & ENDING;
     item->is_evicted = flags & EVICTED;
     item->is_outdated = flags & OUTDATED;

@@ -119,7 +119,7 @@ static void mark(struct sim *s, struct attempt *a)
 static void open_op(struct sim *s, struct attempt *a)
 {
     static const enum sim_op_kind kinds[] = {
-        [ASK_READ] = SIM_OP_GET, [ASK_RENEW] = SIM_OP_RENEW, [ASK_TIME] = SIM_OP_TIME};
+        [ASK_READ] = SIM_OP_GET, [ASK_RENEW] = SIM_OP_RENEW, [ASK_CONFIRM] = SIM_OP_TIME};
     struct sim_op *op = owners_op(s, a->host, kinds[a->call->ask], a->lease);
 
     a->op = s->ops_count - 1;

@@ -12,14 +12,9 @@
 
 typedef unsigned long long ull;
 
-static mono_ms later(mono_ms a, mono_ms b)
-{
-    return a > b ? a : b;
-}
-
 static mono_ms time_until(const struct sim_expiry *x, mono_ms at)
 {
-    return later(at, x->ran) - x->ran;
+    return mono_later(at, x->ran) - x->ran;
 }
 
 static bool waits_for_proof(const struct sim_host *h)
@@ -64,7 +59,7 @@ void expiry_turn_begins(const struct sim *s, struct sim_host *h)
     x->members = h->force.index;
     x->waited = waits_for_proof(h);
     if (x->waited) { /* it is answered at the end of a turn */
-        x->held_until = later(x->held_until, x->ran);
+        x->held_until = mono_later(x->held_until, x->ran);
     }
 }
 
@@ -205,7 +200,7 @@ void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view 
         h->view.state == RAFT_LEADER || (h->view.vote == h->id && s->leader_of[h->view.term] == 0);
     bool wrote = false;
 
-    for (raft_index i = later(h->view.last, v->base) + 1; i <= v->last; i++) {
+    for (raft_index i = mono_later(h->view.last, v->base) + 1; i <= v->last; i++) {
         raft_term term = raft_term_at(node_raft(h->node), i);
         struct raft_entry e;
 
@@ -273,7 +268,7 @@ static mono_ms time_given(const struct sim_host *h, const struct sim_lease *leas
     mono_ms idle = w->since > lease->granted ? h->expiry.led - w->at : 0;
     mono_ms ttl = lease->ttl_s * 1000;
 
-    return mono_earlier(ttl, later(ttl + 2 * (mono_ms)h->timeout_ms, idle) - idle);
+    return mono_earlier(ttl, mono_later(ttl + 2 * (mono_ms)h->timeout_ms, idle) - idle);
 }
 
 /* ---- The end of a turn ---- */
@@ -325,11 +320,13 @@ static void check_reply(struct sim *s, struct sim_host *h, const struct peer_lea
                        (ull)item->id, (ull)item->remaining_ms, (ull)item->ttl_s, item->is_ending,
                        (ull)least, (ull)most, (ull)t->ttl_ms, t->is_revoked);
         }
-        if (item->keep && item->remaining_ms > 0 && x->stopwatches[item->id].since > t->granted) {
-            sim_breaks(s, h, 19, "renews the inherited lease %llu without an entry", (ull)item->id);
+        if ((item->keep || item->binds) && item->remaining_ms > 0 &&
+            x->stopwatches[item->id].since > t->granted) {
+            sim_breaks(s, h, 19, "promises time for the inherited lease %llu without an entry",
+                       (ull)item->id);
         }
         if (item->remaining_ms > 0) {
-            t->earliest = later(t->earliest, x->ran + item->remaining_ms);
+            t->earliest = mono_later(t->earliest, x->ran + item->remaining_ms);
         }
     }
 }
@@ -346,7 +343,7 @@ static void check_overdue(struct sim *s, struct sim_host *h)
 
         t->is_asked = false;
         if (t->granted && !t->is_revoked) {
-            due = mono_earlier(due, later(t->latest + 1, x->held_until));
+            due = mono_earlier(due, mono_later(t->latest + 1, x->held_until));
         }
     }
     if (x->ran > due) {

@@ -91,12 +91,12 @@ void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t
 
 /* ---- Answers ---- */
 
-/* The time of an inherited lease without a renewal binds only the leader that tells it (expiry.c):
- * the stopwatch of the next one may have run for longer. */
+/* A client may act on a renewal, and on the time with which it wins a lock. In a list, the time of
+ * an inherited lease binds only the leader that tells it (expiry.c): the stopwatch of the next one
+ * may have run for longer. */
 static bool binds_all_leaders(const struct sim_lease *lease, const struct sim_op *op)
 {
-    return op->kind == SIM_OP_RENEW ||
-           (lease->inherited <= lease->logged && lease->logged <= op->committed);
+    return op->lease || (lease->inherited <= lease->logged && lease->logged <= op->committed);
 }
 
 /* The answer was true at some index between the request and now. If several grants fit, the promise

@@ -498,6 +498,21 @@ static void only_the_first_renewal_of_a_term_is_logged(void **state)
     assert_in_range(time_left(g), TTL_MS - 10, TTL_MS);
 }
 
+static void a_confirmed_time_holds_under_the_next_leader(void **state)
+{
+    struct rig *g = cluster_with_heir(state);
+    raft_index last = rig_view(g, 2).last;
+
+    rig_run(g, 1500);
+    node_begin(g->nodes[1], g->now, 0);
+    node_confirm_lease(g->nodes[1], 9999, 1, g->now + PATIENCE_MS);
+    assert_in_range(item_of(g, 9999).remaining_ms, 1, TTL_MS - 1500);
+    assert_int_equal(rig_view(g, 2).commit, last + 1);
+    assert_in_range(time_left(g), 1, TTL_MS - 1500); /* it was not renewed */
+    hand_over(g, 3);
+    assert_in_range(time_left(g), TTL_MS - 10, TTL_MS);
+}
+
 static void an_entry_has_at_most_8192_renewals(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
@@ -685,6 +700,7 @@ int main(void)
         rig_test(only_a_renewed_lease_outlasts_frequent_hand_overs),
         rig_test(a_lease_that_had_not_expired_gets_the_grace),
         rig_test(only_the_first_renewal_of_a_term_is_logged),
+        rig_test(a_confirmed_time_holds_under_the_next_leader),
         rig_test(an_entry_has_at_most_8192_renewals),
         rig_test(renewals_that_wait_for_an_entry_delay_no_others),
         rig_test(without_space_one_short_entry_serves_all_renewals),

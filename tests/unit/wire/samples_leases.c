@@ -22,6 +22,7 @@ struct peer_leases *sample_leases(struct prng *p)
         item->seq = seq;
         item->id = sample_number(p);
         item->keep = prng_chance(p, 500000);
+        item->binds = prng_chance(p, 500000);
         item->is_ending = prng_chance(p, 500000);
         item->ttl_s = sample_number(p) % (STATE_TTL_MAX_S + 1);
         item->remaining_ms = prng_range(p, 0, item->ttl_s * 1000 + 1);
@@ -38,6 +39,7 @@ void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *
         assert_int_equal(a->items[i].seq, b->items[i].seq);
         assert_int_equal(a->items[i].id, b->items[i].id);
         assert_int_equal(a->items[i].keep, b->items[i].keep);
+        assert_int_equal(a->items[i].binds, b->items[i].binds);
         assert_int_equal(a->items[i].is_ending, b->items[i].is_ending);
         assert_int_equal(a->items[i].ttl_s, b->items[i].ttl_s);
         assert_int_equal(a->items[i].remaining_ms, b->items[i].remaining_ms);
