@@ -54,13 +54,13 @@ static bool is_free_to_vote(const struct raft *r, const struct raft_msg *m)
 
 /* Two candidates that ask at the same time split the vote, more often the slower messages are.
  * So the one with the lower id goes first, but only in every other round, because it may be
- * unable to win. */
+ * unable to win. The rounds of an early election end after T anyway. */
 static bool goes_first(const struct raft *r, const struct raft_msg *m)
 {
     bool equal = m->log_term == rlog_last_term(&r->log) && m->index == r->log.last;
 
-    return r->state == RAFT_PRE_CANDIDATE && r->pre_votes % 2 == 1 && equal &&
-           r->config.id < m->from;
+    return r->state == RAFT_PRE_CANDIDATE && (r->pre_votes % 2 == 1 || loyalty_hurries(r)) &&
+           equal && r->config.id < m->from;
 }
 
 void election_on_pre_vote(struct raft *r, const struct raft_msg *m)

@@ -61,7 +61,7 @@ uint32_t loyalty_rest(const struct raft *r)
 /* ---- Standing early ---- */
 
 /* In a later term an election is under way, or a hand-over. */
-static bool is_in_a_hurry(const struct raft *r)
+bool loyalty_hurries(const struct raft *r)
 {
     return is_released(r) && r->term == r->heard.term &&
            r->now < r->heard.at + r->config.election_timeout_ms;
@@ -85,7 +85,7 @@ void loyalty_on_gone(struct raft *r, raft_id peer)
         return;
     }
     r->gone = peer;
-    if (is_in_a_hurry(r)) {
+    if (loyalty_hurries(r)) {
         mono_ms turn = voters_before(r) * loyalty_short_ms(r->config.election_timeout_ms) / 2;
 
         r->election_deadline =
@@ -96,7 +96,7 @@ void loyalty_on_gone(struct raft *r, raft_id peer)
 /* The other voter may get its hint a moment later. */
 void loyalty_on_refusal(struct raft *r)
 {
-    if (is_in_a_hurry(r)) {
+    if (loyalty_hurries(r)) {
         mono_ms again = r->now + loyalty_short_ms(r->config.election_timeout_ms);
 
         r->election_deadline = mono_earlier(r->election_deadline, again);

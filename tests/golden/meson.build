@@ -90,6 +90,7 @@ foreach script : [
   'rule-snapshot',
   'rule-stranger-raises-no-term',
   'rule-told-that-it-was-removed',
+  'rule-two-early-candidates',
   'rule-votes-for-a-candidate-being-removed',
   'rule-votes-of-the-unknown',
   'rule-votes-on-slow-disks',
