@@ -149,6 +149,7 @@ static void write_key(struct call *call)
 void native_put(struct call *call)
 {
     native_draw_lease(call);
+    call->grants = false; /* a key with a TTL is meant to outlive its writer */
     write_key(call);
 }
 

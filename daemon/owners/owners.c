@@ -508,6 +508,9 @@ const char *owners_trouble(const struct owners *o, const char *path)
         return "the group does not exist now; if its unit runs, compare the path with "
                "systemctl show -P ControlGroup UNIT";
     }
+    if (directory == -ENOTDIR) {
+        return "this is a file; name the directory of the group";
+    }
     if (directory < 0) {
         return directory == -EOPNOTSUPP ? "the group is threaded; name the domain above it"
                                         : "raftd cannot read the group; check its permissions";

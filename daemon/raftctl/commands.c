@@ -100,7 +100,7 @@ const struct command command_table[] = {
      .in_batch = true,
      .help = "the last changes of leader, with their reasons",
      .details = "The changes that this node has seen, oldest first, in local time. GAP is the "
-                "time for which this node knew no leader. Works without a quorum.",
+                "time between the heartbeats of two leaders. Works without a quorum.",
      .render = render_history},
     {.name = "locks",
      .group = GROUP_STATE,

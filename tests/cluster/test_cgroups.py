@@ -1,6 +1,7 @@
 """A lease ends as soon as no process is left in the control group of its client. Each TTL is an hour."""
 import contextlib
 import http.client
+import json
 import multiprocessing
 import os
 import socket
@@ -171,6 +172,11 @@ def granting(connection, is_v1=False, lease=None):
         yield lease
 
 
+def putting(connection):
+    connection.request("PUT", "/v1/keys/nightly?ttl=1h", "done")
+    yield int(json.load(connection.getresponse())["lease"], 16)
+
+
 def has_ipv6():
     with contextlib.suppress(OSError), socket.create_server(("::1", 0), family=socket.AF_INET6):
         return True
@@ -200,13 +206,15 @@ def test_lease_cgroup(make_cluster, new_group, tmp_path, https):
 
     stranger = Tenant(unlisted, granting(connect()))
     stranger.kill()
+    writer = Tenant(listed, putting(connect()))
+    writer.kill()
     for number, connection in enumerate([*map(connect, ends), UnixHTTPConnection(node.dir / "api.sock", 60)]):
         tenant = Tenant(listed, granting(connection, is_v1=number % 2))
         tenant.step()
         assert node.status()["lease_cgroups"] == [{"path": f"/{listed.path}", "leases": 1, "trouble": None}]
         listed.kill()
         until_revoked(node, tenant)
-    assert exists(node, stranger.lease)
+    assert exists(node, stranger.lease) and exists(node, writer.lease)
 
     renewer = Tenant(new_group(listed), granting(connect(), lease=stranger.lease))
     renewer.kill()

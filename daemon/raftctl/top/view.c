@@ -24,7 +24,7 @@ const char view_help[] =
     "  FENCE       a number that grows with each new holder\n"
     "  WAITING     clients that wait for the lock\n"
     "  TTL         a lease expires if it is not renewed for this time\n"
-    "  GAP         time for which this node knew no leader\n";
+    "  GAP         time between the heartbeats of two leaders\n";
 
 static void show_page(struct view *v, int page)
 {
