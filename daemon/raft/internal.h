@@ -85,6 +85,7 @@ struct progress {
     raft_index awaited;     /* a client there waits until this entry is committed */
     uint64_t ack_seq;       /* newest message that it answered */
     mono_ms ack_stamp;      /* send time of that message; 0: none */
+    mono_ms answer_ms;      /* how long its answer took */
     mono_ms contact;        /* time of its last answer; 0: none in this term */
     uint32_t beats;         /* heartbeats sent since its last answer */
     /* the link went down: answers to earlier messages do not show that it is reachable */

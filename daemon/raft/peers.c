@@ -98,6 +98,7 @@ struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
     p->beats = 0;
     p->ack_seq = m->seq > p->ack_seq ? m->seq : p->ack_seq;
     p->ack_stamp = m->stamp > p->ack_stamp ? m->stamp : p->ack_stamp;
+    p->answer_ms = r->now - p->ack_stamp;
     return p;
 }
 

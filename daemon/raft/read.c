@@ -79,6 +79,23 @@ void read_check_round(struct raft *r)
     reads_drop_first(r, done);
 }
 
+static uint64_t value_speed(const struct raft *r, raft_id voter, mono_ms now)
+{
+    (void)now;
+    const struct progress *p = peers_find(r, voter);
+
+    return UINT64_MAX - (p ? p->answer_ms : 0);
+}
+
+/* Steady readers never wait, if the lease is renewed in time. But each round wakes all followers,
+ * so it begins only when a quarter of the lease and two round trips are left. */
+static bool wants_renewal(const struct raft *r, uint32_t lease)
+{
+    mono_ms round_trip = UINT64_MAX - quorum_reached(r, value_speed, r->now);
+
+    return r->now >= r->round_after && lease <= lease_read_ms(r) / 4 + 2 * round_trip;
+}
+
 static void leader_read(struct raft *r, struct pending_read *read)
 {
     /* Until an entry of our own term is committed, our commit index may be lower than what was
@@ -87,8 +104,7 @@ static void leader_read(struct raft *r, struct pending_read *read)
     uint32_t lease = raft_read_lease_remaining(r, r->now);
     if (lease > 0) {
         answer(r, read, 0);
-        /* Steady readers never wait, because the lease is renewed when a quarter of it is used. */
-        r->round_wanted |= lease * 4 <= lease_read_ms(r) * 3 && r->now >= r->round_after;
+        r->round_wanted |= wants_renewal(r, lease);
         return;
     }
     read->need_seq = r->seq + 1; /* only messages sent from now on count */
