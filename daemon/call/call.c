@@ -69,7 +69,7 @@ void call_wake(struct call *call)
 
 void call_feed(struct call *call, void *request, struct pool pool)
 {
-    struct call_input *input = mem_alloc(sizeof *input);
+    struct call_input *input = pool_alloc(&pool, sizeof *input);
 
     *input = (struct call_input){.request = request, .pool = pool, .came = call->calls->now};
     STAILQ_INSERT_TAIL(&call->inputs, input, link);
@@ -95,7 +95,6 @@ void call_drop_request(struct call *call)
     STAILQ_REMOVE_HEAD(&call->inputs, link);
     call->inputs_count--;
     pool_done(&input->pool);
-    mem_free(input);
 }
 
 /* ---- Life ---- */

@@ -115,13 +115,14 @@ struct call {
     uint64_t token;
     mono_ms began;
 
-    /* A transport may set the last four before calls_start(). */
+    /* A transport may set the last five before calls_start(). */
     const struct sink *sink;
     void *client;            /* NULL: it has left */
     const struct user *user; /* NULL: it may use all keys */
     uint32_t timeout_ms;  /* of the whole call; 0: CALL_PATIENCE_MS for each answer of the node */
     bool outlasts_leader; /* CALL_ISOLATED_T applies only while the node is behind */
     bool needs_level_2;   /* as METHOD_LEVEL_2 */
+    bool is_duplex;       /* its client reads while it sends, and shares the stream among users */
 
     struct owner *owner; /* call_set_owner() */
 
@@ -197,11 +198,14 @@ struct calls {
     uint32_t slots_count, slots_capacity;
     uint32_t first_free;     /* slots_count: none */
     struct mem_cache blocks; /* of calls */
+    struct mem_cache chunks; /* of pools. A transport frees its own ones before calls_done() */
     struct call *running;
     struct call_queue asking, blocked;
     struct ties ties;
-    struct pool scratch; /* for the message that is being built */
-    struct buf text;     /* call_text() */
+    /* For the message that is being built. A sink that sends it later takes this pool, and copies
+     * only the outermost struct. */
+    struct pool scratch;
+    struct buf text; /* call_text() */
 };
 
 /* ---- For transports ---- */

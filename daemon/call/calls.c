@@ -56,6 +56,7 @@ const struct call_error *calls_stop_error(bool may_change)
 void calls_init(struct calls *calls, const struct calls_config *config)
 {
     *calls = (struct calls){.config = *config, .review_at = UINT64_MAX};
+    calls->scratch.spare = &calls->chunks;
     TAILQ_INIT(&calls->asking);
     TAILQ_INIT(&calls->blocked);
 }
@@ -92,6 +93,8 @@ void calls_done(struct calls *calls)
     ties_done(&calls->ties);
     mem_free(calls->slots);
     mem_cache_done(&calls->blocks);
+    pool_done(&calls->scratch);
+    mem_cache_done(&calls->chunks);
     buf_done(&calls->text);
 }
 

@@ -7,7 +7,7 @@
 
 void *etcd_new(struct pool *pool, const ProtobufCMessageDescriptor *type)
 {
-    void *message = pool_keep(pool, mem_alloc(type->sizeof_message));
+    void *message = pool_alloc(pool, type->sizeof_message);
 
     protobuf_c_message_init(type, message);
     return message;
