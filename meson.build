@@ -41,6 +41,7 @@ libbsd = dependency('libbsd')
 libmd = dependency('libmd')
 openssl = dependency('openssl', version: '>=3.0')
 jansson = dependency('jansson')
+nghttp2 = dependency('libnghttp2')
 ncurses = dependency('ncursesw')
 threads = dependency('threads')
 

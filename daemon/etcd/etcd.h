@@ -17,6 +17,7 @@ enum etcd_flag {
 
 struct etcd_method {
     const char *path; /* after /v3/ */
+    const char *rpc;  /* the path of gRPC */
     const ProtobufCMessageDescriptor *request;
     struct method method; /* without `run`: raftd leaves it out, and `help` says what to use */
     unsigned flags;
@@ -24,6 +25,7 @@ struct etcd_method {
 };
 extern const struct etcd_method etcd_methods[];        /* those that raftd leaves out come last */
 const struct etcd_method *etcd_find(const char *path); /* NULL: none */
+const struct etcd_method *etcd_find_rpc(const char *path, size_t size);
 
 struct etcd_context {  /* the `context` of the entrance */
     int64_t compacted; /* the revision of the last compaction; -1: none */
