@@ -186,6 +186,7 @@ const struct command command_table[] = {
      .group = GROUP_SIDECAR,
      .options = OPTIONS(OPT_HOOK, OPT_HOOK_TIMEOUT, OPT_END),
      .required = OPT_HOOK,
+     .awaits_stop = true,
      .help = "run hooks now and whenever the leader changes, until a signal ends it",
      .details =
          "A hook gets the state as JSON on standard input, and in the variables RAFTD_EVENT "

@@ -56,8 +56,23 @@ static void end_as_any_process(void)
     }
 }
 
+/* The command decides what these signals mean, so they wait until it is known. Returns the
+ * previous mask. */
+static sigset_t hold_stops(void)
+{
+    sigset_t stops, before;
+
+    (void)sigemptyset(&stops);
+    (void)sigaddset(&stops, SIGHUP);
+    (void)sigaddset(&stops, SIGINT);
+    (void)sigaddset(&stops, SIGTERM);
+    (void)pthread_sigmask(SIG_BLOCK, &stops, &before);
+    return before;
+}
+
 int main(int argc, char **argv)
 {
+    const sigset_t mask = hold_stops();
     struct invocation inv;
     struct ctl_error e;
 
@@ -74,6 +89,9 @@ int main(int argc, char **argv)
         .quiet = inv.set[OPT_QUIET],
         .commands = command_table,
     };
+    if (code || inv.set[OPT_VERSION] || inv.set[OPT_HELP] || !inv.command->awaits_stop) {
+        (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    }
     if (code) {
         return fail(&ctl, inv.command, &e);
     }

@@ -1,4 +1,5 @@
 """The start of raftd: messages for a bad command line, and missing standard descriptors."""
+import fcntl
 import os
 import pathlib
 import re
@@ -100,3 +101,19 @@ def test_signals_end_the_first_process_of_a_container(make_cluster, line, status
                    "raftd has a handler")
         os.kill(first, signal.SIGTERM)
         assert outer.wait(10 * SLOWDOWN) == status
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
+def test_a_signal_during_the_start_of_follow_is_a_normal_stop(make_cluster, tmp_path, number):
+    """A full pipe holds raftctl at its note about the empty directory, before its loop begins."""
+    (tmp_path / "hooks").mkdir()
+    command = make_cluster(1)[1].command("follow", "--hook", str(tmp_path / "hooks"), as_json=False)
+    notes, stderr = os.pipe()
+    os.write(stderr, bytes(fcntl.fcntl(stderr, fcntl.F_GETPIPE_SZ)))
+    with subprocess.Popen(command, stderr=stderr) as process, open(notes, "rb") as pipe:
+        os.close(stderr)
+        waits_in = pathlib.Path(f"/proc/{process.pid}/syscall")
+        wait_until(lambda: waits_in.read_text().split()[1:2] == ["0x2"], 10, "raftctl writes its note")
+        process.send_signal(number)
+        pipe.read()
+        assert process.wait(10 * SLOWDOWN) == 0

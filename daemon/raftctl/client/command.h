@@ -71,6 +71,7 @@ struct command {
      * unknown. NULL: the command only asks. */
     const char *unanswered;
     bool progress;    /* replies before the last one report progress */
+    bool awaits_stop; /* a signal is its normal end: SIGHUP, SIGINT and SIGTERM stay blocked */
     bool in_batch;    /* allowed as a line of `batch` */
     int usage_status; /* exit status for a bad command line; 0: the usual 2 */
     const char *help; /* one line */
