@@ -22,16 +22,16 @@ static struct contestant *begin(struct call *call, ProtobufCBinaryData name)
 static void reply_won(struct call *call)
 {
     const struct contest *c = &call->contestant->contest;
-    Etcd__LeaderKey key = ETCD__LEADER_KEY__INIT;
+    Etcd__LeaderKey *key = etcd_message(call, &etcd__leader_key__descriptor);
     Etcd__CampaignResponse campaign = ETCD__CAMPAIGN_RESPONSE__INIT;
     Etcd__LockResponse lock = ETCD__LOCK_RESPONSE__INIT;
 
     campaign.header = lock.header = etcd_header_now(call);
-    campaign.leader = &key;
-    key.key = lock.key = etcd_bytes(c->own.bytes, c->own.size);
-    key.name = etcd_bytes(c->own.bytes, c->prefix_size - 1U);
-    key.rev = (int64_t)c->own.fence;
-    key.lease = (int64_t)c->lease;
+    campaign.leader = key;
+    key->key = lock.key = etcd_copy(call, c->own.bytes, c->own.size);
+    key->name = etcd_bytes(key->key.data, c->prefix_size - 1U);
+    key->rev = (int64_t)c->own.fence;
+    key->lease = (int64_t)c->lease;
     etcd_reply(call, call->method->run == etcd_lock ? &lock.base : &campaign.base);
 }
 

@@ -39,7 +39,7 @@ static const struct {
     [ETCD_ANSWER_TOO_LARGE] = {RD_ETOO_LARGE, CODE_EXHAUSTED,
                                "raftd: the answer is above 8 MiB; ask for fewer keys"},
     [ETCD_APPLIED_TOO_LARGE] =
-        {RD_ETOO_LARGE, CODE_EXHAUSTED,
+        {RD_ETOO_LARGE, CODE_OUT_OF_RANGE,
          "raftd: the write was applied, but its answer is too large to send"},
     [ETCD_LEASE_EXISTS] = {RD_ELEASE_EXISTS, CODE_PRECONDITION, ETCD "lease already exists"},
     [ETCD_NO_AUTH] = {RD_EINVALID, CODE_PRECONDITION, ETCD "authentication is not enabled"},

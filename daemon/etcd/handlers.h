@@ -6,11 +6,13 @@
 
 enum { ETCD_ANSWER_MAX = 8 << 20 }; /* bytes of one message, as protobuf */
 
-/* reply.c: parts of an answer. They are valid until the message is sent, and borrow keys and values. */
+/* reply.c: parts of an answer. They lie in calls->scratch, which also keeps their keys and values. */
 void *etcd_message(struct call *call, const ProtobufCMessageDescriptor *type);
 Etcd__ResponseHeader *etcd_header(struct call *call, uint64_t revision);
 Etcd__ResponseHeader *etcd_header_now(struct call *call);
 Etcd__KeyValue *etcd_kv(struct call *call, struct state_kv kv);
+ProtobufCBinaryData etcd_copy(struct call *call, const uint8_t *data, size_t size);
+/* Borrows, so in an answer it is only for a single field of the outermost struct. */
 ProtobufCBinaryData etcd_bytes(const uint8_t *data, size_t size);
 
 /* These end the call. */

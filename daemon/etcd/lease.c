@@ -158,6 +158,7 @@ void etcd_keep_alive(struct call *call)
 }
 
 struct keys {
+    struct call *call;
     ProtobufCBinaryData *items;
     uint32_t count, capacity;
 };
@@ -167,7 +168,7 @@ static bool add_key(void *arg, const struct state_kv *kv)
     struct keys *keys = arg;
 
     keys->items = mem_grow(keys->items, keys->count, &keys->capacity, sizeof *keys->items);
-    keys->items[keys->count++] = etcd_bytes(kv->key, kv->key_size);
+    keys->items[keys->count++] = etcd_copy(keys->call, kv->key, kv->key_size);
     return keys->count <= STATE_EXAMINED_MAX;
 }
 
@@ -176,7 +177,7 @@ static void reply_time(struct call *call)
 {
     const Etcd__LeaseTimeToLiveRequest *request = call_request(call);
     Etcd__LeaseTimeToLiveResponse answer = ETCD__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
-    struct keys keys = {0};
+    struct keys keys = {.call = call};
     uint64_t ms = call->time.remaining_ms;
     bool wants_keys = request->keys && call->time.ttl_s;
 

@@ -47,12 +47,25 @@ ProtobufCBinaryData etcd_bytes(const uint8_t *data, size_t size)
     return bytes;
 }
 
+ProtobufCBinaryData etcd_copy(struct call *call, const uint8_t *data, size_t size)
+{
+    uint8_t *copy = pool_alloc(&call->calls->scratch, size);
+
+    return (ProtobufCBinaryData){size, size ? memcpy(copy, data, size) : NULL};
+}
+
 Etcd__KeyValue *etcd_kv(struct call *call, struct state_kv kv)
 {
     Etcd__KeyValue *out = etcd_message(call, &etcd__key_value__descriptor);
 
-    out->key = etcd_bytes(kv.key, kv.key_size);
-    out->value = etcd_bytes(kv.value, kv.value_size);
+    if (kv.record) {
+        pool_defer(&call->calls->scratch, state_release, state_hold(kv.record));
+        out->key = etcd_bytes(kv.key, kv.key_size);
+        out->value = etcd_bytes(kv.value, kv.value_size);
+    } else {
+        out->key = etcd_copy(call, kv.key, kv.key_size);
+        out->value = etcd_copy(call, kv.value, kv.value_size);
+    }
     out->create_revision = (int64_t)kv.create_revision;
     out->mod_revision = (int64_t)kv.mod_revision;
     out->version = (int64_t)kv.version;
@@ -76,14 +89,10 @@ bool etcd_failed(struct call *call)
 
 void etcd_reply(struct call *call, const ProtobufCMessage *message)
 {
-    size_t size = protobuf_c_message_get_packed_size(message);
-
-    if (size <= ETCD_ANSWER_MAX && call->sink->fits(call->client, size)) {
+    if (call->sink->fits(call->client, protobuf_c_message_get_packed_size(message))) {
         call_reply(call, message);
-    } else if (call->kind == CALL_WRITE) {
-        etcd_fail(call, ETCD_APPLIED_TOO_LARGE);
     } else {
-        etcd_fail(call, size > ETCD_ANSWER_MAX ? ETCD_ANSWER_TOO_LARGE : ETCD_TOO_MANY);
+        etcd_fail(call, call->kind == CALL_WRITE ? ETCD_APPLIED_TOO_LARGE : ETCD_TOO_MANY);
     }
 }
 
@@ -104,6 +113,9 @@ struct etcd_status etcd_status_of(const struct etcd_method *method, const struct
     struct etcd_status status =
         etcd_translate(call && call_lacks_level(call) ? &not_capable : error);
 
+    if (call && !call->is_duplex && error->detail == ETCD_APPLIED_TOO_LARGE) {
+        status.code = CODE_EXHAUSTED; /* clients of JSON know it as status 429 */
+    }
     status.code = call && method->flags & ETCD_CONTEST ? CODE_UNKNOWN : status.code;
     return status;
 }

@@ -7,8 +7,6 @@
 
 #include "state/state.h"
 
-struct kv_item;
-
 /* One for each operation that ran, in order. Those of a nested transaction follow its own. */
 struct answer_step {
     enum state_op_type type;

@@ -76,9 +76,26 @@ void kv_prefetch(const struct kv_item *item)
     }
 }
 
+void *state_hold(struct kv_item *record)
+{
+    return kv_ref(record);
+}
+
+void state_release(void *held)
+{
+    kv_unref(held);
+}
+
+/* The references are no part of what is constant. */
 struct state_kv kv_view(const struct kv_item *item)
 {
+    const union {
+        const struct kv_item *constant;
+        struct kv_item *counted;
+    } record = {item};
+
     return (struct state_kv){
+        .record = record.counted,
         .key = item->key,
         .key_size = item->key_size,
         .value = kv_value(item),

@@ -15,6 +15,7 @@
 #include "base/buf.h"
 #include "state/command.h"
 
+struct kv_item;
 struct state;
 struct state_answer; /* answer.h */
 struct watch_set;    /* watch.h */
@@ -108,8 +109,13 @@ struct state_kv {
     const uint8_t *value;
     uint32_t value_size;
     uint64_t create_revision, mod_revision, version;
-    uint64_t lease; /* 0: none */
+    uint64_t lease;         /* 0: none */
+    struct kv_item *record; /* has the key and the value; NULL: they are elsewhere */
 };
+
+/* Keeps the bytes of a record after any change, even after state_free(). */
+void *state_hold(struct kv_item *record);
+void state_release(void *held);
 
 bool state_get(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
 

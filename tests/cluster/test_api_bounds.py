@@ -113,10 +113,9 @@ def test_sizes_of_answers(api_node):
     client = Client(api_node.api)
     for i in range(8):
         client.ok("kv/put", named(f"k{i}", value=LARGEST))
-    assert len(client.ok("kv/range", {**ALL, "limit": 7})["kvs"]) == 7
-    assert failure(client.call("kv/range", ALL)) == (429, "raftd: the answer is above 8 MiB; ask for fewer keys")
+    assert len(client.ok("kv/range", ALL)["kvs"]) == 8
     whole, parts = (watching(client, "k", range_end=b64("l"), prev_kv=True, fragment=f) for f in (False, True))
-    assert "the write was applied" in client.call("kv/deleterange", {**ALL, "prev_kv": True}).text
+    assert len(client.ok("kv/deleterange", {**ALL, "prev_kv": True})["prev_kvs"]) == 8
     assert [parts.next()["result"].get("fragment") for _ in range(8)] == [True] * 7 + [None]
     assert "above 8 MiB" in whole.next()["result"]["cancel_reason"] and not stored(client, "k0")
 
