@@ -277,7 +277,7 @@ mono_ms call_deadline(const struct call *call)
                             : call->calls->now + call_patience(call);
 }
 
-/* ---- Watches. Places are used again, so a stream that lives for months does not grow ---- */
+/* ---- The few watches of a call. Their places are used again ---- */
 
 static uint32_t free_place(struct call *call)
 {

@@ -74,7 +74,6 @@ enum call_ask { ASK_NOTHING, ASK_WRITE, ASK_READ, ASK_RENEW, ASK_CONFIRM, ASK_TI
 
 struct call_watch {
     struct watch *open; /* NULL: the place is free */
-    bool is_ready;
 };
 
 struct call_input { /* a request that no step has finished yet */
@@ -101,6 +100,7 @@ struct entrance { /* what the calls of one socket or port share */
     bool is_resting;  /* in this turn, only urgent calls take steps */
     bool is_draining; /* calls_drain() */
     uint32_t held;
+    uint32_t parts; /* calls that a stream has started for its requests */
     uint64_t watches_cancelled;
     mono_ms resumed_at; /* when a client last had room again */
     struct call_queue ready[LANES];
@@ -136,8 +136,10 @@ struct call {
     call_step *stop;       /* runs instead if the entrance drains; NULL: a held call is cut */
     call_step *undo;       /* runs without the client after any end, unless the entrance drains */
     call_step *checkpoint; /* calls_checkpoint(). It may send, and nothing else */
-    bool needs_answer;     /* calls_abandon() takes effect only after the next step */
-    bool grants;           /* its next write grants its `lease` */
+    /* For a handler that keeps its watches itself. Their tokens are the call's plus a place. */
+    void (*on_ready)(struct call *call, uint32_t place);
+    bool needs_answer; /* calls_abandon() takes effect only after the next step */
+    bool grants;       /* its next write grants its `lease` */
 
     void *own; /* call_own() */
     call_step *own_done;

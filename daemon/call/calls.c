@@ -309,7 +309,9 @@ void calls_wake(struct calls *calls, uint64_t token)
 {
     struct call *call = calls->slots[token >> 32U].call;
 
-    call->watches[token % CALL_TOKEN].is_ready = true;
+    if (call->on_ready) {
+        call->on_ready(call, token % CALL_TOKEN);
+    }
     call_wake(call);
 }
 

@@ -5,16 +5,6 @@
 
 enum { MARGIN_MS = 500, MARGIN_PART = 10 }; /* the margin is at most a tenth of the TTL */
 
-static Etcd__LeaseResponse *answer_with(struct call *call, uint64_t revision, uint64_t ttl_s)
-{
-    Etcd__LeaseResponse *answer = etcd_message(call, &etcd__lease_response__descriptor);
-
-    answer->header = etcd_header(call, revision);
-    answer->id = (int64_t)call->lease;
-    answer->ttl = (int64_t)ttl_s;
-    return answer;
-}
-
 /* ---- Grant and revoke ---- */
 
 static uint64_t ttl_of(const struct call *call)
@@ -27,8 +17,13 @@ static uint64_t ttl_of(const struct call *call)
 
 static void granted(struct call *call)
 {
+    Etcd__LeaseResponse answer = ETCD__LEASE_RESPONSE__INIT;
+
     if (!etcd_failed(call)) {
-        etcd_reply(call, &answer_with(call, call->result.revision, ttl_of(call))->base);
+        answer.header = etcd_header(call, call->result.revision);
+        answer.id = (int64_t)call->lease;
+        answer.ttl = (int64_t)ttl_of(call);
+        etcd_reply(call, &answer.base);
     }
 }
 
@@ -70,11 +65,6 @@ void etcd_revoke(struct call *call)
 
 /* ---- Questions to the leader ---- */
 
-static mono_ms request_came(const struct call *call)
-{
-    return STAILQ_FIRST(&call->inputs)->came;
-}
-
 /* A client waits for a leader until just before its lease could end, so that it can stop before
  * another one holds its lock. Without a known renewal, the client is assumed to renew after each
  * third of the TTL. 0: this node does not know the lease. */
@@ -87,8 +77,7 @@ static mono_ms hold_ends(const struct call *call)
         return 0;
     }
     mono_ms ttl = lease->ttl_s * 1000;
-    return (known ? known : request_came(call) + ttl / 3 * 2) -
-           mono_earlier(MARGIN_MS, ttl / MARGIN_PART);
+    return (known ? known : call->began + ttl / 3 * 2) - mono_earlier(MARGIN_MS, ttl / MARGIN_PART);
 }
 
 /* Even a late client gets an election timeout for the answer. */
@@ -110,7 +99,7 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 {
     const struct calls *calls = call->calls;
     mono_ms ends = hold_ends(call);
-    bool is_patient = calls->now < request_came(call) + call_patience(call);
+    bool is_patient = calls->now < call->began + call_patience(call);
 
     if (call->code != -RD_ENO_LEADER && call->code != -RD_ENO_QUORUM &&
         call->code != -RD_ETIMEOUT) {
@@ -128,32 +117,17 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 /* The answer cannot say which keys an outdated lease has lost, so it says that the lease is gone. */
 static void renewed(struct call *call)
 {
-    if (!is_answered(call, ASK_RENEW, renewed)) {
-        return;
-    }
-    uint64_t ttl_s = call->time.is_outdated ? 0 : call->time.ttl_s;
-    call_send(call, &answer_with(call, state_revision(call_state(call)), ttl_s)->base);
-    call_drop_request(call);
-    if (call->inputs_count == 0) {
-        etcd_keep_alive(call);
-    } else if (!call_blocks(call, etcd_keep_alive)) {
-        call_yield(call, etcd_keep_alive);
+    if (is_answered(call, ASK_RENEW, renewed)) {
+        const uint64_t ttl_s = call->time.is_outdated ? 0 : call->time.ttl_s;
+
+        call_reply(call, &ttl_s);
     }
 }
 
-void etcd_keep_alive(struct call *call)
+void etcd_renew(struct call *call)
 {
-    const Etcd__LeaseId *request = call_request(call);
-
-    if (request) {
-        call->lease = (uint64_t)request->id;
-        if (call_may_use_lease(call)) { /* without a read, which cannot wait for a leader */
-            ask(call, ASK_RENEW, renewed);
-        }
-    } else if (!call->expects_more) {
-        call_reply(call, NULL);
-    } else if (!call_blocks(call, etcd_keep_alive)) {
-        call_wait(call, etcd_keep_alive);
+    if (call_may_use_lease(call)) { /* without a read, which cannot wait for a leader */
+        ask(call, ASK_RENEW, renewed);
     }
 }
 

@@ -1,286 +1,284 @@
-/* The call watch. Events are read from the history only while the client has room for them. Two
- * revisions never share a message, because LavinMQ reads only the first event. */
+/* The call watch. Its watches take turns, and read the history only while the client has room.
+ *
+ * Go resumes all watches of a stream after the revision of a progress answer. So no event up to that
+ * revision may follow the answer, no later event may precede it, and no watch may start later. */
+#include "call/calls.h"
 #include "etcd/compile.h"
-#include "etcd/handlers.h"
+#include "etcd/events.h"
 
-enum { PROGRESS_MS = 600000, FRAGMENT_BYTES = 1 << 20, NO_WATCH = -1 };
+enum { NOTICE_MS = 600000, EARLY_AGAIN_MS = 100, NO_WATCH = -1 };
+#define NO_CEILING UINT64_MAX
 
-struct wish { /* what the client has said of one watch */
-    int64_t id;
-    bool prev_kv, fragment, progress_notify;
+struct stream { /* the `own` of the call */
+    struct watchers all;
+    struct watcher_queue ready;
+    struct watcher *fragmented; /* it has sent a part of a revision, so nothing else is sent */
+    bool owes_progress;
+    /* The revision of the next progress answer. Until then, requests wait, and watches that have
+     * reached it are parked. So steady writes do not delay the answer. */
+    uint64_t ceiling;
+    struct watcher_queue parked;
+    bool has_obeyed; /* in its last step */
+    mono_ms notices_at;
 };
 
-struct stream {          /* the `own` of the call */
-    struct wish *wishes; /* by the places of its watches */
-    uint32_t capacity;
-    uint32_t turn;       /* the place that may send next */
-    uint64_t fragmented; /* a revision of which that one has sent only a part; 0: none */
-    int64_t next_id;
-    mono_ms progress_at;
-};
-
-static struct stream *stream_of(const struct call *call)
+static uint64_t revision_now(const struct call *call)
 {
-    return call->own;
+    return state_revision(call_state(call));
 }
 
-static struct wish *wish_of(const struct call *call, const struct call_watch *w)
+static void make_ready(struct stream *s, struct watcher *w)
 {
-    return &stream_of(call)->wishes[w - call->watches];
+    if (!w->queue) {
+        watcher_enqueue(w, &s->ready);
+    }
 }
 
-static Etcd__WatchResponse *answer_for(struct call *call, int64_t id)
+static void send_cancelled(struct call *call, int64_t id, uint64_t oldest)
 {
-    Etcd__WatchResponse *answer = etcd_message(call, &etcd__watch_response__descriptor);
+    Etcd__WatchResponse *answer = events_message(call, id, revision_now(call));
 
-    answer->header = etcd_header_now(call);
-    answer->watch_id = id;
-    return answer;
-}
-
-/* `w` is NULL for a watch that is refused. */
-static void cancel(struct call *call, struct call_watch *w, uint64_t oldest, const char *why)
-{
-    Etcd__WatchResponse *answer = answer_for(call, w ? wish_of(call, w)->id : NO_WATCH);
-
-    answer->created = !w;
     answer->canceled = true;
     answer->compact_revision = (int64_t)oldest;
-    answer->cancel_reason = pool_text(&call->calls->scratch, why);
     call_send(call, &answer->base);
-    if (w) {
-        call_unwatch(w);
+}
+
+/* ---- Progress ---- */
+
+static void set_ceiling(struct stream *s, uint64_t ceiling)
+{
+    s->ceiling = ceiling;
+    while (!TAILQ_EMPTY(&s->parked)) {
+        watcher_enqueue(TAILQ_FIRST(&s->parked), &s->ready);
     }
 }
 
-/* The revision up to which these watches have sent everything. */
-static void send_progress(struct call *call, int64_t id, uint32_t from, uint32_t to)
+/* A watch starts in the future if its client comes from a member that is ahead of this one. */
+static void plan_progress(struct call *call, struct stream *s)
 {
-    Etcd__WatchResponse *answer = answer_for(call, id);
+    if (s->owes_progress && !watchers_are_early(&s->all, revision_now(call))) {
+        s->owes_progress = false;
+        set_ceiling(s, revision_now(call));
+    }
+}
 
-    for (uint32_t i = from; i < to; i++) {
-        const struct watch *open = call->watches[i].open;
+static void send_progress(struct call *call, struct stream *s)
+{
+    call_send(call, &events_message(call, NO_WATCH, s->ceiling)->base);
+    set_ceiling(s, NO_CEILING);
+}
 
-        if (open && (int64_t)watch_revision(open) < answer->header->revision) {
-            answer->header->revision = (int64_t)watch_revision(open);
+static void plan_notices(struct call *call, struct stream *s)
+{
+    if (call->calls->now < s->notices_at) {
+        return;
+    }
+    s->notices_at = call->calls->now + NOTICE_MS;
+    for (struct watcher *w = NULL; (w = watchers_each(&s->all, w)) != NULL;) {
+        if (w->progress_notify && w->waits_for <= revision_now(call)) {
+            w->is_notice_due = true;
+            make_ready(s, w);
         }
     }
-    call_send(call, &answer->base);
 }
 
 /* ---- Events ---- */
 
-struct batch { /* events of one revision */
-    uint64_t revision;
-    void **events;
-    uint32_t count, capacity;
-    size_t size;
-};
-
-static void add_event(struct call *call, const struct call_watch *w, const struct watch_event *from,
-                      struct batch *batch)
+static void visit(struct call *call, struct stream *s, struct watcher *w)
 {
-    Etcd__Event *event = etcd_message(call, &etcd__event__descriptor);
-
-    event->type = from->deleted ? ETCD__EVENT__EVENT_TYPE__DELETE : ETCD__EVENT__EVENT_TYPE__PUT;
-    event->kv = etcd_kv(call, from->kv);
-    event->prev_kv =
-        wish_of(call, w)->prev_kv && from->previous.version ? etcd_kv(call, from->previous) : NULL;
-    batch->revision = from->kv.mod_revision;
-    batch->size += protobuf_c_message_get_packed_size(&event->base);
-    batch->events = mem_grow(batch->events, batch->count, &batch->capacity, sizeof(void *));
-    batch->events[batch->count++] = event;
-}
-
-/* After the first event it examines one change at a time, so that it stops at the revision's end. */
-static enum watch_found gather(struct call *call, struct call_watch *w, struct batch *batch)
-{
-    size_t size_max = wish_of(call, w)->fragment ? FRAGMENT_BYTES : ETCD_ANSWER_MAX;
-    enum watch_found found;
-    struct watch_event event;
-
-    do {
-        uint64_t budget = batch->revision ? 1 : CALL_STEP_CHANGES;
-
-        found = watch_read(w->open, &budget, &event);
-        if (found == WATCH_EVENT) {
-            add_event(call, w, &event, batch);
-        }
-    } while (found != WATCH_CANCELLED && watch_revision(w->open) < batch->revision &&
-             batch->size <= size_max);
-    (void)pool_keep(&call->calls->scratch, batch->events);
-    return found;
-}
-
-static void send_revision(struct call *call, struct call_watch *w)
-{
-    struct stream *s = stream_of(call);
-    struct batch batch = {.revision = s->fragmented};
-    enum watch_found found = gather(call, w, &batch);
-
-    w->is_ready = found != WATCH_IDLE;
-    s->fragmented = 0;
-    if (found == WATCH_CANCELLED) {
+    if (watch_revision(w->open) >= s->ceiling) {
+        watcher_enqueue(w, &s->parked);
+        return;
+    }
+    const struct events_sent sent = events_send(call, w, s->ceiling);
+    s->fragmented = sent.is_fragment ? w : NULL;
+    w->is_notice_due = w->is_notice_due && !sent.revision;
+    if (sent.revision > s->ceiling) {
+        set_ceiling(s, sent.revision);
+    }
+    if (sent.found == WATCH_CANCELLED) {
         call->entrance->watches_cancelled++;
-        cancel(call, w, state_history(call_state(call)).oldest, "");
-    } else if (batch.size > ETCD_ANSWER_MAX) {
-        cancel(call, w, 0, "raftd: the events of one revision are above 8 MiB; set \"fragment\"");
-    } else if (batch.revision) {
-        Etcd__WatchResponse *answer = answer_for(call, wish_of(call, w)->id);
-
-        answer->header->revision = (int64_t)batch.revision;
-        answer->n_events = batch.count;
-        answer->events = (void *)batch.events;
-        answer->fragment = watch_revision(w->open) < batch.revision;
-        s->fragmented = answer->fragment ? batch.revision : 0;
-        call_send(call, &answer->base);
-    }
-}
-
-/* The watches of a stream take turns, but the fragments of a revision stay together. */
-static bool send_next(struct call *call)
-{
-    struct stream *s = stream_of(call);
-
-    for (uint32_t i = 0; i < call->watches_count; i++, s->turn++) {
-        s->turn %= call->watches_count;
-        if (call->watches[s->turn].is_ready) {
-            send_revision(call, &call->watches[s->turn]);
-            s->turn += !s->fragmented;
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Without a watch or further requests the stream ends: Patroni would wait for events for ever. */
-static void rest(struct call *call, call_step *next)
-{
-    struct stream *s = stream_of(call);
-    bool is_due = call->calls->now >= s->progress_at, has_watch = false;
-
-    for (uint32_t i = 0; i < call->watches_count; i++) {
-        has_watch = has_watch || call->watches[i].open;
-        if (is_due && call->watches[i].open && s->wishes[i].progress_notify) {
-            send_progress(call, s->wishes[i].id, i, i + 1);
-        }
-    }
-    s->progress_at = is_due ? call->calls->now + PROGRESS_MS : s->progress_at;
-    if (has_watch || call->expects_more) {
-        call_sleep(call, s->progress_at, next);
+        send_cancelled(call, w->id, state_history(call_state(call)).oldest);
+        watchers_close(&s->all, w);
+    } else if (sent.found != WATCH_IDLE || (w->is_notice_due && s->ceiling != NO_CEILING)) {
+        watcher_enqueue(w, &s->ready);
     } else {
-        call_reply(call, NULL);
+        watcher_enqueue(w, NULL);
+        if (w->is_notice_due) {
+            w->is_notice_due = false;
+            call_send(call, &events_message(call, w->id, revision_now(call))->base);
+        }
     }
+}
+
+/* False: there is nothing to send. */
+static bool send_next(struct call *call, struct stream *s)
+{
+    struct watcher *w = s->fragmented ? s->fragmented : TAILQ_FIRST(&s->ready);
+
+    if (w) {
+        visit(call, s, w);
+    } else if (s->ceiling != NO_CEILING) {
+        send_progress(call, s);
+    } else {
+        return false;
+    }
+    return true;
 }
 
 /* ---- Requests ---- */
 
-static struct call_watch *find(struct call *call, int64_t id)
+static void send_created(struct call *call, int64_t id, const char *refusal)
 {
-    for (uint32_t i = 0; i < call->watches_count; i++) {
-        if (call->watches[i].open && stream_of(call)->wishes[i].id == id) {
-            return &call->watches[i];
-        }
-    }
-    return NULL;
+    Etcd__WatchResponse *answer = events_message(call, id, revision_now(call));
+
+    answer->created = true;
+    answer->canceled = refusal != NULL;
+    answer->cancel_reason = pool_text(&call->calls->scratch, refusal ? refusal : "");
+    call_send(call, &answer->base);
 }
 
-/* This function and the next two return false if they have ended the call. */
-static bool open_watch(struct call *call, const Etcd__WatchCreateRequest *request,
-                       struct watch_wish *wish)
+static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRequest *request,
+                                    struct watch_wish wish)
 {
-    struct stream *s = stream_of(call);
+    struct stream *s = call->own;
 
-    while (!request->watch_id && find(call, s->next_id)) {
-        s->next_id++;
-    }
     for (size_t i = 0; i < request->n_filters; i++) {
         bool is_no_put = request->filters[i] == ETCD__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
 
-        *(is_no_put ? &wish->no_puts : &wish->no_deletes) = true;
+        *(is_no_put ? &wish.no_puts : &wish.no_deletes) = true;
     }
-    wish->token = call_watch_token(call);
-    wish->start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
-    const struct call_watch *w =
-        call_watch(call, watch_open(state_watches(call_state(call)), wish));
+    wish.start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
+    struct watcher *w = watchers_open(&s->all, call, request->watch_id, wish);
     if (!w) {
-        return false;
+        return ETCD_TOO_MANY;
     }
-    s->wishes = mem_grow(s->wishes, call->watches_count - 1, &s->capacity, sizeof *s->wishes);
-    *wish_of(call, w) =
-        (struct wish){request->watch_id ? request->watch_id : s->next_id++, request->prev_kv,
-                      request->fragment, request->progress_notify};
-    Etcd__WatchResponse *answer = answer_for(call, wish_of(call, w)->id);
-    answer->created = true;
-    call_send(call, &answer->base);
-    return true;
+    w->prev_kv = request->prev_kv;
+    w->fragment = request->fragment;
+    w->progress_notify = request->progress_notify;
+    make_ready(s, w); /* a progress answer may be due before the next turn reports it */
+    send_created(call, w->id, NULL);
+    return ETCD_OK;
 }
 
-static bool create(struct call *call, const Etcd__WatchCreateRequest *request)
+static enum etcd_failure create(struct call *call, const Etcd__WatchCreateRequest *request)
 {
     ProtobufCBinaryData key = request->key.len ? request->key : etcd_bytes((const uint8_t *)"", 1);
+    struct stream *s = call->own;
     struct watch_wish wish = {0};
     enum etcd_failure failure = compile_span(key, request->range_end, call->user, &wish.span);
 
     if (failure) {
-        etcd_fail(call, failure);
-        return false;
+        return failure;
     }
     if (!span_has(&wish.span, key.data, key.len)) {
-        cancel(call, NULL, 0, "mvcc: watcher range is empty");
-    } else if (request->watch_id && find(call, request->watch_id)) {
-        cancel(call, NULL, 0, "mvcc: duplicate watch ID provided on the WatchStream");
+        send_created(call, NO_WATCH, "mvcc: watcher range is empty");
+    } else if (request->watch_id && watchers_find(&s->all, request->watch_id)) {
+        send_created(call, NO_WATCH, "mvcc: duplicate watch ID provided on the WatchStream");
     } else {
-        return open_watch(call, request, &wish);
+        return open_watch(call, request, wish);
     }
-    return true;
+    return ETCD_OK;
 }
 
-static bool obey(struct call *call, const Etcd__WatchRequest *request)
+static enum etcd_failure obey(struct call *call, const Etcd__WatchRequest *request)
 {
+    struct stream *s = call->own;
+
     if (request->request_union_case == ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST) {
         return create(call, request->create_request);
     }
     if (request->request_union_case == ETCD__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST) {
-        send_progress(call, NO_WATCH, 0, call->watches_count);
+        s->owes_progress = true;
     } else if (request->request_union_case) {
-        struct call_watch *w = find(call, request->cancel_request->watch_id);
+        struct watcher *w = watchers_find(&s->all, request->cancel_request->watch_id);
 
         if (w) {
-            cancel(call, w, 0, "");
+            send_cancelled(call, w->id, 0);
+            watchers_close(&s->all, w);
         }
     }
-    return true;
+    return ETCD_OK;
 }
+
+/* ---- Steps ---- */
 
 static void serve(struct call *call);
 
+/* Over gRPC, the other watches of the stream belong to other parts of the application. */
 static void take_request(struct call *call)
 {
-    if (obey(call, call_request(call))) {
-        call_drop_request(call);
-        call->sink->hold(call->client);
-        call_yield(call, serve);
+    const struct call_error error = etcd_error(obey(call, call_request(call)));
+
+    if (error.detail && !call->is_duplex) {
+        call_end(call, &error);
+        return;
+    }
+    if (error.detail) {
+        send_created(call, NO_WATCH, etcd_translate(&error).text);
+    }
+    call_drop_request(call);
+    call->sink->hold(call->client);
+    call_yield(call, serve);
+}
+
+/* Requests that can come without end alternate with events. */
+static bool is_turn_of_request(const struct call *call, const struct stream *s)
+{
+    bool is_turn_of_events = call->is_duplex && s->has_obeyed && !TAILQ_EMPTY(&s->ready);
+
+    return call->inputs_count > 0 && !is_turn_of_events && !s->fragmented &&
+           s->ceiling == NO_CEILING;
+}
+
+/* Without a watch or further requests the stream ends: Patroni would wait for events for ever.
+ * Changes of other keys do not wake the call, so a progress answer that is owed needs a timer. */
+static void rest(struct call *call, const struct stream *s)
+{
+    if (RB_EMPTY(&s->all.ids) && !call->expects_more) {
+        call_reply(call, NULL);
+    } else {
+        call_sleep(call, s->owes_progress ? call->calls->now + EARLY_AGAIN_MS : s->notices_at,
+                   serve);
     }
 }
 
+/* The engine cuts only a stream that waits, and a client can keep this one busy. */
 static void serve(struct call *call)
 {
+    struct stream *s = call->own;
+
+    if (call->entrance->is_draining && call->expects_more) {
+        call_cut(call, calls_stop_error(false));
+        return;
+    }
     if (call_blocks(call, serve)) {
         return;
     }
-    if (call->inputs_count > 0 && !stream_of(call)->fragmented) {
+    plan_progress(call, s);
+    plan_notices(call, s);
+    s->has_obeyed = is_turn_of_request(call, s);
+    if (s->has_obeyed) {
         take_request(call);
-    } else if (send_next(call)) {
+    } else if (send_next(call, s)) {
         call_yield(call, serve);
     } else {
-        rest(call, serve);
+        rest(call, s);
     }
+}
+
+static void on_ready(struct call *call, uint32_t place)
+{
+    struct stream *s = call->own;
+
+    make_ready(s, watchers_at(&s->all, place));
 }
 
 static void done(struct call *call)
 {
-    mem_free(stream_of(call)->wishes);
+    struct stream *s = call->own;
+
+    watchers_done(&s->all);
 }
 
 /* It begins without asking the leader. So a watch after a read misses as little as possible, and
@@ -289,6 +287,11 @@ void etcd_watch(struct call *call)
 {
     struct stream *s = call_own(call, sizeof *s, done);
 
-    s->progress_at = call->calls->now + PROGRESS_MS;
+    watchers_init(&s->all);
+    TAILQ_INIT(&s->ready);
+    TAILQ_INIT(&s->parked);
+    s->ceiling = NO_CEILING;
+    s->notices_at = call->calls->now + NOTICE_MS;
+    call->on_ready = on_ready;
     (call->inputs_count > 0 ? take_request : serve)(call);
 }

@@ -117,7 +117,7 @@ def test_sizes_of_answers(api_node):
     whole, parts = (watching(client, "k", range_end=b64("l"), prev_kv=True, fragment=f) for f in (False, True))
     assert len(client.ok("kv/deleterange", {**ALL, "prev_kv": True})["prev_kvs"]) == 8
     assert [parts.next()["result"].get("fragment") for _ in range(8)] == [True] * 7 + [None]
-    assert "above 8 MiB" in whole.next()["result"]["cancel_reason"] and not stored(client, "k0")
+    assert len(whole.next()["result"]["events"]) == 8 and not stored(client, "k0")
 
 
 def test_numbers_of_streams_and_watches(make_cluster):
