@@ -45,7 +45,7 @@ def percentiles(times_us: list[int]) -> dict[str, int]:
 
 
 def run(work: pathlib.Path, address: str, op: str, body: bytes, seconds: float, words: list[str]) -> dict[str, int]:
-    """As `raftctl bench --json`: ops_per_s, p50_us, p99_us, max_us, errors."""
+    """As `raftctl bench --json`: ops, ops_per_s, p50_us, p99_us, max_us, errors."""
     data, log = work / "request", work / "h2load.log"
     data.write_bytes(body)
     log.unlink(missing_ok=True)
@@ -55,7 +55,7 @@ def run(work: pathlib.Path, address: str, op: str, body: bytes, seconds: float, 
     rows = [line.split() for line in log.read_text().splitlines()]
     # gRPC reports errors with HTTP status 200; the revision counts what was written.
     good = revision(address) - before if op == "put" else sum(row[1] == "200" for row in rows)
-    return {"ops_per_s": int(len(rows) / seconds), **percentiles([int(row[2]) for row in rows]),
+    return {"ops": len(rows), "ops_per_s": int(len(rows) / seconds), **percentiles([int(row[2]) for row in rows]),
             "errors": max(0, len(rows) - good)}
 
 
