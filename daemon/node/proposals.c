@@ -9,6 +9,8 @@
 enum {
     DELETE_BYTES = 1024,               /* more than any delete of one key */
     OPEN_BYTES_MAX = 32 * 1024 * 1024, /* proposed by this leader and not applied yet */
+    STEADY_GAP_MS = 1,                 /* from a commit to the next proposal */
+    STEADY_COMMITS = 128,              /* in a row, each with at most that gap */
 };
 
 /* The size of the log with one more entry: what is on disk, entries on their way there, and the
@@ -71,12 +73,22 @@ static uint64_t quota_for(const struct node *n, const struct blob *txn)
     return is_tight && !grows(txn) ? UINT64_MAX : quota;
 }
 
+/* Under steady writes the next append soon carries the commit index, which saves each follower a
+ * message and its reply. If the writer itself waits for a follower, the delay ends the run. */
+static bool note_steady(struct proposals *p, mono_ms now)
+{
+    if (p->has_new_commit) {
+        p->steady_commits = now <= p->committed_at + STEADY_GAP_MS ? p->steady_commits + 1 : 0;
+        p->has_new_commit = false;
+    }
+    return p->steady_commits >= STEADY_COMMITS;
+}
+
 int proposals_add(struct node *n, const struct request_id *id, const struct blob *txn,
                   raft_term term)
 {
     if (n->proposals.open_term != term) {
-        n->proposals.open_term = term;
-        n->proposals.open_bytes = 0;
+        n->proposals = (struct proposals){.open_term = term};
     }
     if (n->proposals.open_bytes > OPEN_BYTES_MAX) {
         return -RD_ENOT_READY;
@@ -97,12 +109,12 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
      * the entry. A forward does not say which call it comes from. */
     bool is_awaited = state_level(n->state) > 1 || state_txn_version(txn->data, txn->size) == 2;
     raft_id awaited_by = is_awaited ? id->node : 0;
-    bool has_port =
-        n->config.api_url[0] != 0; /* then watches and contestants wait on all members */
+    /* With an [api] port, watches and contestants wait on all members. */
+    bool by_all = n->config.api_url[0] != 0 && !note_steady(&n->proposals, n->now);
     core_step(n,
               &(struct raft_event){
                   .type = RAFT_EV_PROPOSE,
-                  .propose = {.data = data, .awaited_by = awaited_by, .awaited_by_all = has_port}});
+                  .propose = {.data = data, .awaited_by = awaited_by, .awaited_by_all = by_all}});
     if (n->fx.propose_code == 0) {
         n->proposals.open_bytes += data->size;
         level_note(n, &(struct raft_entry){.index = n->fx.propose_index,
@@ -186,14 +198,17 @@ void proposals_applied(struct node *n, const struct raft_entry *e, const struct 
     struct proposals *p = &n->proposals;
     struct raft_view view;
 
-    if (e->term == p->open_term) {
-        p->open_bytes -= e->data->size < p->open_bytes ? e->data->size : p->open_bytes;
+    /* For entries of earlier terms, the origins ask again when they see the new leader. */
+    if (e->term != p->open_term) {
+        return;
     }
+    p->open_bytes -= e->data->size < p->open_bytes ? e->data->size : p->open_bytes;
+    p->committed_at = n->now;
+    p->has_new_commit = true;
     if (c->request.node == 0 || c->request.node == n->config.raft.id) {
         return;
     }
     raft_view_get(n->raft, &view);
-    /* For entries of earlier terms, the origins ask again when they see the new leader. */
     if (view.state == RAFT_LEADER && e->term == view.term) {
         (void)reply_to(n, c->request.node, &c->request, result);
     }

@@ -10,6 +10,9 @@ struct node;
 struct proposals {
     uint64_t open_bytes; /* proposed by this leader in open_term, and not applied yet */
     raft_term open_term;
+    mono_ms committed_at;    /* when the last of its proposals was applied */
+    bool has_new_commit;     /* no proposal has followed that yet */
+    uint64_t steady_commits; /* commits in a row that a proposal followed at once */
 };
 
 /* 0: it is in the log. -RD_ENO_SPACE: see proposals_refuse(). Another code: try again later. */

@@ -625,6 +625,27 @@ static void with_a_port_all_members_apply_without_delay(void **state)
     }
 }
 
+/* Has node 2 learned of the commit together with the leader? */
+static bool commit_is_sent_at_once(struct rig *g)
+{
+    rig_forget_answers(g);
+    succeeds(g, transact(g, 1, put_of("k", 0)));
+    return rig_view(g, 2).commit == rig_view(g, 1).commit;
+}
+
+static void under_steady_writes_the_next_append_carries_the_commit(void **state)
+{
+    struct rig *g = cluster_with_ports(state);
+
+    for (int run = 0; run < 2; run++) {
+        for (int i = 0; i < 140; i++) {
+            assert_int_equal(commit_is_sent_at_once(g), i < 128);
+        }
+        rig_run(g, 5);
+        assert_int_equal(rig_view(g, 2).commit, rig_view(g, 1).commit);
+    }
+}
+
 static void members_with_a_port_hear_of_each_renewal(void **state)
 {
     struct rig *g = cluster_with_ports(state);
@@ -707,6 +728,7 @@ int main(void)
         rig_test(a_time_without_a_leader_does_not_count),
         rig_test(an_old_stopwatch_outlasts_hundreds_of_terms),
         rig_test(with_a_port_all_members_apply_without_delay),
+        rig_test(under_steady_writes_the_next_append_carries_the_commit),
         rig_test(members_with_a_port_hear_of_each_renewal),
         rig_test(only_renewals_are_shared),
         rig_test(a_shared_reply_answers_no_request),
