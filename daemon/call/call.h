@@ -187,9 +187,6 @@ struct calls {
     mono_ms leaderless_since; /* 0: a leader is known, and this node keeps up with it */
     bool is_behind;           /* node_is_behind() */
     mono_ms review_at;
-    /* A stop has ended a stream whose client resumes. After a restart the history begins at the
-     * last checkpoint, so the process must not write another one. */
-    bool has_resumers;
     struct call_count counts[CALL_KINDS];
     struct entrance entrances[CALLS_ENTRANCES_MAX];
     uint32_t entrances_count;

@@ -36,7 +36,7 @@ bool calls_own(uint64_t token);                                     /* of an ans
 void calls_answer(struct calls *calls, struct node_answer *answer); /* takes `found` and `leases` */
 void calls_wake(struct calls *calls, uint64_t token);               /* for each ready watch */
 void calls_run(struct calls *calls);
-/* The state is being written. After a restart the history begins with its revision, so a stream
+/* The state is being written. After a crash the history begins with its revision, so a stream
  * can only resume if its client knows that one. */
 void calls_checkpoint(struct calls *calls);
 mono_ms calls_due(struct calls *calls); /* UINT64_MAX: no time is set */

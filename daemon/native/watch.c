@@ -65,7 +65,6 @@ static enum watch_found send_changes(struct call *call)
 
 static void follow(struct call *call)
 {
-    call->calls->has_resumers |= call->entrance->is_draining;
     if (call_blocks(call, follow)) {
         return;
     }

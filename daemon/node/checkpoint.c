@@ -2,6 +2,7 @@
 #include "node/internal.h"
 
 #include "base/err.h"
+#include "state/saved.h"
 
 /* ---- Restart ---- */
 
@@ -28,6 +29,28 @@ void node_restore_anew(struct node *n)
     state_free(n->state);
     n->state = state_new();
     n->checkpoint.index = 0;
+}
+
+static struct saved_owner owner_of(const struct node *n)
+{
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    return (struct saved_owner){.cluster = view.cluster, .store = n->config.raft.store};
+}
+
+const char *node_restore_history(struct node *n, const void *data, size_t size)
+{
+    const struct saved_owner owner = owner_of(n);
+
+    return saved_load(n->state, &owner, data, size);
+}
+
+void node_save_history(const struct node *n, size_t size_max, struct buf *out)
+{
+    const struct saved_owner owner = owner_of(n);
+
+    saved_encode(n->state, &owner, size_max, out);
 }
 
 /* ---- Checkpointing ---- */

@@ -46,8 +46,8 @@ void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *
          lease = state_lease_from(s, lease->id + 1)) {
         evict_if_it_contests(s, lease->id, rows);
     }
-    if (state_leases(s) > 0) {
-        own_note_loss(s, rows);
+    if (state_level(s) > 1) {
+        own_note_loss(s, revision, rows);
     }
     state_skip_revisions(s, revision - state_revision(s), rows);
 }

@@ -201,6 +201,9 @@ int node_restore_row(struct node *n, const void *key, size_t key_size, const voi
                      size_t value_size);
 int node_restore_applied(struct node *n, const struct node_mark *mark);
 void node_restore_anew(struct node *n);
+/* Last, and optional: what node_save_history() gave at an earlier stop. NULL, or why it is not used. */
+const char *node_restore_history(struct node *n, const void *data, size_t size);
+void node_save_history(const struct node *n, size_t size_max, struct buf *out); /* saved_encode() */
 /* fresh_cluster: random; the cluster id if this node founds a cluster. */
 void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster);
 

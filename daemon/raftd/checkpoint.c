@@ -162,9 +162,6 @@ mono_ms raftd_checkpoint_due(const struct server *s)
     if (s->checkpoint_wanted > node_checkpointed_to(s->node)) {
         return s->now;
     }
-    if (s->calls.has_resumers) {
-        return UINT64_MAX;
-    }
     if (waits_for_readers(s)) { /* a reader that ends causes a turn */
         return s->disk_low ? s->now + CHECKPOINT_EVERY_MS
                            : s->checkpoint_at + CHECKPOINT_READERS_MS;
@@ -182,7 +179,7 @@ bool raftd_checkpoint_turn(struct server *s)
     return is_due;
 }
 
-/* ---- A clean stop: nothing is left to replay, unless streams will resume (call/call.h) ---- */
+/* ---- A clean stop: nothing is left to replay ---- */
 
 void raftd_checkpoint_last(struct server *s)
 {

@@ -46,6 +46,10 @@ void raftd_history_open(struct server *s);
 void raftd_history_turn(struct server *s); /* after show_notes_turn() */
 void raftd_history_close(struct server *s);
 
+/* key_history.c */
+void raftd_key_history_load(struct server *s); /* before node_start() */
+void raftd_key_history_save(struct server *s); /* right before store_close() */
+
 /* api.c: the [api] port, and its files */
 struct raftd_access {
     struct users *users; /* each may be NULL */

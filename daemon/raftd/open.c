@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
+#include "store/parting.h"
 
 enum {
     APPEND_BYTES = 1 << 20,   /* payload of one AppendEntries */
@@ -231,6 +232,7 @@ static int open_data(struct server *s)
     if (code) {
         return code;
     }
+    raftd_key_history_load(s);
     random_bytes(&fresh, sizeof fresh);
     s->now = mono_now_ms();
     node_set_log_use(s->node, store_log_bytes(s->store), s->config->map_size);
@@ -410,6 +412,8 @@ int raftd_open(struct config *config, const struct server_source *source, struct
         return code;
     }
     s->ran = true;
+    store_parting_remove(
+        config->data_dir); /* only now: a start that fails leaves it for the next */
     raftd_history_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);
@@ -460,6 +464,7 @@ void raftd_close(struct server *s)
             node_close_source(s->node);
             raftd_checkpoint_last(s);
             raftd_history_close(s);
+            raftd_key_history_save(s);
         }
         store_close(s->store); /* before the node, because it may be reading the node's batch */
     }

@@ -57,7 +57,7 @@ static bool calls_have_work(struct server *s)
 
 /* ---- Signals ---- */
 
-/* The history is lost at a stop, so watches get their remaining events. But a client that reads
+/* Watches get their remaining events before a stop. But a client that reads
  * nothing must not delay the restart, during which local clients cannot renew their leases. */
 static mono_ms slow_watches_end(const struct server *s)
 {

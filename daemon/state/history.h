@@ -1,6 +1,6 @@
 /* history.h - the latest changes of keys, for watches and for reads at an earlier revision.
  *
- * It is in memory only and is not replicated, so each node has a different part. It has all changes
+ * It is not replicated, so each node has a different part (saved.h keeps it over a stop). It has all changes
  * from the revision `oldest` on. Changes are numbered in the order in which they happened. Only for
  * this directory.
  *
@@ -10,7 +10,7 @@
 
 #include "state/kv.h"
 
-/* In the first revision after a restart or a snapshot, the earlier versions are not known. Then a
+/* In the first revision after a crash or a snapshot, the earlier versions are not known. Then a
  * put has no `before`, and a delete has one with only the key (version 0). */
 struct change {
     uint64_t revision;
@@ -23,6 +23,7 @@ struct history {
     uint64_t capacity;       /* a power of two, or 0 */
     uint64_t first, end;     /* numbers of the first change, and of the next one to come */
     uint64_t oldest, newest; /* revisions; 0: the state is at level 1 */
+    uint64_t compacted;      /* a client has asked to forget the revisions before this one */
     uint64_t bytes;
 };
 

@@ -5,7 +5,7 @@
 
 #include "state/internal.h"
 
-static const char loss_key[] = OWN_PREFIX "lost-after"; /* its value is an index, as u64 */
+static const char loss_key[] = OWN_PREFIX "lost-after"; /* value: u64 index, u64 revision */
 
 uint32_t own_cut(const struct span *span, struct span parts[2])
 {
@@ -36,19 +36,31 @@ bool own_is_evicted(const struct state *s, uint64_t lease)
     return kv_find(&s->map, key.bytes, key.size) != NULL;
 }
 
-void own_note_loss(struct state *s, struct state_rows *rows)
+void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows)
 {
-    struct buf index = BUF_INIT;
+    struct buf value = BUF_INIT;
 
-    buf_put_u64(&index, s->index);
+    buf_put_u64(&value, s->index);
+    buf_put_u64(&value, revision);
     state_amend(s,
                 &(struct state_op){.type = STATE_OP_PUT,
                                    .key = (const uint8_t *)loss_key,
                                    .key_size = sizeof loss_key - 1,
-                                   .value = index.data,
-                                   .value_size = (uint32_t)index.size},
+                                   .value = value.data,
+                                   .value_size = (uint32_t)value.size},
                 rows);
-    buf_done(&index);
+    buf_done(&value);
+}
+
+/* A loss at level 1 leaves no note. But it shows, because there are more revisions than entries. */
+bool own_may_be_lost(const struct state *s, uint64_t revision)
+{
+    struct state_kv loss = {0};
+
+    (void)state_get(s, loss_key, sizeof loss_key - 1, &loss);
+    struct cursor value = cursor_over(loss.value, loss.value_size);
+    (void)cursor_u64(&value);
+    return revision < cursor_u64(&value) || revision + s->index < s->revision;
 }
 
 bool own_is_outdated(const struct state *s, uint64_t lease)

@@ -33,8 +33,11 @@ uint32_t own_cut(const struct span *span, struct span parts[2]);
 struct own_key own_eviction_key(uint64_t lease);
 bool own_is_evicted(const struct state *s, uint64_t lease);
 
-/* Notes that the entries after the last applied one are lost. `rows` may be NULL. */
-void own_note_loss(struct state *s, struct state_rows *rows);
+/* Notes that the entries after the last applied one are lost, and that the state continues at
+ * `revision`. `rows` may be NULL. */
+void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows);
+/* Is the revision from before such a loss? Then a client may have seen versions that are lost. */
+bool own_may_be_lost(const struct state *s, uint64_t revision);
 /* Was it granted before such a loss? Then its client may rely on keys that no longer exist. */
 bool own_is_outdated(const struct state *s, uint64_t lease);
 

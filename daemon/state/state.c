@@ -18,7 +18,7 @@ struct state *state_new(void)
     window_set_init(&s->windows);
     s->level = 1;
     s->history = mem_zalloc(sizeof *s->history);
-    s->watches = watch_set_new(s->history);
+    s->watches = watch_set_new(s);
     s->run = mem_zalloc(sizeof *s->run);
     s->run->state = s;
     return s;
@@ -47,7 +47,10 @@ void state_set_history_bytes(struct state *s, uint64_t bytes)
 
 void state_compact(struct state *s, uint64_t revision)
 {
-    history_drop_before(s->history, revision);
+    struct history *h = s->history;
+
+    history_drop_before(h, revision);
+    h->compacted = revision > h->compacted ? revision : h->compacted;
 }
 
 void state_succeed(struct state *s, struct state *old)
@@ -62,8 +65,9 @@ void state_succeed(struct state *s, struct state *old)
         s->history = old->history;
         old->history = rebuilt;
     } else {
-        watch_set_move(s->watches, s->history);
+        s->history->compacted = old->history->compacted;
     }
+    watch_set_move(s->watches, s);
     state_free(old);
 }
 

@@ -32,7 +32,7 @@ struct state *state_new(void);
 void state_free(struct state *s);
 /* The limit of the history. With 0, the default, it has only the newest revision. */
 void state_set_history_bytes(struct state *s, uint64_t bytes);
-/* Drops the history before a revision that exists, at level 2. */
+/* Drops the history before a revision that exists, at level 2. No watch can start before it. */
 void state_compact(struct state *s, uint64_t revision);
 /* `s` replaces `old`, an earlier state of the same cluster, and takes its watches and its limit of
  * the history. Frees `old`. */

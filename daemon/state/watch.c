@@ -3,9 +3,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "base/check.h"
-#include "base/mem.h"
-#include "state/history.h"
+#include "state/internal.h"
 #include "state/own.h"
 #include "state/span_index.h"
 
@@ -33,6 +31,7 @@ struct watch {
 };
 
 struct watch_set {
+    const struct state *state;
     const struct history *history;
     struct span_index groups[2]; /* by is_line */
     struct watch_queue ready, all;
@@ -201,19 +200,74 @@ void watch_skip(struct watch *w, uint64_t revision)
     }
 }
 
+/* Was this version there before the watch's next revision, so that the watch has missed nothing up
+ * to its end? A watch without puts only needs to know that the key was not deleted. */
+static bool is_old_news(const struct watch *w, const struct kv_item *item)
+{
+    return item && item->version > 0 &&
+           (w->no_puts ? item->create_revision : item->mod_revision) < w->next;
+}
+
+static bool may_pass_gap(const struct watch *w)
+{
+    return w->group->span.end_size == 0 && !w->group->is_line &&
+           w->next >= w->set->history->compacted && !own_may_be_lost(w->set->state, w->next - 1);
+}
+
+/* The history lacks revisions that the watch needs. The version that its key had where the history
+ * begins decides: that of the state, or the one that the first change of the key replaced. Each call
+ * examines one change. False: the watch may have missed an event. */
+static bool pass_gap(struct watch *w)
+{
+    const struct history *h = w->set->history;
+    const struct span *span = &w->group->span;
+
+    if (w->at <= h->first) {
+        const struct kv_item *now = kv_find(&w->set->state->map, span->key, span->key_size);
+
+        if (!may_pass_gap(w)) {
+            return false;
+        }
+        if (is_old_news(w, now)) {
+            enqueue(w, &w->group->idle);
+            return true;
+        }
+        if (now && now->mod_revision < h->oldest) {
+            return false;
+        }
+        w->at = h->first;
+    }
+    if (w->at >= w->group->quiet) {
+        return false;
+    }
+    const struct change *change = history_at(h, w->at);
+
+    if (!span_has(span, change_key(change)->key, change_key(change)->key_size)) {
+        w->at++;
+    } else if (is_old_news(w, change->before)) {
+        w->next = change->revision;
+    } else {
+        return false;
+    }
+    return true;
+}
+
 enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event)
 {
     const struct history *h = w->set->history;
 
     while (!is_idle(w)) {
-        if (w->next < h->oldest) {
-            return WATCH_CANCELLED;
-        }
         if (*budget == 0) {
             enqueue(w, &w->set->ready);
             return WATCH_LATER;
         }
         --*budget;
+        if (w->next < h->oldest) {
+            if (!pass_gap(w)) {
+                return WATCH_CANCELLED;
+            }
+            continue;
+        }
         const struct change *change = history_at(h, w->at);
         bool is_event = is_wanted(w, change);
         advance(w);
@@ -234,11 +288,12 @@ uint64_t watch_revision(const struct watch *w)
 
 /* ---- The set ---- */
 
-struct watch_set *watch_set_new(const struct history *history)
+struct watch_set *watch_set_new(const struct state *state)
 {
     struct watch_set *set = mem_zalloc(sizeof *set);
 
-    set->history = history;
+    set->state = state;
+    set->history = state->history;
     TAILQ_INIT(&set->ready);
     TAILQ_INIT(&set->all);
     return set;
@@ -289,13 +344,17 @@ void watch_set_notify(struct watch_set *set)
     }
 }
 
-void watch_set_move(struct watch_set *set, const struct history *history)
+void watch_set_move(struct watch_set *set, const struct state *state)
 {
     struct watch *w;
 
-    TAILQ_FOREACH (w, &set->all, all_link) {
-        w->group->quiet = history->end;
-        start_at(w, history, watch_revision(w) + 1);
+    set->state = state;
+    if (set->history == state->history) {
+        return;
     }
-    set->history = history;
+    TAILQ_FOREACH (w, &set->all, all_link) {
+        w->group->quiet = state->history->end;
+        start_at(w, state->history, watch_revision(w) + 1);
+    }
+    set->history = state->history;
 }

@@ -6,6 +6,8 @@
  *   ready   it may have something to read. watch_take_ready() returns it once
  *   taken   its owner calls watch_read() at its own pace, until the watch is idle again
  *
+ * A watch of one key passes revisions that the history lacks, if the key did not change in them.
+ *
  * Watches belong to one node, and are not replicated. They need level 2.
  * Threads: that of the state. Ownership: the set owns its watches. */
 #ifndef RAFTD_STATE_WATCH_H
@@ -14,7 +16,6 @@
 #include "state/state.h"
 
 struct watch;
-struct history;
 
 enum { WATCHES_MAX = 10000 };
 
@@ -29,7 +30,7 @@ struct watch_wish {
     uint64_t token; /* the owner's */
 };
 
-/* NULL: WATCHES_MAX are open. If the history no longer has `start`, the first read says so. */
+/* NULL: WATCHES_MAX are open. If `start` is too old, a read says so. */
 struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish);
 void watch_close(struct watch *w); /* NULL is allowed */
 uint32_t watch_count(const struct watch_set *set);
@@ -60,11 +61,11 @@ uint64_t watch_revision(const struct watch *w);
 
 /* ---- For state.c ---- */
 
-struct watch_set *watch_set_new(const struct history *history);
+struct watch_set *watch_set_new(const struct state *state);
 void watch_set_free(struct watch_set *set);
 void watch_set_notify(struct watch_set *set); /* after each history_add() */
-/* The watches continue in another history, which has a later newest revision. The old one must
- * still exist. */
-void watch_set_move(struct watch_set *set, const struct history *history);
+/* The watches continue in another state. It has the same history, or one with a later newest
+ * revision. The old history must still exist. */
+void watch_set_move(struct watch_set *set, const struct state *state);
 
 #endif

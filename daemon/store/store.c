@@ -9,6 +9,7 @@
 #include "store/commit.h"
 #include "store/fault.h"
 #include "store/files.h"
+#include "store/parting.h"
 #include "store/rlog.h"
 #include "store/rows.h"
 #include "store/snapshot.h"
@@ -24,6 +25,7 @@ struct store {
     struct store_latency latency;
     uint64_t commits;
     uint64_t entries;
+    struct buf history; /* for store_close() */
 };
 
 /* ---- Life ---- */
@@ -113,10 +115,20 @@ int store_open(const struct store_config *config, struct store **out, struct sto
     return 0;
 }
 
+void store_leave_history(struct store *s, struct buf *history)
+{
+    s->history = *history;
+    *history = (struct buf)BUF_INIT;
+}
+
 void store_close(struct store *s)
 {
     store_worker_done(&s->rows.worker);
     store_committer_done(&s->committer);
+    if (s->history.size > 0) {
+        store_parting_write(s->files.dir.path, &s->history);
+    }
+    buf_done(&s->history);
     store_reader_close(&s->reader);
     store_files_close(&s->files);
     raft_point_done(&s->base);

@@ -15,6 +15,7 @@
 #ifndef RAFTD_STORE_STORE_H
 #define RAFTD_STORE_STORE_H
 
+#include "base/buf.h"
 #include "raft/types.h"
 
 struct store;
@@ -84,6 +85,8 @@ int store_start(struct store *s);
 /* Finishes the batch in flight, writes everything to LMDB and joins the threads. If the disk does
  * not answer for 5 s, the process ends with one log line and status 81. */
 void store_close(struct store *s);
+/* Takes the bytes. store_close() writes them last, when all that matters is durable (parting.h). */
+void store_leave_history(struct store *s, struct buf *history);
 int store_event_fd(const struct store *s);
 
 /* One group commit. A crash may undo a `base` without `reset`: then the log begins earlier. */

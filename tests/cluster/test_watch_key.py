@@ -36,7 +36,7 @@ def test_a_key_and_a_prefix(trio):
 
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_an_idle_watch_resumes_after_a_restart(trio, end):
-    """The history then begins long after the last event that the client has seen."""
+    """After a crash, the history begins long after the last event that the client has seen."""
     trio.linked()
     node, other = trio.others(trio.leader())
     with KeyWatch(node, "k") as watch:
@@ -108,20 +108,21 @@ def test_watches_leave_connections_for_other_commands(single):
         single[1].ok("put", "k", "v")
 
 
-def test_a_watch_behind_a_snapshot_is_cancelled(make_cluster):
+def test_a_snapshot_cancels_the_watch_of_a_prefix_but_not_of_an_unchanged_key(make_cluster):
     cluster = make_cluster(3, options={"storage.log_keep_entries": "100"}).formed()
     cluster.linked()
     lease = cluster[1].ok("put", "k", "v", "--ttl", "1h")["lease"]
-    with KeyWatch(cluster[3], "k") as watch:
-        has_watches(cluster[3], 1)
+    with KeyWatch(cluster[3], "--prefix", "k") as watch, KeyWatch(cluster[3], "k") as unchanged:
+        has_watches(cluster[3], 2)
         cluster[3].stop()
         write_until(cluster[1], 500)
         wait_until(lambda: min(n.status()["first_index"] for n in cluster.running()) > 100, 30, "the logs are trimmed")
         cluster[3].start()
         assert watch.line(60)["error"]["code"] == "compacted" and watch.end() == 1
-    with KeyWatch(cluster[3], "k", "--after", cluster[3].ok("list", "k")["revision"]) as watch:
-        cluster[3].ok("remove-lease", lease)
-        assert watch.take(1) == [("delete", "k")]
+        has_watches(cluster[3], 1)
+        with KeyWatch(cluster[3], "--prefix", "k", "--after", cluster[3].ok("list", "k")["revision"]) as again:
+            cluster[3].ok("remove-lease", lease)
+            assert again.take(1) == unchanged.take(1) == [("delete", "k")]
 
 
 @pytest.mark.parametrize("history", ["16M", "4K"])

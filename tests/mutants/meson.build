@@ -8,7 +8,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
-        'early.toml', 'ties.toml'),
+        'early.toml', 'ties.toml', 'history.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -23,7 +23,7 @@ executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
 unit_mutants = []
 foreach name : ['node/changes', 'node/contest', 'node/handover', 'node/lag', 'node/leases', 'node/repeats', 'node/transactions',
-    'state/level_2']
+    'state/history', 'state/level_2']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
     dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc, build_by_default: false)

@@ -181,8 +181,7 @@ void host_start(struct sim *s, struct sim_host *h)
     h->timeout_ms = config.raft.election_timeout_ms;
     h->expiry = (struct sim_expiry){.turn_at = host_clock(s, h),
                                     .watched = state_index(node_state(h->node))};
-    h->history = (struct sim_history){.bytes_max = config.history_bytes,
-                                      .base = state_revision(node_state(h->node))};
+    watchers_host_up(s, h, config.history_bytes);
     h->crash = SIM_CRASH_NONE;
     h->batch = NULL;
     h->stalled = false;
@@ -225,6 +224,7 @@ void host_crash(struct sim *s, struct sim_host *h, const char *why)
     h->batch = NULL;
     states_crash(s, h);
     engine_stop(s, h);
+    watchers_host_stops(s, h);
     node_free(h->node);
     h->node = NULL;
     execs_host_down(h);

@@ -44,10 +44,11 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
         "the leader that it saw since then, and adds 2 T. Only a pause, a time without a leader, "
         "a hand-over or a keepalive that waits delays this.",
     [22] = "A watch gets each change of its keys once and in order. It is cancelled only if the "
-           "history has lost its position, and never while it has nothing to read. It can then "
-           "start again at the oldest revision.",
+           "history has lost its position, and never while it has nothing to read, or its one "
+           "key is known to be unchanged. It can then start again at the oldest revision.",
     [23] = "A history has the newest revision, and as many earlier ones as fit its limit. A read "
-           "at one of them returns the keys as they were.",
+           "at one of them returns the keys as they were. A saved history is loaded exactly if "
+           "it has the revision of the state.",
     [24] = "The first entry of version 2 is proposed only while the leader has a link to each "
            "member, and each one offers protocol 4. A node refuses lower protocols exactly while "
            "it has such an entry. No request of level 2 is sent to an earlier raftd. A founder "

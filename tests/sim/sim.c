@@ -561,6 +561,8 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->keepalives += from->keepalives;
     to->watched += from->watched;
     to->cancellations += from->cancellations;
+    to->histories += from->histories;
+    to->gaps += from->gaps;
     to->wins += from->wins;
     to->evictions += from->evictions;
     to->recoveries += from->recoveries;

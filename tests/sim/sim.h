@@ -108,6 +108,8 @@ struct sim_rows { /* the state's rows in it */
     struct sim_row *items;
     uint32_t count, capacity;
     struct node_mark mark; /* index 0: nothing was checkpointed */
+    struct blob *history;  /* that a stop has saved; NULL: none. It has these revisions: */
+    uint64_t oldest, newest, rebuilt;
 };
 
 struct sim_store { /* a data directory */
@@ -156,7 +158,8 @@ struct sim_exec {
 
 struct sim_history { /* of one process */
     uint64_t bytes_max;
-    uint64_t base;     /* revision of its start, or of its last snapshot */
+    uint64_t base;     /* its first revision at the start, or after its last snapshot */
+    uint64_t rebuilt;  /* the revision whose previous versions are unknown */
     uint64_t revision; /* as of the last check */
     raft_index snapshot;
 };
@@ -422,7 +425,8 @@ struct sim_stats {
     uint64_t events, turns, messages, crashes, elections, entries, ops_done, reads_done;
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
-    uint64_t leases, expiries, keepalives, watched, cancellations, wins, evictions, recoveries;
+    uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, wins, evictions,
+        recoveries;
 };
 
 struct sim_options {
@@ -744,6 +748,8 @@ void grants_check_state(struct sim *s, struct sim_host *h);
 void watchers_setup(struct sim *s);
 void watcher_act(struct sim *s, uint64_t number);
 void watchers_turn(struct sim *s, struct sim_host *h);
+void watchers_host_up(struct sim *s, struct sim_host *h, uint64_t history_bytes);
+void watchers_host_stops(struct sim *s, struct sim_host *h); /* before its node is freed */
 void watchers_host_down(struct sim *s, const struct sim_host *h);
 void watchers_finish(struct sim *s); /* each one reads all that its host has */
 

@@ -34,6 +34,7 @@ void states_done(struct sim_rows *rows)
     rows_clear(rows);
     raft_point_done(&rows->mark.at);
     mem_free(rows->items);
+    blob_unref(rows->history);
 }
 
 void states_copy(const struct sim_rows *from, struct sim_rows *to)
@@ -42,6 +43,7 @@ void states_copy(const struct sim_rows *from, struct sim_rows *to)
     to->items = from->count ? mem_dup(from->items, from->count * sizeof *from->items) : NULL;
     to->capacity = from->count;
     (void)blob_ref(to->mark.at.membership);
+    (void)blob_ref(to->history);
     for (uint32_t i = 0; i < to->count; i++) {
         (void)blob_ref(to->items[i].key);
         (void)blob_ref(to->items[i].value);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/crc.h"
 #include "base/err.h"
 #include "call/calls.h"
 
@@ -98,6 +99,53 @@ static void check_past_read(struct sim *s, const struct sim_host *h, uint64_t re
     blob_unref(txn);
 }
 
+/* Each clean stop saves the history. So do some other ends, where the rows are further behind.
+ * After the others, the file of an earlier stop is still there. */
+void watchers_host_stops(struct sim *s, struct sim_host *h)
+{
+    const struct state *state = node_state(h->node);
+    struct sim_rows *rows = &h->store->rows;
+    struct buf bytes = BUF_INIT;
+
+    if (!h->retiring && hash64_mix(s->seed, s->now) % 2) {
+        return;
+    }
+    node_save_history(h->node, SIZE_MAX, &bytes);
+    blob_unref(rows->history);
+    rows->history = bytes.size ? blob_copy(bytes.data, bytes.size) : NULL;
+    rows->oldest = state_history(state).oldest;
+    rows->newest = state_revision(state);
+    /* A snapshot may have been installed since the last check. */
+    rows->rebuilt = h->told_state == h->history.snapshot ? h->history.rebuilt : rows->oldest;
+    buf_done(&bytes);
+}
+
+void watchers_host_up(struct sim *s, struct sim_host *h, uint64_t history_bytes)
+{
+    const struct sim_rows *rows = &h->store->rows;
+    const struct state *state = node_state(h->node);
+    uint64_t revision = state_revision(state), dice = hash64_mix(s->seed, s->now);
+    bool fits = rows->oldest <= revision && revision <= rows->newest, is_cut = dice % 4 == 0;
+
+    h->history = (struct sim_history){history_bytes, .base = revision, .rebuilt = revision};
+    if (!rows->history) {
+        return;
+    }
+    size_t size = is_cut ? dice / 4 % rows->history->size : rows->history->size;
+    const char *why = node_restore_history(h->node, rows->history->data, size);
+    uint64_t oldest = state_history(state).oldest;
+
+    if (!s->outage && (why ? fits && !is_cut : !fits || (!is_cut && oldest != rows->oldest))) {
+        sim_breaks(s, h, 23, "starts at revision %llu, and has saved %llu to %llu: %s",
+                   (ull)revision, (ull)rows->oldest, (ull)rows->newest, why ? why : "it is loaded");
+    }
+    if (!why) {
+        h->history.base = oldest;
+        h->history.rebuilt = rows->rebuilt;
+        s->stats.histories++;
+    }
+}
+
 /* ---- Reading a watch ---- */
 
 /* A watch that is not ready must have nothing to read. */
@@ -137,7 +185,7 @@ static void check_event(struct sim *s, struct sim_watcher *w, const struct watch
     }
     const struct sim_edit *e = &s->edits[w->at++];
     const struct state_kv *previous = got->previous.version ? &got->previous : NULL;
-    bool is_unknown = !previous && revision == w->host->history.base;
+    bool is_unknown = !previous && revision == w->host->history.rebuilt;
 
     if (model_key_number(got->kv.key, got->kv.key_size) != e->key ||
         !model_matches(model_at(s, e->key, e->index), got->deleted ? NULL : &got->kv) ||
@@ -150,6 +198,24 @@ static void check_event(struct sim *s, struct sim_watcher *w, const struct watch
     s->stats.watched++;
 }
 
+/* Does the host know that the one key of the watch had no change from `needed` to `oldest`? */
+static bool could_pass(const struct sim *s, const struct sim_watcher *w, uint64_t needed,
+                       uint64_t oldest)
+{
+    bool exists = false;
+
+    for (const struct sim_edit *e = s->edits; e < s->edits + s->edits_count; e++) {
+        if (strcmp(model_keys[e->key], w->prefix) != 0) {
+            continue;
+        }
+        if (e->revision >= needed) {
+            return exists && e->revision >= oldest && e->revision != w->host->history.rebuilt;
+        }
+        exists = !e->deleted;
+    }
+    return exists;
+}
+
 /* A watch that lags does not know whether the dropped changes concerned it. An idle one does. The
  * client then tries another host, or gives up the lost revisions. */
 static void cancelled(struct sim *s, struct sim_watcher *w)
@@ -157,7 +223,7 @@ static void cancelled(struct sim *s, struct sim_watcher *w)
     uint64_t oldest = state_history(node_state(w->host->node)).oldest;
     uint64_t needed = w->was_idle ? next_wanted(s, w) : w->resume;
 
-    if (needed >= oldest) {
+    if (needed >= oldest || could_pass(s, w, needed, oldest)) {
         sim_breaks(s, w->host, 22,
                    "the watch of \"%s\" is cancelled, and needs no revision before %llu", w->prefix,
                    (ull)oldest);
@@ -187,6 +253,8 @@ static void read_some(struct sim *s, struct sim_watcher *w, uint64_t budget)
     struct watch_event event;
 
     while (w->is_taken) {
+        bool has_gap =
+            watch_revision(w->watch) + 1 < state_history(node_state(w->host->node)).oldest;
         enum watch_found found = watch_read(w->watch, &budget, &event);
 
         if (found == WATCH_CANCELLED) {
@@ -196,6 +264,7 @@ static void read_some(struct sim *s, struct sim_watcher *w, uint64_t budget)
         if (found == WATCH_EVENT) {
             check_event(s, w, &event);
         }
+        s->stats.gaps += has_gap && found != WATCH_LATER;
         w->is_taken = found == WATCH_EVENT;
         w->was_idle = w->was_idle || found == WATCH_IDLE;
     }
@@ -285,6 +354,7 @@ void watchers_turn(struct sim *s, struct sim_host *h)
         return;
     }
     own->base = jumped ? s->commits[h->told_state - 1].revision : own->base;
+    own->rebuilt = jumped ? own->base : own->rebuilt;
     own->snapshot = h->told_state;
     own->revision = state_revision(state);
     if (state_level(state) < 2) {

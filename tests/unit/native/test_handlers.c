@@ -224,7 +224,6 @@ static void a_checkpoint_and_a_stop_tell_the_revision(void **state)
     desk_put("other", 0);
     calls_drain(desk.port);
     assert_int_equal(strtoull(desk_answer(&c) + 1, NULL, 10), revision());
-    assert_true(desk.calls.has_resumers);
     assert_true(silent.call && silent.messages == 1);
 }
 

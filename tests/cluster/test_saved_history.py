@@ -1,0 +1,120 @@
+"""Watches resume after a restart: the file log/history, and keys that need no history."""
+import contextlib
+import signal
+import stat
+
+import pytest
+from gateway import Client, b64, watching
+from harness import CALM, wait_until
+from inject import Injected, kill_traced
+from key_watches import KeyWatch
+from small_disk import put_data_on
+from test_api_v1_changes import blocks, events
+from test_recovery import needs_strace
+from test_watch_key import has_watches
+
+FILE = "log/history"
+
+
+def first_event(node, after, *words):
+    """Its revision, or the code of the error."""
+    with KeyWatch(node, *words, "--after", after) as watch:
+        line = watch.line(30)
+        return line["error"]["code"] if "error" in line else line["revision"]
+
+
+def put_all(node, keys, value=b"v"):
+    return [node.ok("put", key, "-", stdin=value)["revision"] for key in keys]
+
+
+def test_a_rolling_restart_cancels_no_quiet_watch(api_trio):
+    """The clients of HTTP resume after their last event, as etcd's libraries do."""
+    api_trio.linked()
+    before = api_trio[1].ok("put", "q/a", "old")["revision"]
+    with contextlib.ExitStack() as stack:
+        watches = [stack.enter_context(KeyWatch(node, "--prefix", "q/")) for node in api_trio]
+        for node in api_trio:
+            has_watches(node, 1)
+        for node in api_trio:
+            other = api_trio.others(node)[0]
+            put_all(other, "xy")
+            node.stop()
+            put_all(other, "xy")
+            node.start()
+            api_trio.linked()
+        last = api_trio[1].ok("put", "q/a", "new")["revision"]
+        assert [next(watch.events(1))["revision"] for watch in watches] == [last] * 3
+    for node in api_trio:
+        fields = {"range_end": b64("q0"), "start_revision": before + 1, "prev_kv": True}
+        with watching(Client(node.api), "q/", **fields) as stream:
+            event = stream.next()["result"]["events"][0]
+            assert (event["kv"]["mod_revision"], event["prev_kv"]["mod_revision"]) == (str(last), str(before))
+        assert events(blocks(node, "changes?prefix=q/", str(before)), 1)[0]["id"] == str(last)
+
+
+def test_a_crash_and_a_stale_file(single):
+    node, file = single[1], single[1].data / FILE
+    quiet, first, _ = put_all(node, "kxx")
+    node.stop()
+    assert stat.S_IMODE(file.stat().st_mode) == 0o600
+    stale = file.read_bytes()
+    node.ok("check", "--data-dir", node.data)
+    node.start()
+    assert not file.exists() and first_event(node, quiet, "--prefix", "") == first
+    put_all(node, "xx")
+    node.ok("backup", node.dir / "backup")  # waits for a checkpoint
+    node.kill()
+    file.write_bytes(stale)
+    node.start()
+    assert "it is older than the state" in node.log_text()
+    last, = put_all(node, "k")
+    assert [first_event(node, quiet, *w) for w in (["k"], ["x"], ["--prefix", "k"])] == [last, "compacted", "compacted"]
+
+
+def test_a_smaller_limit_keeps_the_newest_revisions(single):
+    node = single[1]
+    revisions = put_all(node, "k" * 6, bytes(1500))
+    node.stop()
+    node.options["storage.history_bytes"] = "4K"
+    node.start()
+    assert [first_event(node, r - 1, "k") for r in revisions[3:]] == ["compacted", *revisions[4:]]
+
+
+@pytest.mark.parametrize("small_disks", ["tmpfs"], indirect=True)
+def test_a_stop_on_a_full_disk(small_disks, make_cluster):
+    disk, = small_disks(1)
+    node = put_data_on(make_cluster(1, options=CALM)[1], disk)
+    node.cluster.formed()
+    put_all(node, "kk")
+    disk.fill()
+    node.stop()
+    assert "history of keys cannot be saved" in node.log_text() and not list(node.data.glob(FILE + "*"))
+
+
+def with_slow_syncs(cluster, delay):
+    path = cluster[1].data / f"{FILE}.new"
+    return Injected(cluster[1], f"fsync:delay_enter={delay}", kinds="fsync", paths=[path])
+
+
+@needs_strace
+def test_a_slow_disk_gets_the_newest_revisions(make_cluster):
+    cluster = make_cluster(1, options=CALM)
+    with with_slow_syncs(cluster, "1001ms") as node:
+        cluster.formed()
+        revisions = put_all(node, "kkkk", bytes(1000000))
+        node.stop()
+    assert "only the newest history is saved" in node.log_text()
+    node.start()
+    assert [first_event(node, r - 1, "k") for r in revisions[1:3]] == ["compacted", revisions[2]]
+
+
+@needs_strace
+def test_a_stop_does_not_wait_for_a_file_that_hangs(make_cluster):
+    cluster = make_cluster(1, options=CALM)
+    with with_slow_syncs(cluster, "600s") as node:
+        cluster.formed()
+        node.signal(signal.SIGTERM)
+        wait_until(lambda: "stopped exit=0" in node.log_text(), 20, "raftd stops")
+        kill_traced(node)
+    node.start()
+    assert "history of keys cannot be saved" in node.log_text() and not list(node.data.glob(FILE + "*"))
