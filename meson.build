@@ -42,6 +42,10 @@ libmd = dependency('libmd')
 openssl = dependency('openssl', version: '>=3.0')
 jansson = dependency('jansson')
 nghttp2 = dependency('libnghttp2')
+# Debian 12 has these limits as backports, so the version says nothing.
+if not cc.has_function('nghttp2_option_set_max_continuations', dependencies: nghttp2)
+  error('this libnghttp2 has no limits for floods of frames; install its security updates, or version 1.61')
+endif
 ncurses = dependency('ncursesw')
 threads = dependency('threads')
 

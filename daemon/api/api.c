@@ -1,6 +1,7 @@
 #include "api/api.h"
 
 #include "api/gateway.h"
+#include "api/grpc.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "call/calls.h"
@@ -11,6 +12,7 @@ enum { REST_MAX_MS = 100, LEVEL_RETRY_MS = 100 };
 
 struct api {
     struct gateway gateway;
+    struct grpc *grpc;
     struct entrance *entrance;
     struct etcd_context etcd;
     mono_ms rest_ends;
@@ -61,11 +63,16 @@ static void raise_level(struct api *a)
 
 /* ---- Users ---- */
 
-static enum etcd_failure log_in(void *api, void *client, const char *name, const char *secret,
-                                struct buf *token)
+static struct http_conn *conn_of(const struct call *call)
+{
+    return call->is_duplex ? grpc_conn_of(call->client)
+                           : http_conn_of(((const struct exchange *)call->client)->request);
+}
+
+static enum etcd_failure log_in(void *api, const struct call *call, const char *name,
+                                const char *secret, struct buf *token)
 {
     const struct api *a = api;
-    const struct exchange *x = client;
     const struct users *users = a->gateway.users;
     const struct uuid cluster = calls_cluster(a->entrance->calls);
 
@@ -74,7 +81,7 @@ static enum etcd_failure log_in(void *api, void *client, const char *name, const
     }
     const struct user *user = users_log_in(users, name, secret);
     if (!user) {
-        http_log_wrong_secret(x->request, users_name(users, name));
+        http_log_wrong_secret(conn_of(call), users_name(users, name));
         return ETCD_WRONG_SECRET;
     }
     users_put_token(user, &cluster, token);
@@ -126,7 +133,9 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
     if (config->users) {
         a->entrance->users = users_all(config->users, &a->entrance->users_count);
     }
-    int code = gateway_open(&a->gateway, base, a->entrance, config);
+    a->grpc = grpc_open(
+        &(struct grpc_config){a->entrance, config->owners, &a->gateway.users, &a->gateway.stats});
+    int code = gateway_open(&a->gateway, base, a->entrance, config, a->grpc);
     code = code ? code : check_reach(a, config);
     if (code) {
         api_close(a);
@@ -140,6 +149,7 @@ void api_close(struct api *a)
 {
     if (a) {
         gateway_close(&a->gateway);
+        grpc_close(a->grpc);
         mem_free(a);
     }
 }
@@ -152,6 +162,7 @@ void api_set_tls(struct api *a, struct tls_context *tls)
 void api_drain(struct api *a)
 {
     calls_drain(a->entrance);
+    grpc_drain(a->grpc);
     http_server_drain(a->gateway.server);
 }
 
@@ -171,12 +182,14 @@ void api_take(struct api *a)
         raise_level(a);
     }
     gateway_take(&a->gateway);
+    grpc_take(a->grpc);
 }
 
 void api_turn(struct api *a)
 {
     mono_ms now = a->entrance->calls->now;
 
+    grpc_turn(a->grpc);
     http_server_turn(a->gateway.server, now);
     if (!a->entrance->is_resting) {
         mono_ms end = mono_now_ms();
@@ -187,14 +200,16 @@ void api_turn(struct api *a)
 
 mono_ms api_due(const struct api *a)
 {
-    return mono_earlier(a->raise_at, gateway_due(&a->gateway));
+    return mono_earlier(a->raise_at, mono_earlier(gateway_due(&a->gateway), grpc_due(a->grpc)));
 }
 
 void api_stats_get(const struct api *a, struct api_stats *out)
 {
     *out = a->gateway.stats;
     http_server_stats(a->gateway.server, &out->http);
+    out->http.requests += a->gateway.stats.http.requests;
     out->http.refused += a->gateway.stats.http.refused;
+    out->http.cut_off += a->gateway.stats.http.cut_off;
     out->http.watchers = a->entrance->held;
     out->watches_cancelled = a->entrance->watches_cancelled;
 }

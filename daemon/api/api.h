@@ -1,5 +1,5 @@
 /* api.h - the [api] port: a transport of the engine for etcd's v3 calls and raftd's own paths, as
- * JSON over HTTP (raftd-api(7)).
+ * JSON over HTTP and as gRPC (raftd-api(7)).
  *
  * One turn:  api_take() after calls_begin(), and api_turn() after calls_run().
  * Threads:   loop thread only.

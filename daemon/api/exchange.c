@@ -19,8 +19,8 @@ void exchange_start(struct exchange *x, const struct user *user)
     x->call->user = user;
     if (owners_has_list(x->owners)) {
         owners_check_listed(x->owners, x->call,
-                            http_connection_memory(x->request, sizeof(struct origin)),
-                            http_socket(x->request));
+                            http_connection_memory(http_conn_of(x->request), sizeof(struct origin)),
+                            http_socket(http_conn_of(x->request)));
     }
     calls_start(x->call);
 }
@@ -99,13 +99,13 @@ int exchange_status(int code)
     return 503;
 }
 
-void exchange_count(struct exchange *x, const struct call_error *error)
+void exchange_count(struct api_stats *stats, const struct call_error *error)
 {
     int status = exchange_status(error->code);
 
-    x->stats->denied += status == 401 || status == 403;
-    x->stats->http.refused += status == 413 || status == 429;
-    x->stats->unavailable += status == 503;
+    stats->denied += status == 401 || status == 403;
+    stats->http.refused += status == 413 || status == 429;
+    stats->unavailable += status == 503;
 }
 
 static int grpc_status(enum grpc_code code)
@@ -171,7 +171,7 @@ static void v3_end(void *exchange, const void *answer, const struct call_error *
     struct exchange *x = exchange;
 
     if (error) {
-        exchange_count(x, error);
+        exchange_count(x->stats, error);
         x->status = (is_stream(x) ? put_stream_error : exchange_put_error)(
             etcd_status_of(x->method, x->call, error), &x->body);
     } else if (answer) {
@@ -238,7 +238,7 @@ static void v2_end(void *exchange, const void *answer, const struct call_error *
     struct exchange *x = exchange;
 
     if (error) {
-        exchange_count(x, error);
+        exchange_count(x->stats, error);
         put_v2_error(x, etcd_status_of(x->method, x->call, error));
     } else {
         put_v2_range(x, answer);

@@ -36,7 +36,7 @@ bool exchange_fits(void *exchange, size_t size);
 void exchange_put(struct exchange *x, const char *type); /* sends the body as part of a stream */
 void exchange_reply(struct exchange *x); /* sends status and body, or ends the stream. Frees it */
 int exchange_status(int code);           /* of an error under /v1/ */
-void exchange_count(struct exchange *x, const struct call_error *error);
+void exchange_count(struct api_stats *stats, const struct call_error *error);
 /* Appends the error as the body of a call without a stream. Returns the status. */
 int exchange_put_error(struct etcd_status error, struct buf *out);
 

@@ -45,7 +45,7 @@ static bool identify(struct gateway *g, struct exchange *x, const struct sink *s
             ? ETCD_OK
             : users_identify(g->users, http_header(x->request, "Authorization"), &cluster, out);
     if (failure == ETCD_WRONG_SECRET || failure == ETCD_BAD_TOKEN) {
-        http_log_wrong_secret(x->request,
+        http_log_wrong_secret(http_conn_of(x->request),
                               users_name_in(g->users, http_header(x->request, "Authorization")));
     }
     if (failure) {
@@ -198,9 +198,7 @@ static void serve_version(struct gateway *g, struct exchange *x)
 
 static void serve_health(struct gateway *g, struct exchange *x)
 {
-    const struct calls *calls = g->entrance->calls;
-    bool is_healthy = !calls->leaderless_since && !node_is_removed(calls->config.node) &&
-                      state_level(node_state(calls->config.node)) >= 2;
+    bool is_healthy = etcd_is_healthy(g->entrance->calls);
 
     buf_printf(&x->body, "{\"health\":\"%s\"}", is_healthy ? "true" : "false");
     x->status = is_healthy ? 200 : 503;
@@ -286,7 +284,7 @@ static int put_refusal(const struct http_refusal *refusal, const char *begin, st
 }
 
 int gateway_open(struct gateway *g, struct event_base *base, struct entrance *entrance,
-                 const struct api_config *port)
+                 const struct api_config *port, struct grpc *grpc)
 {
     const struct http_server_config config = {
         .listen = port->listen,
@@ -296,6 +294,8 @@ int gateway_open(struct gateway *g, struct event_base *base, struct entrance *en
             UINT32_MAX, /* a LavinMQ that stops sends its revocation once, on an idle connection */
         .tls = port->tls,
         .user = g,
+        .http2 = &grpc_handler,
+        .http2_user = grpc,
         .on_request = on_request,
         .on_gone = on_gone,
         .put_refusal = put_refusal};

@@ -3,6 +3,7 @@
 #define RAFTD_API_GATEWAY_H
 
 #include "api/exchange.h"
+#include "api/grpc.h"
 
 enum {
     GATEWAY_BODY_MAX = 2560 << 10,
@@ -22,7 +23,7 @@ struct gateway {
 };
 
 int gateway_open(struct gateway *g, struct event_base *base, struct entrance *entrance,
-                 const struct api_config *port); /* as api_open() */
+                 const struct api_config *port, struct grpc *grpc); /* as api_open() */
 void gateway_close(struct gateway *g);
 void gateway_take(struct gateway *g); /* starts a turn's share of the requests */
 mono_ms gateway_due(const struct gateway *g);

@@ -142,7 +142,7 @@ static void end(void *exchange, const void *answer, const struct call_error *err
         struct call_error told = *error;
 
         told.code = x->call && call_lacks_level(x->call) ? -RD_ENOT_READY : told.code;
-        exchange_count(x, &told);
+        exchange_count(x->stats, &told);
         put_error(x, &told);
     } else if (text) {
         put_etag(x);

@@ -19,6 +19,7 @@
 enum {
     CALL_PATIENCE_MS = 5000, /* for the node's answer, and at least CALL_LEADERLESS_T */
     CALL_LEADERLESS_T = 4,   /* election timeouts without a leader, until calls fail at once */
+    CALL_IMPATIENT_T = 6,    /* the same, until a stream is cut that has asked for a leader */
     CALL_ISOLATED_T = 10,    /* the same, until held calls are cut */
     CALL_RETRY_MS = 1000,
     CALL_OWN_MAX = 640,       /* bytes */
@@ -115,12 +116,13 @@ struct call {
     uint64_t token;
     mono_ms began;
 
-    /* A transport may set the last five before calls_start(). */
+    /* A transport may set the last six before calls_start(). */
     const struct sink *sink;
     void *client;            /* NULL: it has left */
     const struct user *user; /* NULL: it may use all keys */
     uint32_t timeout_ms;  /* of the whole call; 0: CALL_PATIENCE_MS for each answer of the node */
     bool outlasts_leader; /* CALL_ISOLATED_T applies only while the node is behind */
+    bool wants_leader;    /* CALL_IMPATIENT_T applies in its place */
     bool needs_level_2;   /* as METHOD_LEVEL_2 */
     bool is_duplex;       /* its client reads while it sends, and shares the stream among users */
 

@@ -129,12 +129,14 @@ static mono_ms isolated_at(const struct call *call)
     mono_ms since = call->calls->leaderless_since;
     bool is_beginning = call->steps == 1 && (call->ask || call->queue);
     bool outlasts = call->outlasts_leader && !call->calls->is_behind;
+    bool is_endless = call->is_held || (call->is_duplex && call->method->flags & METHOD_STREAM);
 
-    if (!since || !call->is_held || !call->client || outlasts || is_beginning) {
+    if (!since || !is_endless || !call->client || outlasts || is_beginning) {
         return UINT64_MAX;
     }
     return (since > call->began ? since : call->began) +
-           (mono_ms)CALL_ISOLATED_T * call->calls->config.election_timeout_ms;
+           (mono_ms)(call->wants_leader ? CALL_IMPATIENT_T : CALL_ISOLATED_T) *
+               call->calls->config.election_timeout_ms;
 }
 
 static void take_step(struct call *call, call_step *step)

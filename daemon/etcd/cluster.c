@@ -86,13 +86,29 @@ void etcd_nothing(struct call *call)
     etcd_reply(call, etcd_message(call, &etcd__empty__descriptor));
 }
 
+bool etcd_is_healthy(const struct calls *calls)
+{
+    return !calls->leaderless_since && !node_is_removed(calls->config.node) &&
+           state_level(node_state(calls->config.node)) >= 2;
+}
+
+void etcd_check_health(struct call *call)
+{
+    Etcd__HealthCheckResponse answer = ETCD__HEALTH_CHECK_RESPONSE__INIT;
+
+    answer.status = etcd_is_healthy(call->calls)
+                        ? ETCD__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
+                        : ETCD__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
+    etcd_reply(call, &answer.base);
+}
+
 void etcd_authenticate(struct call *call)
 {
     const Etcd__AuthenticateRequest *request = call_request(call);
     const struct etcd_context *context = call->entrance->context;
     struct buf *token = call_text(call);
     enum etcd_failure failure =
-        context->log_in(context->arg, call->client, request->name, request->password, token);
+        context->log_in(context->arg, call, request->name, request->password, token);
     Etcd__AuthenticateResponse answer;
 
     if (failure) {

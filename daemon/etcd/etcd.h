@@ -11,8 +11,10 @@
 #define ETCD_VERSION "3.4.23" /* clients choose their calls by it */
 
 enum etcd_flag {
-    ETCD_PUBLIC = 1,  /* needs no credentials */
-    ETCD_CONTEST = 2, /* all errors of its calls have CODE_UNKNOWN, as in etcd */
+    ETCD_PUBLIC = 1, /* needs no credentials */
+    /* Its errors have CODE_UNKNOWN, as in etcd. But gRPC keeps CODE_UNAVAILABLE, at which a client asks
+     * another member. */
+    ETCD_CONTEST = 2,
 };
 
 struct etcd_method {
@@ -30,14 +32,16 @@ const struct etcd_method *etcd_find_rpc(const char *path, size_t size);
 struct etcd_context {  /* the `context` of the entrance */
     int64_t compacted; /* the revision of the last compaction; -1: none */
     /* Appends the token of this user. */
-    enum etcd_failure (*log_in)(void *arg, void *client, const char *name, const char *secret,
-                                struct buf *token);
+    enum etcd_failure (*log_in)(void *arg, const struct call *call, const char *name,
+                                const char *secret, struct buf *token);
     void *arg;
 };
 
 /* What the client is told. `method` and `call` are NULL if the request has not become a call. */
 struct etcd_status etcd_status_of(const struct etcd_method *method, const struct call *call,
                                   const struct call_error *error);
+
+bool etcd_is_healthy(const struct calls *calls); /* for /health, and gRPC's own health check */
 
 void *etcd_new(struct pool *pool, const ProtobufCMessageDescriptor *type); /* an empty message */
 

@@ -106,10 +106,15 @@ const struct etcd_method *etcd_find(const char *path)
 
 const struct etcd_method *etcd_find_rpc(const char *path, size_t size)
 {
+    static const struct etcd_method health = {.rpc = "/grpc.health.v1.Health/Check",
+                                              .request = TAKES(empty),
+                                              .method = LOCAL(etcd_check_health),
+                                              .flags = ETCD_PUBLIC};
+
     for (const struct etcd_method *m = etcd_methods; m < etcd_methods + METHODS; m++) {
         if (stands_for(m->rpc, path, size)) {
             return m;
         }
     }
-    return NULL;
+    return stands_for(health.rpc, path, size) ? &health : NULL;
 }

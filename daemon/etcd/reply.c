@@ -116,6 +116,8 @@ struct etcd_status etcd_status_of(const struct etcd_method *method, const struct
     if (call && !call->is_duplex && error->detail == ETCD_APPLIED_TOO_LARGE) {
         status.code = CODE_EXHAUSTED; /* clients of JSON know it as status 429 */
     }
-    status.code = call && method->flags & ETCD_CONTEST ? CODE_UNKNOWN : status.code;
+    bool moves_on = call && call->is_duplex && status.code == CODE_UNAVAILABLE;
+
+    status.code = call && method->flags & ETCD_CONTEST && !moves_on ? CODE_UNKNOWN : status.code;
     return status;
 }

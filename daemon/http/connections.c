@@ -92,10 +92,40 @@ static bool is_at_chunk(struct evbuffer *input)
     return digits > 0 && (*end == '\r' || *end == '\n');
 }
 
+static void h2_read(struct bufferevent *bev, void *arg)
+{
+    (void)arg;
+    (void)bev;
+}
+void http2_wake(struct http_conn *c)
+{
+    c->woken = true;
+}
+void http2_pause(struct http_conn *c, bool p)
+{
+    (p ? bufferevent_disable : bufferevent_enable)(c->bev, EV_READ);
+}
 static void input_cb(struct evbuffer *input, const struct evbuffer_cb_info *info, void *conn)
 {
     struct http_conn *c = conn;
 
+    if (!c->session && c->phase == CONN_ASKS && c->http->config.http2 &&
+        evbuffer_get_length(input) >= 14 &&
+        !memcmp(evbuffer_pullup(input, 14), HTTP2_PREFACE, 14)) {
+        bufferevent_event_cb event_cb;
+        void *arg;
+        bufferevent_getcb(c->bev, NULL, NULL, &event_cb, &arg);
+        bufferevent_setcb(c->bev, h2_read, NULL, event_cb, arg);
+        bufferevent_enable(c->bev, EV_READ | EV_WRITE);
+        c->phase = CONN_WAITS;
+        c->session = c->http->config.http2->open(c->http->config.http2_user, c);
+    }
+    if (c->session && info->n_added) {
+        size_t n = evbuffer_get_length(input);
+        c->http->config.http2->read(c->session, evbuffer_pullup(input, -1), n);
+        evbuffer_drain(input, n);
+        c->woken = true;
+    }
     if (c->phase != CONN_ASKS) {
         return;
     }
@@ -254,6 +284,8 @@ static void conn_free(struct http_conn *c)
     struct http_server *h = c->http;
 
     conn_entered(c);
+    if (c->session)
+        h->config.http2->closed(c->session);
     RB_REMOVE(http_conns, &h->conns, c);
     h->conns_count--;
     h->unsent -= unsent_of(c);
@@ -464,5 +496,30 @@ void conns_free(struct http_server *h)
     for (struct http_conn *c = RB_MIN(http_conns, &h->conns); c; c = next) {
         next = RB_NEXT(http_conns, &h->conns, c);
         conn_free(c);
+    }
+}
+
+void h2_turn(struct http_server *h)
+{
+    struct http_conn *next;
+    for (struct http_conn *c = RB_MIN(http_conns, &h->conns); c; c = next) {
+        next = RB_NEXT(http_conns, &h->conns, c);
+        if (!c->session)
+            continue;
+        if (is_let_go(c)) {
+            conn_free(c);
+            continue;
+        }
+        if (c->woken && !c->ends && unsent_of(c) < HTTP_UNREAD_MAX) {
+            struct buf out = BUF_INIT;
+            c->woken = false;
+            c->ends = !h->config.http2->write(c->session, &out, HTTP_UNREAD_MAX);
+            c->woken |= out.size >= HTTP_UNREAD_MAX;
+            if (out.size)
+                bufferevent_write(c->bev, out.data, out.size);
+            buf_done(&out);
+        }
+        if (c->ends && !unsent_of(c))
+            conn_hang_up(c);
     }
 }

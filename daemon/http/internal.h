@@ -15,7 +15,9 @@
 #include <event2/listener.h>
 #include <sys/queue.h>
 
+#include "http/http2.h"
 #include "http/server.h"
+void h2_turn(struct http_server *h);
 #include "net/listener.h"
 #include "net/log_limit.h"
 
@@ -61,7 +63,8 @@ struct http_conn {
     mono_ms behind_since;    /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
     enum http_excess excess; /* the next sweep refuses it */
     char begin[sizeof HTTP2_PREFACE]; /* the first bytes of the present request */
-    bool is_entering;
+    bool is_entering, woken, ends, paused;
+    void *session;
 };
 RB_HEAD(http_conns, http_conn);
 TAILQ_HEAD(http_conn_list, http_conn);

@@ -359,21 +359,21 @@ size_t http_unsent(const struct http_request *r)
     return r->req ? evbuffer_get_length(bufferevent_get_output(r->conn->bev)) : 0;
 }
 
-int http_socket(const struct http_request *r)
+int http_socket(const struct http_conn *c)
 {
-    return r->conn->tunnel ? tunnel_socket(r->conn->tunnel) : bufferevent_getfd(r->conn->bev);
+    return c->tunnel ? tunnel_socket(c->tunnel) : bufferevent_getfd(c->bev);
 }
 
-void *http_connection_memory(struct http_request *r, size_t size)
+void *http_connection_memory(struct http_conn *c, size_t size)
 {
-    if (!r->conn->memory) {
-        r->conn->memory = mem_zalloc(size);
+    if (!c->memory) {
+        c->memory = mem_zalloc(size);
     }
-    return r->conn->memory;
+    return c->memory;
 }
 
 /* Users share the rows of the limit, so no number of names or hosts can fill the log. */
-void http_log_wrong_secret(const struct http_request *r, const char *user)
+void http_log_wrong_secret(const struct http_conn *c, const char *user)
 {
     uint64_t row = user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
     struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
@@ -381,16 +381,19 @@ void http_log_wrong_secret(const struct http_request *r, const char *user)
     char peer[SOCKET_TEXT_SIZE] = "unix", host[SOCKET_HOST_SIZE];
     uint32_t suppressed;
 
-    if (http_is_gone(r) ||
-        !log_limit_allows(&r->conn->http->log_limit, row, mono_now_ms(), &suppressed)) {
+    if (!c || !log_limit_allows(&c->http->log_limit, row, mono_now_ms(), &suppressed)) {
         return;
     }
-    (void)getpeername(bufferevent_getfd(r->conn->bev), (struct sockaddr *)&from, &size);
+    (void)getpeername(bufferevent_getfd(c->bev), (struct sockaddr *)&from, &size);
     if (from.ss_family != AF_UNIX) {
         socket_text((struct sockaddr *)&from, peer, host);
     }
     log_warning("api", "a client has sent a wrong secret or token",
                 LOG_STR("user", user ? user : "(unknown)"),
-                LOG_STR("address", r->conn->tunnel ? tunnel_peer(r->conn->tunnel) : peer),
+                LOG_STR("address", c->tunnel ? tunnel_peer(c->tunnel) : peer),
                 LOG_U64("suppressed", suppressed));
+}
+struct http_conn *http_conn_of(const struct http_request *r)
+{
+    return r->req ? r->conn : NULL;
 }

@@ -105,6 +105,7 @@ void http_server_turn(struct http_server *h, mono_ms now)
     } else if (h->conns_added >= HTTP_REAP_CONNS) {
         conns_reap(h);
     }
+    h2_turn(h);
     listen_turn(h);
     if (h->tunnels) {
         tunnels_turn(h->tunnels);

@@ -34,6 +34,8 @@
 struct event_base;
 struct http_server;
 struct http_request;
+struct http_conn;
+struct http_conn *http_conn_of(const struct http_request *r);
 struct tls_context;
 
 enum {
@@ -73,6 +75,8 @@ struct http_server_config {
     uint32_t idle_ms;        /* from an answer to the next request */
     struct tls_context *tls; /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
     void *user;
+    const struct http2_handler *http2;
+    void *http2_user;
     /* These two run within libevent's callbacks, so they only queue. on_request() returns the
      * request's owner, which on_gone() gets when the connection ends. */
     void *(*on_request)(void *user, struct http_request *r);
@@ -143,14 +147,14 @@ bool http_accepts(const struct http_request *r, const char *type);
  * False: there is none. */
 bool http_query_next(const char **query, struct buf *name, struct buf *value);
 bool http_query_has(const struct http_request *r, const char *name);
-int http_socket(const struct http_request *r); /* to the client, also under HTTPS; -1: closed */
+int http_socket(const struct http_conn *c); /* to the client, also under HTTPS; -1: closed */
 /* The same memory for all requests of a connection, zeroed at first. `size` does not change. */
-void *http_connection_memory(struct http_request *r, size_t size);
+void *http_connection_memory(struct http_conn *c, size_t size);
 
 /* ---- Answering. Nothing is sent to a client that is gone ---- */
 
 /* Logs a wrong secret or token, once a minute for each user. NULL: no user has the name. */
-void http_log_wrong_secret(const struct http_request *r, const char *user);
+void http_log_wrong_secret(const struct http_conn *c, const char *user);
 const char *http_reason(int status); /* "Not Found" */
 void http_put_header(struct http_request *r, const char *name, const char *value);
 /* `type` and `body` are NULL for an answer without content. */

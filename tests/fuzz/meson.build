@@ -14,6 +14,7 @@ fuzz_targets = {
   'config': [config],
   'conn': [net, raft],
   'frame': [wire],
+  'grpc': [port],
   'monitor': [monitor, libbsd],
   'node': [node, wire],
   'raft_step': [wire, raft],

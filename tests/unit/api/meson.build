@@ -4,3 +4,6 @@ foreach file : ['json', 'users', 'v1_query']
       dependencies: [api, proto, cmocka], include_directories: inc, c_args: warnings),
     timeout: 60)
 endforeach
+port_lib = static_library('port', 'port.c', 'frames.c', dependencies: [api, desk, nghttp2], c_args: warnings)
+port = declare_dependency(link_with: port_lib, dependencies: [api, proto, desk, nghttp2])
+test('api/grpc', executable('test_api_grpc', 'test_grpc.c', dependencies: port, c_args: warnings), timeout: 120)

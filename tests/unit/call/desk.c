@@ -16,7 +16,7 @@ static uint64_t draw_lease(void *arg)
     return ++desk.last_lease;
 }
 
-void desk_open(void **state, uint32_t voters, raft_id id)
+void desk_open_engine(void **state, uint32_t voters, raft_id id)
 {
     struct rig *g = cluster(state, voters, voters);
 
@@ -29,6 +29,11 @@ void desk_open(void **state, uint32_t voters, raft_id id)
                                                        rig_config(id, 0).raft.election_timeout_ms,
                                                    .clock = rig_clock,
                                                    .draw_lease = draw_lease});
+}
+
+void desk_open(void **state, uint32_t voters, raft_id id)
+{
+    desk_open_engine(state, voters, id);
     struct entrance model = {.held_max = DESK_HELD_MAX, .too_many = "too many"};
     desk.port = calls_add_entrance(&desk.calls, &model);
     model.keeps_order = true;
@@ -60,6 +65,9 @@ void desk_run(mono_ms duration)
 
     for (mono_ms end = g->now + duration; g->now < end;) {
         begin_turn();
+        if (desk.take) {
+            desk.take();
+        }
         calls_ask(&desk.calls);
         rig_run(g, 1);
         for (uint32_t i = 0; i < g->answers_count; i++) {
@@ -72,6 +80,9 @@ void desk_run(mono_ms duration)
             calls_wake(&desk.calls, token);
         }
         calls_run(&desk.calls);
+        if (desk.turn) {
+            desk.turn();
+        }
     }
 }
 

@@ -25,12 +25,14 @@ extern struct desk {
     struct entrance *socket, *port;
     uint64_t last_lease; /* ids are drawn in order */
     uint32_t ends;
+    void (*take)(void), (*turn)(void); /* of a transport, before and after the calls; may be NULL */
 } desk;
 
 #define desk_test(f) cmocka_unit_test_setup_teardown(f, leasing_setup, desk_teardown)
 int desk_teardown(void **state);
 /* A cluster at level 2, which node 1 leads. */
 void desk_open(void **state, uint32_t voters, raft_id id);
+void desk_open_engine(void **state, uint32_t voters, raft_id id); /* without entrances */
 void desk_run(mono_ms duration);
 #define desk_until(condition)                                                                      \
     for (int ms_ = 0; !(condition); ms_++) {                                                       \

@@ -1,0 +1,40 @@
+/* grpc.h - the transport for gRPC: makes calls of the streams of HTTP/2. For this directory only.
+ *
+ * One turn:  grpc_take() after calls_begin(), and grpc_turn() before http_server_turn().
+ * Limits:    those of http/server.h for memory and time. They end one stream, never its connection.
+ * Ownership: calls_done() and the end of all connections come before grpc_close(). */
+#ifndef RAFTD_API_GRPC_H
+#define RAFTD_API_GRPC_H
+
+#include "api/api.h"
+#include "http/http2.h"
+
+enum {
+    GRPC_MESSAGE_MAX = 2 << 20, /* of a request */
+    GRPC_WINDOW = 1 << 20,
+    GRPC_STREAMS_MIN = 4096, /* that a connection may have at once */
+    GRPC_RESETS = 10000,     /* in a second: Go resets a stream after each wait for a lock */
+    GRPC_GOODBYE_MS = 100,   /* for each step of a planned stop */
+};
+
+struct grpc;
+
+struct grpc_config { /* everything is borrowed */
+    struct entrance *entrance;
+    struct owners *owners;
+    struct users *const *users; /* points to NULL if no credentials are needed */
+    struct api_stats *stats;
+};
+
+extern const struct http2_handler grpc_handler; /* its user is a struct grpc */
+
+struct grpc *grpc_open(const struct grpc_config *config);
+void grpc_close(struct grpc *g);
+void grpc_take(struct grpc *g); /* reads a turn's share of the bytes, and starts the calls */
+void grpc_turn(struct grpc *g);
+mono_ms grpc_due(const struct grpc *g); /* UINT64_MAX: no time is set */
+void grpc_drain(struct grpc *g);        /* sends the clients to other members */
+
+struct http_conn *grpc_conn_of(const void *client); /* of a call; NULL: it is closed */
+
+#endif

@@ -1,0 +1,196 @@
+/* protobuf allows the fields of a message in any order. So protobuf-c packs the small fields of a large
+ * message first. Its *parts* follow one by one: the inner messages, and long values. */
+#include "api/grpc_encode.h"
+
+#include <endian.h>
+#include <string.h>
+
+#include "base/check.h"
+
+enum { VARINT_BITS = 7, VARINT_MORE = 0x80, TYPE_BITS = 3, HEADER_MAX = 16 };
+
+typedef const ProtobufCFieldDescriptor field;
+
+struct level { /* a message of which only some parts are encoded */
+    struct level *outer;
+    ProtobufCMessage *copy;
+    field *next; /* the field of the next part, or one before it */
+    size_t index;
+};
+
+struct walk {
+    struct pool pool;
+    struct level *level;
+    struct cursor then; /* comes after `ready` */
+    uint8_t piece[HEADER_MAX + GRPC_PIECE_MAX];
+};
+
+static void *at(ProtobufCMessage *m, unsigned offset)
+{
+    return (uint8_t *)m + offset;
+}
+
+static size_t count_parts(ProtobufCMessage *m, field *f)
+{
+    if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF &&
+        *(uint32_t *)at(m, f->quantifier_offset) != f->id) {
+        return 0;
+    }
+    if (f->label == PROTOBUF_C_LABEL_REPEATED) {
+        return f->type == PROTOBUF_C_TYPE_MESSAGE ? *(size_t *)at(m, f->quantifier_offset) : 0;
+    }
+    if (f->type == PROTOBUF_C_TYPE_BYTES) {
+        return ((ProtobufCBinaryData *)at(m, f->offset))->len > GRPC_PIECE_MAX;
+    }
+    return f->type == PROTOBUF_C_TYPE_MESSAGE && *(void **)at(m, f->offset);
+}
+
+static void remove_parts(ProtobufCMessage *m, field *f)
+{
+    if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
+        *(uint32_t *)at(m, f->quantifier_offset) = 0;
+    } else if (f->label == PROTOBUF_C_LABEL_REPEATED) {
+        *(size_t *)at(m, f->quantifier_offset) = 0;
+    } else if (f->type == PROTOBUF_C_TYPE_BYTES) {
+        ((ProtobufCBinaryData *)at(m, f->offset))->len = 0;
+    } else {
+        *(void **)at(m, f->offset) = NULL;
+    }
+}
+
+static ProtobufCMessage *copy_of(struct pool *pool, const ProtobufCMessage *m)
+{
+    size_t size = m->descriptor->sizeof_message;
+
+    return memcpy(pool_alloc(pool, size), m, size);
+}
+
+static void enter(struct walk *w, const ProtobufCMessage *m)
+{
+    field *fields = m->descriptor->fields;
+    struct level *level = pool_alloc(&w->pool, sizeof *level);
+    ProtobufCMessage *bare = copy_of(&w->pool, m);
+
+    *level = (struct level){w->level, copy_of(&w->pool, m), fields, 0};
+    w->level = level;
+    for (field *f = fields; f < fields + m->descriptor->n_fields; f++) {
+        if (count_parts(bare, f) > 0) {
+            remove_parts(bare, f);
+        }
+    }
+    uint8_t *bytes = pool_alloc(&w->pool, protobuf_c_message_get_packed_size(bare));
+    w->then = cursor_over(bytes, protobuf_c_message_pack(bare, bytes));
+}
+
+static uint8_t *put_varint(uint8_t *to, size_t number)
+{
+    for (; number >= VARINT_MORE; number >>= VARINT_BITS) {
+        *to++ = (uint8_t)(number | VARINT_MORE);
+    }
+    *to = (uint8_t)number;
+    return to + 1;
+}
+
+static uint8_t *put_header(uint8_t *to, field *f, size_t size)
+{
+    return put_varint(put_varint(to, f->id << TYPE_BITS | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED),
+                      size);
+}
+
+/* Moves to the next part. There is one, as long as bytes are left. */
+static struct level *advance(struct walk *w)
+{
+    for (;;) {
+        struct level *l = w->level;
+
+        rd_assert(l);
+        if (l->next == l->copy->descriptor->fields + l->copy->descriptor->n_fields) {
+            w->level = l->outer;
+        } else if (l->index < count_parts(l->copy, l->next)) {
+            return l;
+        } else {
+            l->next++;
+            l->index = 0;
+        }
+    }
+}
+
+/* Returns the end of what it has put into `piece`. */
+static uint8_t *encode_part(struct walk *w)
+{
+    struct level *l = advance(w);
+    field *f = l->next;
+    void *member = at(l->copy, f->offset);
+    size_t index = l->index++;
+
+    if (f->type == PROTOBUF_C_TYPE_BYTES) {
+        const ProtobufCBinaryData *value = member;
+
+        w->then = cursor_over(value->data, value->len);
+        return put_header(w->piece, f, value->len);
+    }
+    const ProtobufCMessage *inner = f->label == PROTOBUF_C_LABEL_REPEATED
+                                        ? (*(ProtobufCMessage ***)member)[index]
+                                        : *(ProtobufCMessage **)member;
+    size_t size = protobuf_c_message_get_packed_size(inner);
+    uint8_t *end = put_header(w->piece, f, size);
+    if (size <= GRPC_PIECE_MAX) {
+        return end + protobuf_c_message_pack(inner, end);
+    }
+    enter(w, inner);
+    return end;
+}
+
+static struct cursor next_bytes(struct walk *w)
+{
+    const struct cursor then = w->then;
+
+    w->then.left = 0;
+    return then.left ? then : cursor_over(w->piece, (size_t)(encode_part(w) - w->piece));
+}
+
+struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
+                          struct pool *parts)
+{
+    size_t ready = GRPC_PREFIX + (size <= GRPC_PIECE_MAX ? size : 0);
+    struct parcel *p = heap_alloc(heap, sizeof *p + ready);
+    uint8_t *bytes = (uint8_t *)(p + 1);
+    uint32_t big_endian = htobe32(size);
+
+    *p = (struct parcel){.memory = sizeof *p + ready,
+                         .left = (size_t)GRPC_PREFIX + size,
+                         .ready = cursor_over(bytes, ready)};
+    bytes[0] = 0;
+    memcpy(bytes + 1, &big_endian, sizeof big_endian);
+    if (size <= GRPC_PIECE_MAX) {
+        (void)protobuf_c_message_pack(message, bytes + GRPC_PREFIX);
+        return p;
+    }
+    p->walk = pool_alloc(parts, sizeof *p->walk);
+    p->walk->pool = pool_take(parts);
+    p->walk->level = NULL;
+    enter(p->walk, message);
+    p->memory += p->walk->pool.size;
+    return p;
+}
+
+size_t parcel_read(struct parcel *p, uint8_t *to, size_t room)
+{
+    size_t wanted = room < p->left ? room : p->left;
+
+    for (size_t done = 0, size; done < wanted; done += size) {
+        p->ready = p->ready.left ? p->ready : next_bytes(p->walk);
+        size = p->ready.left < wanted - done ? p->ready.left : wanted - done;
+        memcpy(to + done, cursor_bytes(&p->ready, size), size);
+    }
+    p->left -= wanted;
+    return wanted;
+}
+
+void parcel_free(struct heap *heap, struct parcel *p)
+{
+    if (p->walk) {
+        pool_done(&p->walk->pool);
+    }
+    heap_free(heap, p);
+}

@@ -1,0 +1,28 @@
+/* grpc_encode.h - a message on its way to a client, with its prefix of gRPC. A large one is encoded
+ * only as far as it is read. Threads: that of the heap. */
+#ifndef RAFTD_API_GRPC_ENCODE_H
+#define RAFTD_API_GRPC_ENCODE_H
+
+#include "api/heap.h"
+#include "etcd/etcd.h"
+
+enum {
+    GRPC_PREFIX = 5,           /* bytes: whether it is compressed, and its size */
+    GRPC_PIECE_MAX = 16 << 10, /* a larger message is encoded in pieces */
+};
+
+struct parcel {
+    STAILQ_ENTRY(parcel) link;
+    size_t memory;       /* that it takes, without the records */
+    size_t left;         /* bytes that have not been read */
+    struct cursor ready; /* the next of them */
+    struct walk *walk;   /* NULL: `ready` has all */
+};
+
+/* `size` is the packed size. A large message takes `parts`, which has all but its outermost struct. */
+struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
+                          struct pool *parts);
+size_t parcel_read(struct parcel *p, uint8_t *to, size_t room); /* returns how many */
+void parcel_free(struct heap *heap, struct parcel *p);
+
+#endif

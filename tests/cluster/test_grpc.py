@@ -1,0 +1,124 @@
+"""gRPC on the [api] port of real processes: users, and clients that flood it or do not read.
+
+tests/unit/api/test_grpc.c has the frames of each case, and tests/apps the real clients."""
+import concurrent.futures
+import contextlib
+import struct
+import time
+
+import pytest
+from cost import MIB, Cost, anonymous_bytes
+from gateway import b64
+from grpc_client import (CONTINUATION, END_STREAM, HEADERS, PING, PRIORITY, RST_STREAM, SETTINGS,
+                         Connection, Status, begin, data, field, fields, frame, prefixed)
+from harness import CALM, wait_until
+from test_api_access import line
+
+PUT = field(1, b"app/k") + field(2, b"v")
+WATCH = field(1, field(1, b"app/k"))
+CANCEL = struct.pack(">I", 8)
+
+
+def test_users(make_cluster, tmp_path):
+    users = tmp_path / "users"
+    users.touch(0o600)
+    users.write_text(line("app", "app/"))
+    node = make_cluster(1, api=True, options={**CALM, "api.users": users}).formed()[1]
+    with Connection(node.api) as c:
+        assert c.ok("/grpc.health.v1.Health/Check") == {1: [1]}
+        assert c.call("KV/Put", PUT) == Status(3, "etcdserver: user name is empty")
+        assert c.call("KV/Put", PUT, token="app:00") == Status(16, "etcdserver: invalid auth token")
+        assert "wrong secret or token" in node.log_text()
+        assert c.call("Auth/Authenticate", field(1, b"app") + field(2, b"wrong")).code == 3
+        token = c.ok("Auth/Authenticate", field(1, b"app") + field(2, b"secret"))[2][0].decode()
+        for metadata in ({"token": token}, {"authorization": token}, {"authorization": "Basic " + b64("app:secret")}):
+            c.ok("KV/Put", PUT, **metadata)
+        assert c.call("KV/Put", field(1, b"other"), token=token) == Status(7, "etcdserver: permission denied")
+
+        watch = c.open("Watch/Watch", WATCH, token=token)
+        assert fields(c.next(watch))[3] == [1]
+        users.write_text(line("app", "app/", "new"))
+        node.ok("reload")
+        assert c.next(watch) == Status(14, "raftd: the line of this user in [api] users has changed")
+        assert c.call("KV/Put", PUT, token=token).code == 16
+
+
+# ---- Floods. Each function returns the frames for one new stream ----
+
+FLOODS = {
+    "resets": lambda s: begin(s, "KV/Put") + data(s, prefixed(PUT), END_STREAM) + frame(RST_STREAM, 0, s, CANCEL),
+    "pings": lambda s: frame(PING, body=bytes(8)) * 8,
+    "settings": lambda s: frame(SETTINGS, body=struct.pack(">HI", 4, s % 1000)) * 8,
+    "priorities": lambda s: frame(PRIORITY, 0, s, bytes(5)),
+    "continuations": lambda s: frame(HEADERS, 0, s, b"\x83") + frame(CONTINUATION, 0, s) * 20,
+    "streams": lambda s: begin(s, "Lease/LeaseKeepAlive"),
+    "watches": lambda s: begin(s, "Watch/Watch") + data(s, prefixed(WATCH) * 20),
+    "unfinished": lambda s: begin(s, "KV/Put") + data(s, prefixed(bytes(MIB))[:100_000]),
+    "reads": lambda s: begin(s, "KV/Range") + data(s, prefixed(field(1, b"large")), END_STREAM),
+}
+
+
+def flood(address, frames, until, connections=20):
+    """Sends on all connections in turn, and reads nothing. One that raftd closes is opened again."""
+    size = max(1, 200_000 // len(frames(1)))
+    chunks = [b"".join(frames(2 * (size * i + j) + 1) for j in range(size)) for i in range(12)]
+    with contextlib.ExitStack() as stack:
+        slots = [None] * connections
+        while not until():
+            for i, slot in enumerate(slots):
+                if not slot:
+                    connection = stack.enter_context(Connection(address, window=0))
+                    connection.socket.setblocking(False)
+                    slot = slots[i] = [connection, memoryview(b""), iter(chunks)]
+                slot[1] = slot[1] or memoryview(next(slot[2], b""))
+                try:
+                    slot[1] = slot[1][slot[0].socket.send(slot[1]):]
+                except BlockingIOError:
+                    pass
+                except ConnectionError:
+                    slot[0].__exit__()
+                    slots[i] = None
+            time.sleep(0.001)
+
+
+@pytest.mark.parametrize("kind", FLOODS)
+def test_a_flood_costs_bounded_memory_and_no_election(api_trio, kind):
+    leader = api_trio.leader()
+    term = leader.status()["term"]
+    with Cost([leader], memory=160 * MIB, space=256 * MIB) as cost, Connection(leader.api) as calm:
+        calm.ok("KV/Put", field(1, b"large") + field(2, bytes(500_000)))
+        calm.ok("Lease/LeaseGrant", field(1, 60) + field(2, 7))
+        renewals = calm.open("Lease/LeaseKeepAlive", field(1, 7))
+        ends = time.monotonic() + 2
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            flooding = pool.submit(flood, leader.api, FLOODS[kind], lambda: time.monotonic() > ends)
+            while not concurrent.futures.wait([flooding], 0.05).done:
+                assert fields(calm.next(renewals))[3] == [60]
+                calm.send(data(renewals, prefixed(field(1, 7))))
+                calm.ok("KV/Put", field(1, b"calm"))
+                cost.sample()
+            flooding.result()
+    assert api_trio.leader() is leader and leader.status()["term"] == term
+    wait_until(lambda: "\nraftd_api_streams 0\n" in leader.get("/metrics").text, 10, "all streams end")
+
+
+@pytest.mark.no_sanitizer("it measures memory, which a sanitizer keeps")
+def test_a_million_cancelled_watches_leave_nothing(api_node):
+    create_and_cancel = prefixed(field(1, field(1, b"k") + field(7, 1))) + prefixed(field(2, field(1, 1)))
+    with Connection(api_node.api) as c:
+        stream = c.new_stream()
+        c.send(begin(stream, "Watch/Watch"))
+
+        def churn(rounds):
+            for _ in range(rounds):
+                c.send(data(stream, create_and_cancel * 10_000))
+                created, cancelled = c.next(stream), c.next(stream)
+                assert fields(created)[3] == fields(cancelled)[4] == [1]
+                rest = (prefixed(created) + prefixed(cancelled)) * 9_999
+                while len(c.received[stream]) < len(rest) and stream not in c.ends:
+                    c.read_frame()
+                assert c.received.pop(stream) == rest
+        churn(2)
+        before = anonymous_bytes(api_node)
+        churn(100)
+        assert anonymous_bytes(api_node) - before < MIB
