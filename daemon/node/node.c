@@ -390,6 +390,9 @@ struct node_out *node_end(struct node *n)
         steps[i](n);
         hand_on(n);
     }
+    for (uint32_t i = 0; i < n->out.answers_count; i++) {
+        n->out.answers[i].leader = n->seen.leader;
+    }
     n->wake_by = node_deadline(n);
     return &n->out;
 }

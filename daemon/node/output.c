@@ -137,8 +137,7 @@ struct node_answer *output_answer(struct node *n, uint64_t token, int code)
     out->answers =
         mem_grow(out->answers, out->answers_count, &out->answers_capacity, sizeof *out->answers);
     struct node_answer *answer = &out->answers[out->answers_count++];
-    *answer =
-        (struct node_answer){.token = token, .code = code, .leader = self_known_leader(n, n->now)};
+    *answer = (struct node_answer){.token = token, .code = code}; /* node_end() adds the leader */
     return answer;
 }
 
