@@ -140,6 +140,9 @@ static void link_rows(struct span_list *list, uint32_t count)
 void span_index_each(struct span_index *index, const uint8_t *key, uint16_t key_size, span_cb *cb,
                      void *arg)
 {
+    if (index->keys.count == 0 && index->ranges.count == 0) {
+        return;
+    }
     struct span *single = span_index_find(index, (struct span){key, NULL, key_size, 0});
     struct span widest = {key, (const uint8_t *)"", key_size, 1};
     uint32_t number = last_up_to(&index->ranges, row_of(&widest));
