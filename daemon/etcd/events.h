@@ -13,7 +13,7 @@ struct events_sent {
 
 Etcd__WatchResponse *events_message(struct call *call, int64_t id, uint64_t revision); /* empty */
 /* Sends the watch's next events, as far as one step may. It begins no revision above `ceiling`,
- * unless the watch skips a part of the history that the node has lost. */
+ * unless the history has no change from the watch's position up to the ceiling. */
 struct events_sent events_send(struct call *call, const struct watcher *w, uint64_t ceiling);
 
 #endif

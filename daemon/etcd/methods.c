@@ -25,7 +25,7 @@ const struct etcd_method etcd_methods[] = {
     {"kv/compaction", SERVER "KV/Compact", TAKES(compaction_request), RUN(etcd_compact, UNCOUNTED, 0), 0,
      "This node drops its history before the revision. The history is bounded without it."},
     {"watch", SERVER "Watch/Watch", TAKES(watch_request), RUN(etcd_watch, UNCOUNTED, METHOD_STREAM | METHOD_MANY | METHOD_HELD), 0,
-     "A stream with one message for each revision that changes the keys."},
+     "A stream of the changes of keys."},
 
     {"lease/grant", SERVER "Lease/LeaseGrant", TAKES(lease_grant_request), RUN(etcd_grant, WRITE, 0), 0,
      "Makes a lease. Its TTL is at least 2 s and 4 election timeouts."},

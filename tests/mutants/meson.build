@@ -2,21 +2,23 @@
 weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
-    'call': call_sources}
+    'call': call_sources, 'etcd': etcd_sources}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
-        'early.toml', 'ties.toml', 'history.toml'),
+        'early.toml', 'ties.toml', 'history.toml', 'streams.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
 endforeach
 mutated = static_library('mutated', woven['raft'], woven['node'], woven['state'], 'switch.c',
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
-executable('sim-mutants', sim_sources, woven['call'], link_whole: mutated,
-  objects: [native_lib.extract_all_objects(recursive: false), etcd_lib.extract_all_objects(recursive: false)],
+mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
+  dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
+executable('sim-mutants', sim_sources, link_whole: [mutated, mutated_calls],
+  objects: native_lib.extract_all_objects(recursive: false),
   dependencies: [base, libbsd_headers, proto, wire], include_directories: sim_inc, c_args: ['-DSIM_WIRE'],
   build_by_default: false)
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
@@ -28,10 +30,13 @@ foreach name : ['node/changes', 'node/contest', 'node/handover', 'node/lag', 'no
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
     dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc, build_by_default: false)
 endforeach
-unit_mutants += executable('call-ties-mutants', '../unit/call/test_ties.c', '../unit/call/desk.c', woven['call'],
-  objects: [node_fixture.extract_all_objects(recursive: false), native_lib.extract_all_objects(recursive: false)],
-  link_whole: mutated, dependencies: [base, libbsd_headers, health, wire, cmocka], include_directories: inc,
-  build_by_default: false)
+foreach name : ['call/ties', 'etcd/leases', 'etcd/watches']
+  unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
+    objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false),
+      native_lib.extract_all_objects(recursive: false)],
+    link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
+    include_directories: inc, build_by_default: false)
+endforeach
 mutated_store = static_library('mutated_store', woven['store'], 'switch.c',
   dependencies: store_deps, include_directories: inc, build_by_default: false)
 foreach name : ['journal', 'ring', 'commit']

@@ -202,6 +202,7 @@ void engine_run(struct sim *s, struct sim_host *h)
         return;
     }
     if (s->outage) {
+        subscriber_act(s, h);
         run_without_model(h);
         return;
     }

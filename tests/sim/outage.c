@@ -330,6 +330,8 @@ void outage_setup(struct sim *s)
     s->config.state_bytes_max = 1U << 30;
     s->config.apply_max = 256;
     s->outage = mem_zalloc(sizeof *s->outage);
+    s->outage->subscriber = (struct subscriber){.sim = s, .is_lost = true};
+    prng_seed(&s->outage->subscriber.dice, s->seed);
     s->outage->losses_left = sim_dice(s, 3) ? 1 : 2;
     s->outage->loss_at = sim_range(s, 3000000, 10000000);
     sim_trace(s, NULL, "an outage of %u nodes", hosts);

@@ -6,10 +6,11 @@
 #ifndef RAFTD_TESTS_SIM_OUTAGE_H
 #define RAFTD_TESTS_SIM_OUTAGE_H
 
+#include "base/prng.h"
 #include "call/calls.h"
 #include "sim.h"
 
-enum { OUTAGE_TENANTS = 4, OUTAGE_TTL_MAX_MS = 3000 };
+enum { OUTAGE_TENANTS = 4, OUTAGE_TTL_MAX_MS = 3000, SUBSCRIBER_WATCHES = 3 };
 
 enum tenant_style {
     TENANT_HOLDS,      /* as raftctl lock: grant, enter, and then hold again and again */
@@ -45,7 +46,25 @@ struct tenant { /* a client of the lock "m" */
     bool is_forgotten; /* the data of a recovery did not have it in the line */
 };
 
+struct subscriber {
+    struct sim *sim;
+    struct prng dice;
+    struct sim_host *host;
+    struct call *call; /* NULL: it has no stream */
+    uint32_t room;     /* for messages */
+    bool is_lost;      /* a watch was cancelled, so all begin anew */
+    uint32_t recoveries;
+    uint64_t *revisions; /* with events, since it began anew */
+    uint32_t count, capacity;
+    uint64_t progress;
+    struct {
+        uint64_t next; /* where it resumes */
+        uint32_t got;  /* of `revisions` */
+    } watches[SUBSCRIBER_WATCHES];
+};
+
 struct outage {
+    struct subscriber subscriber;
     struct tenant tenants[OUTAGE_TENANTS];
     struct errand eviction;
     uint64_t leases;                 /* drawn so far */
@@ -80,6 +99,10 @@ void tenants_setup(struct sim *s);
 void tenant_act(struct sim *s, uint64_t number);
 void tenants_evict(struct sim *s);
 void tenants_recovered(struct sim *s, const struct state *data);
+
+/* ---- subscriber.c ---- */
+
+void subscriber_act(struct sim *s, struct sim_host *h); /* before calls_run() */
 
 /* ---- states.c ---- */
 

@@ -656,6 +656,7 @@ static void end(struct sim *s, struct sim_stats *total)
     if (s->outage) {
         vdisk_done(&s->outage->backup.disk);
         states_done(&s->outage->backup.rows);
+        mem_free(s->outage->subscriber.revisions);
         mem_free(s->outage);
     }
     current = NULL;

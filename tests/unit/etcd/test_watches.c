@@ -109,47 +109,43 @@ static void open_desk(void **state)
     open_stream(true);
 }
 
-static void feed(const char *json)
+/* The caller may change the result until the next turn. */
+static void *feed(Etcd__WatchRequest__RequestUnionCase kind, const ProtobufCMessageDescriptor *type)
 {
-    struct messages in;
-    struct buf why = BUF_INIT;
+    struct pool pool = {0};
+    Etcd__WatchRequest *request = etcd_new(&pool, TYPE(watch_request));
 
-    assert_int_equal(read_json(json, TYPE(watch_request), &in, &why), 0);
-    call_feed(c.call, in.items[0], in.pool);
+    request->request_union_case = kind;
+    request->create_request = etcd_new(&pool, type); /* all kinds share this place */
+    call_feed(c.call, request, pool);
+    return request->create_request;
 }
 
-/* Of all keys that begin with k. The caller may change it until the next turn. */
+/* Of all keys that begin with k. */
 static Etcd__WatchCreateRequest *create(int64_t id, uint64_t start)
 {
     static uint8_t bounds[] = "kl";
-    struct pool pool = {0};
-    Etcd__WatchRequest *request = etcd_new(&pool, TYPE(watch_request));
-    Etcd__WatchCreateRequest *wish = etcd_new(&pool, TYPE(watch_create_request));
+    Etcd__WatchCreateRequest *wish =
+        feed(ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST, TYPE(watch_create_request));
 
-    request->request_union_case = ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
-    request->create_request = wish;
     wish->key = (ProtobufCBinaryData){1, bounds};
     wish->range_end = (ProtobufCBinaryData){1, bounds + 1};
     wish->watch_id = id;
     wish->start_revision = (int64_t)start;
-    call_feed(c.call, request, pool);
     return wish;
 }
 
 static void cancel(int64_t id)
 {
-    struct pool pool = {0};
-    Etcd__WatchRequest *request = etcd_new(&pool, TYPE(watch_request));
+    Etcd__WatchCancelRequest *request =
+        feed(ETCD__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST, TYPE(watch_cancel_request));
 
-    request->request_union_case = ETCD__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST;
-    request->cancel_request = etcd_new(&pool, TYPE(watch_cancel_request));
-    request->cancel_request->watch_id = id;
-    call_feed(c.call, request, pool);
+    request->watch_id = id;
 }
 
 static void ask_progress(void)
 {
-    feed("{'progress_request':{}}");
+    (void)feed(ETCD__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST, TYPE(empty));
 }
 
 static void settle(void)
@@ -230,7 +226,7 @@ static void only_the_refused_watch_ends(void **state)
     open_desk(state);
     c.call->user = &user;
     (void)create(1, 0);
-    feed("{'create_request':{'key':'YQ=='}}");
+    create(0, 0)->key.len = 0;
     refuses("etcdserver: permission denied");
     Etcd__WatchCreateRequest *too_long = create(0, 0);
     too_long->key = (ProtobufCBinaryData){sizeof key, key};
@@ -249,7 +245,7 @@ static void only_the_refused_watch_ends(void **state)
 
     open_stream(false);
     c.call->user = &user;
-    feed("{'create_request':{'key':'YQ=='}}");
+    create(0, 0)->key.len = 0;
     assert_int_equal(desk_failure(&c), -RD_EPERMISSION);
 }
 
