@@ -88,9 +88,10 @@ static void start_part(struct renewal *r)
 
 /* ---- Requests ---- */
 
+/* The first request is still answered, because some clients open a stream for each renewal. */
 static bool is_stopping(const struct call *call)
 {
-    return call->entrance->is_draining && call->expects_more;
+    return call->entrance->is_draining && call->expects_more && call->lease;
 }
 
 static bool may_start(const struct call *call, const struct stream *s)

@@ -149,7 +149,7 @@ static void a_stop_cuts_a_stream_that_is_never_idle(void **state)
         feed(UNKNOWN);
         desk_run(1);
     }
-    assert_true(c.is_cut);
+    assert_true(c.is_cut && c.messages == 1);
 }
 
 /* The patience of each request counts from its own arrival. */
