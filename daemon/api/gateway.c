@@ -191,8 +191,8 @@ static void serve_v2(struct gateway *g, struct exchange *x)
 static void serve_version(struct gateway *g, struct exchange *x)
 {
     (void)g;
-    buf_put_str(&x->body, "{\"etcdserver\":\"" ETCD_VERSION
-                          "\",\"etcdcluster\":\"3.4.0\",\"raftd\":\"" RAFTD_VERSION "\"}");
+    buf_put_str(&x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
+                          "\",\"raftd\":\"" RAFTD_VERSION "\"}");
     exchange_reply(x);
 }
 

@@ -88,6 +88,11 @@ void *call_request(const struct call *call)
     return call->inputs_count ? STAILQ_FIRST(&call->inputs)->request : NULL;
 }
 
+struct pool *call_request_pool(const struct call *call)
+{
+    return &STAILQ_FIRST(&call->inputs)->pool;
+}
+
 void call_drop_request(struct call *call)
 {
     struct call_input *input = STAILQ_FIRST(&call->inputs);
@@ -379,4 +384,10 @@ void call_write(struct call *call, struct blob *txn, call_step *next)
 void call_read(struct call *call, call_step *next)
 {
     ask_if_led(call, ASK_READ, next);
+}
+
+void call_transfer(struct call *call, raft_id successor, call_step *next)
+{
+    call->successor = successor;
+    ask_if_led(call, ASK_TRANSFER, next);
 }

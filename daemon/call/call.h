@@ -71,7 +71,7 @@ struct sink {
     bool (*fits)(void *client, size_t answer_size);
 };
 
-enum call_ask { ASK_NOTHING, ASK_WRITE, ASK_READ, ASK_RENEW, ASK_CONFIRM, ASK_TIME };
+enum call_ask { ASK_NOTHING, ASK_WRITE, ASK_READ, ASK_RENEW, ASK_CONFIRM, ASK_TIME, ASK_TRANSFER };
 
 struct call_watch {
     struct watch *open; /* NULL: the place is free */
@@ -162,6 +162,7 @@ struct call {
     uint64_t lease;
     const uint64_t *leases; /* ASK_TIME: these instead, unless their count is 0. Borrowed */
     uint32_t leases_count;
+    raft_id successor; /* ASK_TRANSFER */
 
     int code; /* the answer */
     raft_id leader;
@@ -234,7 +235,8 @@ struct uuid calls_cluster(const struct calls *calls);
 
 /* Gives the call zeroed memory as `own`. `done` may be NULL, and frees what that memory owns. */
 void *call_own(struct call *call, size_t size, call_step *done);
-void *call_request(const struct call *call); /* the oldest one; NULL: none */
+void *call_request(const struct call *call);             /* the oldest one; NULL: none */
+struct pool *call_request_pool(const struct call *call); /* is freed with that request */
 void call_drop_request(struct call *call);
 const struct state *call_state(const struct call *call);
 /* Its client means to renew its `lease`. ASK_RENEW notes this, too, but a read before it may fail. */
@@ -254,6 +256,7 @@ extern const char call_too_many_watches[];
 /* `next` finds the answer in the call. call_write() takes the transaction. */
 void call_write(struct call *call, struct blob *txn, call_step *next);
 void call_read(struct call *call, call_step *next);
+void call_transfer(struct call *call, raft_id successor, call_step *next); /* of the leadership */
 void call_ask(struct call *call, enum call_ask ask, mono_ms deadline, call_step *next);
 
 /* A ready watch of the call, or call_feed(), ends the first two early. */

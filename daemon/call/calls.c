@@ -240,6 +240,10 @@ static void ask_node(struct node *node, struct call *call)
     } else if (call->ask == ASK_RENEW) {
         call_note_renewal(call);
         node_renew_lease(node, call->token, call->lease, call->deadline);
+    } else if (call->ask == ASK_TRANSFER) {
+        node_change(node, call->token,
+                    &(struct peer_change){.kind = PEER_CHANGE_TRANSFER, .id = call->successor},
+                    call->deadline);
     } else if (call->ask == ASK_CONFIRM) {
         node_confirm_lease(node, call->token, call->lease, call->deadline);
     } else if (call->leases_count) {
@@ -289,6 +293,9 @@ void calls_answer(struct calls *calls, struct node_answer *answer)
     struct call *call = calls->slots[answer->token >> 32U].call;
 
     rd_assert(call->ask && !call->queue);
+    if (answer->more) {
+        return;
+    }
     answer_free(call->found);
     mem_free(call->times);
     call->found = answer->found;

@@ -1,8 +1,10 @@
-/* Calls that this node answers by itself. */
+/* Calls about the cluster and its users. */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/err.h"
 #include "base/units.h"
+#include "call/access.h"
 #include "etcd/handlers.h"
 #include "raft/membership.h"
 
@@ -14,13 +16,13 @@ static char **list_of(struct call *call, const char *text)
     return list;
 }
 
-/* Patroni replaces its hosts by these URLs, and the loopback address of another member would lead
- * it to this host. */
-static bool is_usable(const char *url, bool is_own)
+/* Patroni replaces its hosts by these URLs, and the loopback address of a member on another host
+ * would lead it to this one. */
+static bool is_usable(const char *url, bool is_on_this_host)
 {
     const char *host = strstr(url, "://");
 
-    return host && (is_own || !units_is_loopback(host + strlen("://")));
+    return host && (is_on_this_host || !units_is_loopback(host + strlen("://")));
 }
 
 static Etcd__Member *describe(struct call *call, const struct raft_member *member,
@@ -38,18 +40,22 @@ static Etcd__Member *describe(struct call *call, const struct raft_member *membe
     out->peerurls = list_of(call, peer);
     if (hello) {
         out->name = pool_text(&call->calls->scratch, hello->name);
-        out->n_clienturls = is_usable(hello->api_url, hello == own);
+        out->n_clienturls =
+            is_usable(hello->api_url, hello == own || units_is_loopback(member->address));
         out->clienturls = list_of(call, hello->api_url);
     }
     return out;
 }
 
-void etcd_members(struct call *call)
+static void reply_members(struct call *call)
 {
     const struct raft_membership *m = raft_membership(node_raft(call->calls->config.node));
     Etcd__MemberListResponse answer = ETCD__MEMBER_LIST_RESPONSE__INIT;
     struct peer_hello own;
 
+    if (etcd_failed(call)) {
+        return;
+    }
     node_hello_get(call->calls->config.node, &own);
     answer.header = etcd_header(call, 0);
     answer.members = pool_list(&call->calls->scratch, m->members_count);
@@ -59,18 +65,30 @@ void etcd_members(struct call *call)
     etcd_reply(call, &answer.base);
 }
 
+void etcd_members(struct call *call)
+{
+    if (((const Etcd__MemberListRequest *)call_request(call))->linearizable) {
+        call_read(call, reply_members);
+    } else {
+        reply_members(call);
+    }
+}
+
 void etcd_status(struct call *call)
 {
     const struct raft *raft = node_raft(call->calls->config.node);
     const struct raft_member *self = membership_find(raft_membership(raft), call->calls->config.id);
+    uint64_t bytes = state_bytes(call_state(call));
     Etcd__StatusResponse answer;
     struct raft_view view;
 
     raft_view_get(raft, &view);
     etcd__status_response__init(&answer);
     answer.header = etcd_header_now(call);
-    answer.version = pool_text(&call->calls->scratch, ETCD_VERSION);
-    answer.dbsize = answer.dbsizeinuse = (int64_t)state_bytes(call_state(call));
+    answer.version = answer.storageversion = pool_text(&call->calls->scratch, ETCD_VERSION);
+    answer.dbsize = answer.dbsizeinuse = bytes ? (int64_t)bytes : 1; /* etcdctl divides by it */
+    answer.dbsizequota = (int64_t)node_quota(call->calls->config.node);
+    answer.downgradeinfo = etcd_message(call, &etcd__empty__descriptor);
     answer.leader = call->calls->leaderless_since ? 0 : view.leader;
     answer.raftindex = view.commit;
     answer.raftterm = view.term;
@@ -83,7 +101,39 @@ void etcd_status(struct call *call)
 
 void etcd_nothing(struct call *call)
 {
-    etcd_reply(call, etcd_message(call, &etcd__empty__descriptor));
+    call->result.revision = state_revision(call_state(call));
+    etcd_reply_header(call);
+}
+
+/* etcd has no words for the second kind of refusal. */
+static void moved(struct call *call)
+{
+    int code = -call->code;
+
+    if (code == RD_ENOT_FOUND || code == RD_ENO_TARGET) {
+        etcd_fail(call, ETCD_BAD_TRANSFEREE);
+    } else if (code == RD_EUNREACHABLE || code == RD_ETRANSFER || code == RD_ETRANSFER_FAILED) {
+        struct buf *why = call_text(call);
+
+        buf_printf(why, "raftd: %s", call->why);
+        call_end(call, &(struct call_error){
+                           .code = call->code, .why = buf_str(why), .detail = ETCD_NOT_MOVED});
+    } else {
+        etcd_nothing(call);
+    }
+}
+
+void etcd_move_leader(struct call *call)
+{
+    uint64_t target = ((const Etcd__MoveLeaderRequest *)call_request(call))->targetid;
+
+    if (user_is_confined(call->user)) {
+        etcd_fail(call, ETCD_DENIED);
+    } else if (target == 0 || target != (raft_id)target) {
+        etcd_fail(call, ETCD_BAD_TRANSFEREE);
+    } else {
+        call_transfer(call, (raft_id)target, moved);
+    }
 }
 
 bool etcd_is_healthy(const struct calls *calls)

@@ -1,6 +1,8 @@
 /* The nested transactions are listed from the outside in, and encoded from the inside out. */
 #include "etcd/compile.h"
 
+#include <string.h>
+
 #include "state/answer.h"
 #include "state/own.h"
 
@@ -14,7 +16,8 @@ struct nested {
     struct branch in; /* where it is an operation */
     uint32_t depth;
     uint32_t next_child; /* position of the next one of its own nested transactions */
-    struct buf encoded;
+    const uint8_t *encoded;
+    uint32_t encoded_size;
     enum etcd_failure failure;
 };
 
@@ -25,10 +28,8 @@ struct write {
 };
 
 struct compiler {
-    const struct user *user;
-    const struct state *state;
+    const struct compile_setting *in;
     struct compiled *out;
-    bool in_parts;
     struct branch at;
     size_t elements, ranges, serializable;
     struct nested *txns;
@@ -36,6 +37,19 @@ struct compiler {
     struct write *writes;
     uint32_t writes_count, writes_capacity;
 };
+
+/* As mem_grow(). */
+static void *grow(struct pool *pool, void *items, uint32_t count, uint32_t *capacity, size_t size)
+{
+    if (count < *capacity) {
+        return items;
+    }
+    *capacity = 2 * count + 1;
+    void *larger = pool_alloc(pool, *capacity * size);
+    return count ? memcpy(larger, items, count * size) : larger;
+}
+
+/* ---- Bounds ---- */
 
 enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
                                const struct user *user, struct span *out)
@@ -48,6 +62,40 @@ enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
         return ETCD_TOO_LARGE;
     }
     return user_may_use(user, out) ? ETCD_OK : ETCD_DENIED;
+}
+
+static ProtobufCBinaryData at_most(ProtobufCBinaryData bytes, size_t size)
+{
+    return (ProtobufCBinaryData){bytes.len < size ? bytes.len : size, bytes.data};
+}
+
+/* The span with the same keys whose bounds the state accepts. No key begins with the first
+ * STATE_KEY_MAX bytes of a longer bound and is above them. */
+static struct span shorten(ProtobufCBinaryData key, ProtobufCBinaryData end, struct pool *pool)
+{
+    struct span span = {key.data, end.data, (uint16_t)at_most(key, STATE_KEY_MAX).len,
+                        (uint16_t)at_most(end, STATE_END_MAX).len};
+
+    if (key.len <= STATE_KEY_MAX) {
+        return span;
+    }
+    const struct span below =
+        span_of_prefix(span.key, span.key_size, pool_alloc(pool, STATE_KEY_MAX));
+    if (end.len == 0 || span_is_endless(&below)) {
+        return (struct span){span.key, span.key, span.key_size, span.key_size}; /* empty */
+    }
+    return (struct span){below.end, span.end, below.end_size, span.end_size};
+}
+
+/* The first bytes of a bound decide the rights, because no prefix of a user is longer. */
+static enum etcd_failure compile_bounds(const struct compiler *c, ProtobufCBinaryData key,
+                                        ProtobufCBinaryData end, struct span *out)
+{
+    enum etcd_failure failure =
+        compile_span(at_most(key, STATE_KEY_MAX), at_most(end, STATE_END_MAX), c->in->user, out);
+
+    *out = shorten(key, end, c->in->pool);
+    return failure;
 }
 
 /* ---- Compares ---- */
@@ -66,7 +114,7 @@ static enum etcd_failure compile_compare(const struct compiler *c, const Etcd__C
         STATE_COMPARE_VERSION, STATE_COMPARE_CREATE_REVISION, STATE_COMPARE_MOD_REVISION,
         STATE_COMPARE_VALUE, STATE_COMPARE_LEASE};
     struct span keys;
-    enum etcd_failure failure = compile_span(from->key, from->range_end, c->user, &keys);
+    enum etcd_failure failure = compile_bounds(c, from->key, from->range_end, &keys);
     bool has_operand =
         (int)from->target_union_case == (int)from->target + ETCD__COMPARE__TARGET_UNION_VERSION;
 
@@ -94,14 +142,14 @@ static bool has_keys(const struct state *state, const struct span *keys)
                                    .key_size = keys->key_size,
                                    .end = keys->end,
                                    .end_size = keys->end_size};
-    struct state_answer *found = mem_zalloc(sizeof *found);
+    struct state_answer found = {0};
     struct blob *txn = state_txn_of(NULL, &count);
     struct state_result result;
 
-    state_read(state, txn->data, txn->size, &result, found);
-    bool has = found->steps_count > 0 && found->steps[0].count > 0;
+    state_read(state, txn->data, txn->size, &result, &found);
+    bool has = found.steps_count > 0 && found.steps[0].count > 0;
     blob_unref(txn);
-    answer_free(found);
+    answer_done(&found);
     return has;
 }
 
@@ -116,8 +164,8 @@ static enum etcd_failure cut_compare(struct compiler *c, struct state_txn *txn)
     if (count == 2 && txn->compares_count == STATE_OPS_MAX) {
         return ETCD_TOO_MANY_OPS;
     }
-    bool is_compared[2] = {count < 2 || has_keys(c->state, &parts[0])};
-    is_compared[1] = count == 2 && (!is_compared[0] || has_keys(c->state, &parts[1]));
+    bool is_compared[2] = {count < 2 || has_keys(c->in->state, &parts[0])};
+    is_compared[1] = count == 2 && (!is_compared[0] || has_keys(c->in->state, &parts[1]));
     c->out->used_state |= count == 2;
     c->elements += count == 2;
     txn->compares_count -= count > 0;
@@ -139,14 +187,15 @@ static enum etcd_failure set_keys(struct compiler *c, ProtobufCBinaryData key,
                                   ProtobufCBinaryData end, struct state_op *to)
 {
     struct span keys;
-    enum etcd_failure failure = compile_span(key, end, c->user, &keys);
+    enum etcd_failure failure = compile_bounds(c, key, end, &keys);
 
     to->key = keys.key;
     to->key_size = keys.key_size;
     to->end = keys.end;
     to->end_size = keys.end_size;
     if (to->type != STATE_OP_RANGE) {
-        c->writes = mem_grow(c->writes, c->writes_count, &c->writes_capacity, sizeof *c->writes);
+        c->writes =
+            grow(c->in->pool, c->writes, c->writes_count, &c->writes_capacity, sizeof *c->writes);
         c->writes[c->writes_count++] = (struct write){keys, c->at, to->type == STATE_OP_PUT};
     }
     return failure;
@@ -191,7 +240,9 @@ static enum etcd_failure compile_put(struct compiler *c, const Etcd__RequestOp *
                             .value = r->value.data,
                             .value_size = (uint32_t)r->value.len,
                             .lease = (uint64_t)r->lease};
-    enum etcd_failure failure = set_keys(c, r->key, (ProtobufCBinaryData){0}, to);
+    enum etcd_failure failure = r->key.len > STATE_KEY_MAX
+                                    ? ETCD_TOO_LARGE
+                                    : set_keys(c, r->key, (ProtobufCBinaryData){0}, to);
     if (failure) {
         return failure;
     }
@@ -208,7 +259,7 @@ static enum etcd_failure compile_delete(struct compiler *c, const Etcd__RequestO
                                         struct state_op *to)
 {
     const Etcd__DeleteRangeRequest *r = op->request_delete_range;
-    bool in_parts = c->in_parts && r->range_end.len > 0;
+    bool in_parts = c->in->in_parts && r->range_end.len > 0;
 
     *to = (struct state_op){
         .type = STATE_OP_DELETE,
@@ -216,15 +267,14 @@ static enum etcd_failure compile_delete(struct compiler *c, const Etcd__RequestO
     return set_keys(c, r->key, r->range_end, to);
 }
 
-uint32_t compile_cut_delete(const Etcd__RequestOp *op, struct span parts[2])
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, struct pool *pool, struct span parts[2])
 {
     const Etcd__DeleteRangeRequest *r = op->request_delete_range;
 
     if (op->request_case != ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
         return 0;
     }
-    const struct span keys = {r->key.data, r->range_end.data, (uint16_t)r->key.len,
-                              (uint16_t)r->range_end.len};
+    const struct span keys = shorten(r->key, r->range_end, pool);
     return own_cut(&keys, parts);
 }
 
@@ -234,7 +284,7 @@ static enum etcd_failure cut_delete(struct compiler *c, const Etcd__RequestOp *o
 {
     struct state_op part = ops[*ops_count - 1];
     struct span parts[2];
-    uint32_t count = compile_cut_delete(op, parts);
+    uint32_t count = compile_cut_delete(op, c->in->pool, parts);
 
     if (count == 2 && *ops_count == STATE_OPS_MAX) {
         return ETCD_TOO_MANY_OPS;
@@ -259,9 +309,8 @@ static enum etcd_failure compile_nested(struct compiler *c, const Etcd__RequestO
     const struct nested *child = &c->txns[c->txns[c->at.txn].next_child++];
 
     (void)op;
-    *to = (struct state_op){.type = STATE_OP_TXN,
-                            .value = child->encoded.data,
-                            .value_size = (uint32_t)child->encoded.size};
+    *to = (struct state_op){
+        .type = STATE_OP_TXN, .value = child->encoded, .value_size = child->encoded_size};
     return child->failure;
 }
 
@@ -289,7 +338,7 @@ static const Etcd__RequestOp *op_at(const Etcd__TxnRequest *r, size_t number)
 static void list(struct compiler *c, const Etcd__TxnRequest *request, struct branch in,
                  uint32_t depth)
 {
-    c->txns = mem_grow(c->txns, c->txns_count, &c->txns_capacity, sizeof *c->txns);
+    c->txns = grow(c->in->pool, c->txns, c->txns_count, &c->txns_capacity, sizeof *c->txns);
     c->txns[c->txns_count++] = (struct nested){.request = request, .in = in, .depth = depth};
 }
 
@@ -334,6 +383,22 @@ static enum etcd_failure add_op(struct compiler *c, const Etcd__RequestOp *op, s
     return failure ? failure : cut_delete(c, op, ops, count);
 }
 
+/* The outermost one is the last, and stays in the buffer. */
+static enum etcd_failure store(struct compiler *c, const struct state_txn *txn, struct nested *to)
+{
+    struct buf *bytes = c->in->txn;
+
+    bytes->size = 0;
+    if (state_txn_encode(txn, bytes)) {
+        return ETCD_TOO_LARGE;
+    }
+    if (to != c->txns) {
+        to->encoded = memcpy(pool_alloc(c->in->pool, bytes->size), bytes->data, bytes->size);
+        to->encoded_size = (uint32_t)bytes->size;
+    }
+    return ETCD_OK;
+}
+
 static enum etcd_failure encode(struct compiler *c, uint32_t position)
 {
     const Etcd__TxnRequest *r = c->txns[position].request;
@@ -349,8 +414,7 @@ static enum etcd_failure encode(struct compiler *c, uint32_t position)
         failure = c->at.is_else ? add_op(c, op_at(r, i), txn.else_ops, &txn.else_count)
                                 : add_op(c, op_at(r, i), txn.ops, &txn.ops_count);
     }
-    return failure || state_txn_encode(&txn, &c->txns[position].encoded) == 0 ? failure
-                                                                              : ETCD_TOO_LARGE;
+    return failure ? failure : store(c, &txn, &c->txns[position]);
 }
 
 /* ---- Keys that are written twice ---- */
@@ -401,23 +465,17 @@ static enum etcd_failure compile_all(struct compiler *c)
     return c->txns[0].failure || !has_duplicate(c) ? c->txns[0].failure : ETCD_DUPLICATE_KEY;
 }
 
-enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
-                              const struct state *state, bool in_parts, struct compiled *out)
+enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                              struct compiled *out)
 {
-    struct compiler c = {.user = user, .state = state, .out = out, .in_parts = in_parts};
+    struct compiler c = {.in = in, .out = out};
 
     *out = (struct compiled){0};
     list(&c, request, (struct branch){0}, 1);
     enum etcd_failure failure = compile_all(&c);
     if (!failure) {
-        out->txn = blob_copy(c.txns[0].encoded.data, c.txns[0].encoded.size);
         out->writes = c.writes_count > 0;
         out->is_serializable = c.ranges > 0 && c.serializable == c.ranges;
     }
-    for (uint32_t i = 0; i < c.txns_count; i++) {
-        buf_done(&c.txns[i].encoded);
-    }
-    mem_free(c.txns);
-    mem_free(c.writes);
     return failure;
 }

@@ -9,19 +9,27 @@
 #include "state/txn.h"
 
 struct compiled {
-    struct blob *txn; /* one reference; NULL after a failure */
     bool writes;
     bool is_serializable; /* all of its ranges accept this node's own state */
     bool needs_contest;   /* it compares the lease of a contestant's key */
     bool used_state;      /* it is right only if the state was current */
 };
 
-/* `in_parts`: its only operation may be a delete of any number of keys. */
-enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct user *user,
-                              const struct state *state, bool in_parts, struct compiled *out);
-/* As own_cut(), for a valid operation. A delete with two parts becomes two operations. */
-uint32_t compile_cut_delete(const Etcd__RequestOp *op, struct span parts[2]);
-/* The span borrows the bytes. */
+struct compile_setting {
+    const struct user *user;
+    const struct state *state;
+    bool in_parts;     /* the only operation may be a delete of any number of keys */
+    struct pool *pool; /* for memory that is needed only meanwhile */
+    struct buf *txn;   /* its bytes are replaced by the encoded transaction */
+};
+
+/* Except in a put, keys and ends may have any length. */
+enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                              struct compiled *out);
+/* As own_cut(), for a valid operation. A delete with two parts becomes two operations. The parts
+ * borrow from the operation and from the pool. */
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, struct pool *pool, struct span parts[2]);
+/* The span borrows the bytes. Long ones are refused. */
 enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
                                const struct user *user, struct span *out);
 

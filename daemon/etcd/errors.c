@@ -13,6 +13,7 @@ static const struct {
 } errors[] = {
     [ETCD_MALFORMED] = {RD_EINVALID, CODE_INVALID, NULL},
     [ETCD_LEFT_OUT] = {RD_EINVALID, CODE_UNIMPLEMENTED, NULL},
+    [ETCD_NOT_MOVED] = {RD_ETRANSFER_FAILED, CODE_PRECONDITION, NULL},
     [ETCD_NO_KEY] = {RD_EINVALID, CODE_INVALID, ETCD "key is not provided"},
     [ETCD_KEY_NOT_FOUND] = {RD_ENOT_FOUND, CODE_INVALID, ETCD "key not found"},
     [ETCD_VALUE_PROVIDED] = {RD_EINVALID, CODE_INVALID, ETCD "value is provided"},
@@ -36,13 +37,17 @@ static const struct {
     [ETCD_BAD_TOKEN] = {RD_ENO_USER, CODE_UNAUTHENTICATED, ETCD "invalid auth token"},
     [ETCD_NO_SPACE] = {RD_ENO_SPACE, CODE_EXHAUSTED, ETCD "mvcc: database space exceeded"},
     [ETCD_TOO_MANY] = {RD_ETOO_MANY, CODE_EXHAUSTED, ETCD "too many requests"},
+    [ETCD_READS_TOO_MUCH] = {RD_ETOO_LARGE, CODE_INVALID,
+                             "raftd: the request examines more than 100000 keys; read the range "
+                             "in pages with \"limit\", in the order of the keys"},
     [ETCD_ANSWER_TOO_LARGE] = {RD_ETOO_LARGE, CODE_EXHAUSTED,
-                               "raftd: the answer is above 8 MiB; ask for fewer keys"},
+                               "raftd: the answer is above 2 GiB; ask for fewer keys"},
     [ETCD_APPLIED_TOO_LARGE] =
         {RD_ETOO_LARGE, CODE_OUT_OF_RANGE,
          "raftd: the write was applied, but its answer is too large to send"},
     [ETCD_LEASE_EXISTS] = {RD_ELEASE_EXISTS, CODE_PRECONDITION, ETCD "lease already exists"},
     [ETCD_NO_AUTH] = {RD_EINVALID, CODE_PRECONDITION, ETCD "authentication is not enabled"},
+    [ETCD_BAD_TRANSFEREE] = {RD_ENO_TARGET, CODE_PRECONDITION, ETCD "bad leader transferee"},
     [ETCD_COMPACTED] = {RD_ECOMPACTED, CODE_OUT_OF_RANGE,
                         ETCD "mvcc: required revision has been compacted"},
     [ETCD_FUTURE] = {RD_EFUTURE, CODE_OUT_OF_RANGE,

@@ -20,8 +20,9 @@ enum grpc_code {
 /* The `detail` of a struct call_error. */
 enum etcd_failure {
     ETCD_OK,
-    ETCD_MALFORMED, /* these two have the text of the error */
+    ETCD_MALFORMED, /* these three have the text of the error */
     ETCD_LEFT_OUT,
+    ETCD_NOT_MOVED,
     ETCD_NO_KEY,
     ETCD_KEY_NOT_FOUND,
     ETCD_VALUE_PROVIDED,
@@ -39,10 +40,12 @@ enum etcd_failure {
     ETCD_BAD_TOKEN,
     ETCD_NO_SPACE,
     ETCD_TOO_MANY,
+    ETCD_READS_TOO_MUCH,
     ETCD_ANSWER_TOO_LARGE,
     ETCD_APPLIED_TOO_LARGE,
     ETCD_LEASE_EXISTS,
     ETCD_NO_AUTH,
+    ETCD_BAD_TRANSFEREE,
     ETCD_COMPACTED,
     ETCD_FUTURE,
     ETCD_TTL_TOO_LARGE,

@@ -8,7 +8,7 @@
 #include "etcd.pb-c.h"
 #include "etcd/errors.h"
 
-#define ETCD_VERSION "3.4.23" /* clients choose their calls by it */
+#define ETCD_VERSION "3.6.0" /* clients choose their calls by it */
 
 enum etcd_flag {
     ETCD_PUBLIC = 1, /* needs no credentials */

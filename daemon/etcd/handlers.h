@@ -27,6 +27,6 @@ call_step etcd_keep_alive; /* keepalive.c */
 call_step etcd_campaign, etcd_proclaim, etcd_resign, etcd_leader, etcd_observe; /* election.c */
 call_step etcd_lock, etcd_unlock;
 call_step etcd_members, etcd_status, etcd_nothing, etcd_authenticate; /* cluster.c */
-call_step etcd_check_health;
+call_step etcd_move_leader, etcd_check_health;
 
 #endif

@@ -1,4 +1,6 @@
 /* Calls on keys. A range, put or delete is a transaction with one operation. */
+#include <string.h>
+
 #include "base/check.h"
 #include "base/err.h"
 #include "etcd/compile.h"
@@ -12,7 +14,9 @@ enum { REVOCATION_LEAD_MS = 50 };
 
 struct kv_call {
     Etcd__RequestOp op;
-    bool has_read;
+    bool has_read;       /* the state has all that was committed before the call */
+    const uint8_t *read; /* the encoded transaction, if it only reads */
+    size_t read_size;
     struct state_answer *below; /* what the first of two deletes has found */
     uint32_t deleted_below;
 };
@@ -26,6 +30,7 @@ static const Etcd__RequestOp *op_of(const struct call *call)
 
 struct found { /* what it found */
     struct call *call;
+    const struct state_answer *all;
     const Etcd__RequestOp *op;
     struct answer_step step;
     Etcd__ResponseHeader *header;
@@ -36,7 +41,7 @@ static Etcd__KeyValue **keys_of(const struct found *f, bool keys_only)
     Etcd__KeyValue **keys = pool_list(&f->call->calls->scratch, f->step.keys);
 
     for (uint32_t i = 0; i < f->step.keys; i++) {
-        struct state_kv kv = answer_key(f->call->found, f->step.first + i);
+        struct state_kv kv = answer_key(f->all, f->step.first + i);
 
         kv.value_size = keys_only ? 0 : kv.value_size;
         keys[i] = etcd_kv(f->call, kv);
@@ -109,16 +114,18 @@ static bool changes_keys(const struct answer_step *step)
 
 /* Adds the answer to its level. A nested transaction begins the next level. Returns the number of
  * steps that belong to the operation. */
-static uint32_t add_step(struct call *call, struct level *in, const struct answer_step *step,
-                         uint64_t revision)
+static uint32_t add_step(const struct found *whole, struct level *in,
+                         const struct answer_step *step, uint64_t revision)
 {
+    struct call *call = whole->call;
+
     rd_assert(in->answer);
     Etcd__RequestOp **ops = in->answer->succeeded ? in->request->success : in->request->failure;
     Etcd__ResponseOp *answer = etcd_message(call, &etcd__response_op__descriptor);
-    struct found f = {call, ops[in->answer->n_responses], *step,
+    struct found f = {call, whole->all, ops[in->answer->n_responses], *step,
                       etcd_message(call, &etcd__response_header__descriptor)};
     struct span parts[2];
-    bool is_cut = compile_cut_delete(f.op, parts) == 2;
+    bool is_cut = compile_cut_delete(f.op, &call->calls->scratch, parts) == 2;
 
     if (is_cut) {
         f.step.count += step[1].count;
@@ -136,10 +143,10 @@ static uint32_t add_step(struct call *call, struct level *in, const struct answe
 }
 
 /* Operations before the first change have the revision before that of the transaction. */
-static void add_steps(struct call *call, Etcd__TxnResponse *answer)
+static void add_steps(const struct found *whole, Etcd__TxnResponse *answer)
 {
-    const struct state_answer *found = call->found;
-    struct level levels[STATE_DEPTH_MAX + 1] = {{op_of(call)->request_txn, answer}};
+    const struct state_answer *found = whole->all;
+    struct level levels[STATE_DEPTH_MAX + 1] = {{whole->op->request_txn, answer}};
     uint32_t unchanged = 0;
 
     while (unchanged < found->steps_count && !changes_keys(&found->steps[unchanged])) {
@@ -148,8 +155,8 @@ static void add_steps(struct call *call, Etcd__TxnResponse *answer)
     for (uint32_t i = 0; i < found->steps_count;) {
         bool is_before = i < unchanged && unchanged < found->steps_count;
 
-        i += add_step(call, &levels[found->steps[i].depth - 1], &found->steps[i],
-                      call->result.revision - is_before);
+        i += add_step(whole, &levels[found->steps[i].depth - 1], &found->steps[i],
+                      whole->call->result.revision - is_before);
     }
 }
 
@@ -158,42 +165,61 @@ static bool is_txn(const struct call *call)
     return op_of(call)->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN;
 }
 
-static void reply(struct call *call)
+static void reply(struct call *call, const struct state_answer *found)
 {
     if (etcd_failed(call)) {
         return;
     }
-    if (call->found->keys_count > STATE_EXAMINED_MAX + STATE_ELEMENTS_MAX) { /* a delete in parts */
+    if (found->keys_count > STATE_EXAMINED_MAX + STATE_ELEMENTS_MAX) { /* a delete in parts */
         etcd_fail(call, ETCD_APPLIED_TOO_LARGE);
         return;
     }
     struct found f = {call,
+                      found,
                       op_of(call),
                       {.type = STATE_OP_TXN, .succeeded = call->result.succeeded},
                       etcd_header(call, call->result.revision)};
     if (!is_txn(call)) { /* a delete has a step for each part */
-        f.step = call->found->steps[0];
-        f.step.keys = call->found->keys_count;
+        f.step = found->steps[0];
+        f.step.keys = found->keys_count;
         f.step.count = f.step.type == STATE_OP_DELETE ? call->result.deleted : f.step.count;
     }
     void *answer = answers[f.step.type](&f);
     if (is_txn(call)) {
-        add_steps(call, answer);
+        add_steps(&f, answer);
     }
     etcd_reply(call, answer);
 }
 
 /* ---- Running ---- */
 
+static void read_now(struct call *call);
+
+static void read_when_current(struct call *call)
+{
+    ((struct kv_call *)call->own)->has_read = true;
+    call_read(call, read_now);
+}
+
+/* The revision of a serializable read may come from a member that is ahead of this one. */
 static void read_now(struct call *call)
 {
-    if (call->code == 0) {
-        answer_free(call->found);
-        call->found = mem_zalloc(sizeof *call->found);
-        state_read(call_state(call), call->txn->data, call->txn->size, &call->result, call->found);
-        call->code = call->result.code;
+    const struct kv_call *own = call->own;
+    struct state_answer found = {0};
+
+    if (etcd_failed(call)) {
+        return;
     }
-    reply(call);
+    state_read(call_state(call), own->read, own->read_size, &call->result, &found);
+    call->code = call->result.code;
+    if (call->code == -RD_EFUTURE && !own->has_read) {
+        read_when_current(call);
+    } else if (call->code == -RD_ETOO_LARGE) {
+        etcd_fail(call, ETCD_READS_TOO_MUCH);
+    } else {
+        reply(call, &found);
+    }
+    answer_done(&found);
 }
 
 static void delete_part(struct call *call, uint32_t number, call_step *next)
@@ -201,7 +227,7 @@ static void delete_part(struct call *call, uint32_t number, call_step *next)
     bool wants_keys = op_of(call)->request_delete_range->prev_kv;
     struct span parts[2];
 
-    rd_assert(compile_cut_delete(op_of(call), parts) == 2);
+    rd_assert(compile_cut_delete(op_of(call), &call->calls->scratch, parts) == 2);
     const struct state_op op = {.type = STATE_OP_DELETE,
                                 .flags =
                                     wants_keys ? STATE_IN_PARTS | STATE_PREVIOUS : STATE_IN_PARTS,
@@ -223,7 +249,7 @@ static void deleted_above(struct call *call)
         own->below = above;
         call->result.deleted += own->deleted_below;
     }
-    reply(call);
+    reply(call, call->found);
 }
 
 static void deleted_below(struct call *call)
@@ -244,10 +270,11 @@ static void written(struct call *call)
 {
     struct span parts[2];
 
-    if (call->code == -RD_ETOO_LARGE && compile_cut_delete(op_of(call), parts) == 2) {
+    if (call->code == -RD_ETOO_LARGE &&
+        compile_cut_delete(op_of(call), &call->calls->scratch, parts) == 2) {
         delete_part(call, 0, deleted_below);
     } else {
-        reply(call);
+        reply(call, call->found);
     }
 }
 
@@ -268,11 +295,35 @@ static void write_soon(struct call *call)
     }
 }
 
+static void start_write(struct call *call, const struct buf *txn, bool needs_contest)
+{
+    call->txn = blob_copy(txn->data, txn->size);
+    if (needs_contest) {
+        call_read(call, write_soon);
+    } else {
+        write_if_allowed(call);
+    }
+}
+
+static void start_read(struct call *call, const struct buf *txn, bool is_serializable)
+{
+    struct kv_call *own = call->own;
+
+    own->read = memcpy(pool_alloc(call_request_pool(call), txn->size), txn->data, txn->size);
+    own->read_size = txn->size;
+    (is_serializable ? read_now : read_when_current)(call);
+}
+
 static void compile_and_run(struct call *call)
 {
     struct kv_call *own = call->own;
     Etcd__RequestOp *op = &own->op;
     Etcd__TxnRequest single = ETCD__TXN_REQUEST__INIT;
+    const struct compile_setting in = {.user = call->user,
+                                       .state = call_state(call),
+                                       .in_parts = !is_txn(call),
+                                       .pool = &call->calls->scratch,
+                                       .txn = call_text(call)};
     struct compiled compiled;
 
     if (own->has_read && etcd_failed(call)) {
@@ -280,10 +331,8 @@ static void compile_and_run(struct call *call)
     }
     single.n_success = 1;
     single.success = &op;
-    enum etcd_failure failure = compile_txn(is_txn(call) ? op->request_txn : &single, call->user,
-                                            call_state(call), !is_txn(call), &compiled);
-    blob_unref(call->txn);
-    call->txn = compiled.txn;
+    enum etcd_failure failure =
+        compile_txn(is_txn(call) ? op->request_txn : &single, &in, &compiled);
     call->kind = failure || compiled.writes ? call->kind : CALL_READ;
     if (failure) {
         etcd_fail(call, failure);
@@ -291,14 +340,10 @@ static void compile_and_run(struct call *call)
                (compiled.writes || !compiled.is_serializable)) {
         own->has_read = true;
         call_read(call, compile_and_run);
-    } else if (compiled.writes && compiled.needs_contest) {
-        call_read(call, write_soon);
     } else if (compiled.writes) {
-        write_if_allowed(call);
-    } else if (compiled.is_serializable) {
-        read_now(call);
+        start_write(call, in.txn, compiled.needs_contest);
     } else {
-        call_read(call, read_now);
+        start_read(call, in.txn, compiled.is_serializable);
     }
 }
 

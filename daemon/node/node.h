@@ -338,6 +338,7 @@ bool node_is_retired(const struct node *n);
 
 const struct state *node_state(const struct node *n); /* borrowed */
 const struct raft *node_raft(const struct node *n);   /* borrowed */
+uint64_t node_quota(const struct node *n);            /* config.state_bytes_max */
 /* A committed entry says so, or a member has proved it. An uncommitted entry may still be undone. */
 bool node_is_removed(const struct node *n);
 extern const char node_removed_text[]; /* the sentence for -RD_EREMOVED */

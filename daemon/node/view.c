@@ -15,6 +15,11 @@ const struct raft *node_raft(const struct node *n)
     return n->raft;
 }
 
+uint64_t node_quota(const struct node *n)
+{
+    return n->config.state_bytes_max;
+}
+
 const char *node_state_text(enum node_state_name s)
 {
     static const char *const names[] = {

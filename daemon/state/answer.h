@@ -22,15 +22,20 @@ struct answer_key {
     struct kv_item *item;
 };
 
-struct state_answer { /* all zeros: empty */
+enum { ANSWER_FEW = 2 };
+
+struct state_answer { /* all zeros: empty. After that, it must not be moved */
     struct answer_step *steps;
     uint32_t steps_count, steps_capacity;
     struct answer_key *keys;
     uint32_t keys_count, keys_capacity;
+    struct answer_step few_steps[ANSWER_FEW]; /* most answers need no other memory */
+    struct answer_key few_keys[ANSWER_FEW];
 };
 
 struct state_kv answer_key(const struct state_answer *a, uint32_t number);
 void answer_add_keys_of(struct state_answer *a, const struct state_answer *other);
+void answer_done(struct state_answer *a);
 void answer_free(struct state_answer *a); /* one from mem_zalloc(), or NULL */
 
 /* For this directory. Each does nothing if the answer is NULL. */

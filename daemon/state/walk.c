@@ -47,7 +47,9 @@ const struct state_op *walk_next(struct walk *w)
 void walk_done(struct walk *w)
 {
     for (uint32_t i = 0; i < STATE_DEPTH_MAX; i++) {
-        mem_free(w->levels[i].txn);
+        if (w->levels[i].txn) {
+            mem_free(w->levels[i].txn);
+        }
     }
 }
 
@@ -65,7 +67,8 @@ static int enter_counted(struct walk *w, const void *data, size_t size, uint32_t
 
 int state_txn_survey(const void *data, size_t size, struct state_survey *out)
 {
-    struct walk w = {0};
+    struct state_txn outermost; /* most transactions have no other level */
+    struct walk w = {.levels[0].txn = &outermost};
     const struct state_op *op;
     uint32_t elements = 0;
     int err = enter_counted(&w, data, size, &elements);
@@ -82,6 +85,7 @@ int state_txn_survey(const void *data, size_t size, struct state_survey *out)
             err = -RD_EINVALID;
         }
     }
+    w.levels[0].txn = NULL;
     walk_done(&w);
     return err;
 }

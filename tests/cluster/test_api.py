@@ -85,9 +85,9 @@ def test_bytes_of_answers(api_node):
 def test_paths(api_node):
     client = Client(api_node.api)
     version = client.call("/version", b"{}", "GET").obj
-    assert version.pop("raftd") and version == {"etcdserver": "3.4.23", "etcdcluster": "3.4.0"}
+    assert version.pop("raftd") and version == {"etcdserver": "3.6.0", "etcdcluster": "3.6.0"}
     assert client.call("/health", method="GET").text == '{"health":"true"}'
-    assert client.ok("maintenance/alarm") == client.ok("maintenance/defragment") == {}
+    assert list(client.ok("maintenance/alarm")) == list(client.ok("maintenance/defragment")) == ["header"]
     assert client.ok("/v3beta/kv/lease/leases") == client.ok("lease/leases")
     assert client.call("kv/range", method="GET").headers["Allow"] == "POST"
     for path, status in {"/health": 405, "kv/range/": 404, "/": 404, "/metrics": 404, "auth/authenticate": 412}.items():
@@ -141,8 +141,12 @@ def test_members_and_an_election_through_all_of_them(make_cluster):
     listed = clients[0].ok("cluster/member/list")
     assert "revision" not in listed["header"]
     assert [(m["ID"], m["name"], m.get("clientURLs")) for m in listed["members"]] == [
-        ("1", "n1", [f"http://{cluster[1].api}"]), ("2", "n2", None), ("3", "n3", ["http://three.example:2379"])]
+        ("1", "n1", [f"http://{cluster[1].api}"]), ("2", "n2", [f"http://{cluster[2].api}"]),
+        ("3", "n3", ["http://three.example:2379"])]
     assert {client.ok("maintenance/status")["leader"] for client in clients} == {str(cluster.leader().id)}
+    target = str(cluster.leader().id % 3 + 1)
+    clients[0].ok("maintenance/transfer-leadership", {"targetID": target})
+    assert clients[int(target) - 1].ok("maintenance/status")["leader"] == target
 
     grant(clients[0], 30, 20, 10)
     observer = clients[2].stream("election/observe", {"name": b64("e")})

@@ -96,7 +96,7 @@ static bool sum_others(void *arg, const struct state_kv *kv)
 }
 
 /* Appends what the client would learn. */
-static void run(const char *keys, const struct compiled *c, const struct user *user,
+static void run(const char *keys, const struct blob *txn, bool writes, const struct user *user,
                 struct buf *seen)
 {
     struct state *s = state_with(keys);
@@ -105,10 +105,10 @@ static void run(const char *keys, const struct compiled *c, const struct user *u
     uint64_t before = 0, after = 0;
 
     state_each(s, NULL, 0, NULL, 0, sum_others, &before);
-    if (c->writes) {
-        result = apply(s, c->txn, found);
+    if (writes) {
+        result = apply(s, txn, found);
     } else {
-        state_read(s, c->txn->data, c->txn->size, &result, found);
+        state_read(s, txn->data, txn->size, &result, found);
     }
     state_each(s, NULL, 0, NULL, 0, sum_others, &after);
     rd_assert(result.code != -RD_EINVALID && (!user || before == after));
@@ -128,27 +128,32 @@ static void run(const char *keys, const struct compiled *c, const struct user *u
 
 static void check_txn(const Etcd__TxnRequest *request, const struct user *user, bool in_parts)
 {
-    struct buf seen = BUF_INIT, twin = BUF_INIT;
+    struct buf seen = BUF_INIT, twin = BUF_INIT, bytes = BUF_INIT;
+    struct pool pool = {0};
     struct state_survey survey;
     struct compiled c;
     struct state *empty = state_new();
-    enum etcd_failure failure = compile_txn(request, user, empty, in_parts, &c);
+    enum etcd_failure failure =
+        compile_txn(request, &(struct compile_setting){user, empty, in_parts, &pool, &bytes}, &c);
+    struct blob *txn = failure ? NULL : blob_copy(bytes.data, bytes.size);
 
     state_free(empty);
+    pool_done(&pool);
+    buf_done(&bytes);
     if (failure) {
-        rd_assert(!c.txn && etcd_error(failure).why && (user || failure != ETCD_DENIED));
+        rd_assert(etcd_error(failure).why && (user || failure != ETCD_DENIED));
         return;
     }
-    rd_assert(state_txn_survey(c.txn->data, c.txn->size, &survey) == 0);
+    rd_assert(state_txn_survey(txn->data, txn->size, &survey) == 0);
     rd_assert(survey.writes == c.writes && !survey.revokes);
-    run("p\0pa\0p\xff\0o\xff\0q\0", &c, user, &seen);
+    run("p\0pa\0p\xff\0o\xff\0q\0", txn, c.writes, user, &seen);
     if (user) {
-        run("p\0pa\0p\xff\0\x01\0\xff\0", &c, user, &twin);
+        run("p\0pa\0p\xff\0\x01\0\xff\0", txn, c.writes, user, &twin);
         rd_assert(span_order(seen.data, seen.size, twin.data, twin.size) == 0);
     }
     buf_done(&seen);
     buf_done(&twin);
-    blob_unref(c.txn);
+    blob_unref(txn);
 }
 
 /* Only for the messages that can be operations. */

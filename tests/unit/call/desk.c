@@ -147,6 +147,7 @@ static void end(void *client, const void *answer, const struct call_error *error
     }
     if (error) {
         c->code = error->code;
+        c->detail = error->detail;
         (void)snprintf(c->why, sizeof c->why, "%s", error->why ? error->why : "");
         desk_note(c, error->json ? error->json : "");
     }

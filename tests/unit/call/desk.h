@@ -13,6 +13,7 @@ struct client {
     struct call *call; /* NULL: it has ended */
     bool is_cut, is_full;
     int code;
+    unsigned detail;
     char why[NODE_MESSAGE_SIZE];
     uint32_t messages, order; /* order: of its end among those of all clients, from 1 */
     char text[4096];          /* the answer, or all messages */

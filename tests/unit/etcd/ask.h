@@ -38,7 +38,8 @@ static inline const char *ask(const char *path, const char *json)
     static struct client c;
 
     desk_start(&c, call_of(&c, path, json, note_json));
-    return desk_failure(&c) ? c.why : c.text;
+    const struct call_error error = {desk_failure(&c), c.why, .detail = c.detail};
+    return error.code ? etcd_translate(&error).text : c.text;
 }
 
 #endif

@@ -1,5 +1,5 @@
 # The tests write their requests as JSON, which the transport reads.
-foreach file : ['access', 'answers', 'compile', 'leases', 'watches']
+foreach file : ['access', 'answers', 'cluster', 'compile', 'leases', 'ranges', 'watches']
   test('etcd/' + file,
     executable('test_etcd_' + file, 'test_' + file + '.c',
       dependencies: [desk, api], include_directories: inc, c_args: warnings),

@@ -17,24 +17,24 @@
 static struct compiled check_as(const struct user *user, const char *text,
                                 enum etcd_failure expected)
 {
-    struct buf why = BUF_INIT;
+    struct buf why = BUF_INIT, txn = BUF_INIT;
     struct state_survey survey;
     struct messages in;
     struct compiled out;
 
     assert_int_equal(read_json(text, TYPE(txn_request), &in, &why), 0);
     struct state *empty = state_new();
-    enum etcd_failure failure = compile_txn(in.items[0], user, empty, false, &out);
+    const struct compile_setting setting = {user, empty, false, &in.pool, &txn};
+    enum etcd_failure failure = compile_txn(in.items[0], &setting, &out);
     state_free(empty);
     if (failure != expected) {
         fail_msg("%d instead of %d for %.200s", (int)failure, (int)expected, text);
     }
-    assert_int_equal(out.txn != NULL, failure == ETCD_OK);
-    if (out.txn) {
-        assert_int_equal(state_txn_survey(out.txn->data, out.txn->size, &survey), 0);
+    if (!failure) {
+        assert_int_equal(state_txn_survey(txn.data, txn.size, &survey), 0);
         assert_int_equal(survey.writes, out.writes);
-        blob_unref(out.txn);
     }
+    buf_done(&txn);
     pool_done(&in.pool);
     return out;
 }
@@ -81,7 +81,6 @@ static void the_limits_are_those_of_the_state(void **state)
 
     (void)state;
     check_limit(DO(PUT("'key':'<YWFh>'")), STATE_KEY_MAX / 3, ETCD_TOO_LARGE);
-    check_limit(DO(GET(A ",'range_end':'<YWFh>AA'")), STATE_END_MAX / 3, ETCD_TOO_LARGE);
     check_limit(DO(PUT(A ",'value':'<YWFh>AA'")), STATE_VALUE_MAX / 3, ETCD_TOO_LARGE);
     check_limit(IF(A "<},{" A ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
     check_limit(DO(GET(A) "<," GET(A) ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
@@ -95,6 +94,7 @@ static void the_limits_are_those_of_the_state(void **state)
 static void the_prefix_holds_in_each_part(void **state)
 {
     const struct user user = {.prefix = "a"};
+    struct buf b = BUF_INIT;
 
     (void)state;
     check_as(&user, TXN(PUT(A), DELETE(A_TO_B)), ETCD_OK);
@@ -102,6 +102,12 @@ static void the_prefix_holds_in_each_part(void **state)
     check_as(&user, DO(GET(B)), ETCD_DENIED);
     check_as(&user, DO(DELETE(A ",'range_end':'AA=='")), ETCD_DENIED);
     check_as(&user, TXN("", NESTED(TXN("", PUT(B)))), ETCD_DENIED);
+    /* The first of these begins at "b" when it is shortened. */
+    check_as(&user, repeated(&b, DO(GET("'key':'Yf//<////>','range_end':'Yg=='")), 200), ETCD_OK);
+    check_as(&user, repeated(&b, DO(GET("'key':'YP//<////>','range_end':'Yg=='")), 200),
+             ETCD_DENIED);
+    check_as(&user, repeated(&b, DO(GET(A ",'range_end':'YgAA<AAAA>'")), 200), ETCD_DENIED);
+    buf_done(&b);
 }
 
 static void the_flags_say_how_it_runs(void **state)
