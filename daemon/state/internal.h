@@ -43,7 +43,7 @@ struct run { /* its arrays are used again for the next transaction */
     struct state_result *result;
     struct state_answer *answer; /* NULL: no client of this node wants it */
     bool is_entry;               /* every node runs it, so it must not read the history */
-    uint32_t examined;
+    uint32_t examined, passed;   /* passed: not yet counted as examined */
     struct walk walk;
     struct planned *plan;
     uint32_t plan_count, plan_capacity;

@@ -166,7 +166,7 @@ void run_txn(struct run *r, const struct state_command *c, struct state_result *
 
     r->result = result;
     r->answer = answer;
-    r->examined = r->changes_count = r->leases_count = 0;
+    r->examined = r->passed = r->changes_count = r->leases_count = 0;
     result->code = plan_make(r, c->txn, c->txn_size);
     if (result->code == 0) {
         result->code = run_plan(r, c->quota);

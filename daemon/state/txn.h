@@ -25,6 +25,7 @@ enum {
     /* Other work that the size of a request does not limit also counts as one examined key: */
     STATE_EXAMINED_BYTES = 256,  /* of a stored value that a put keeps, or that a range sorts by */
     STATE_EXAMINED_CHANGES = 16, /* after the revision that a range reads */
+    STATE_EXAMINED_PASSED = 4,   /* keys that a read without an entry visits and does not return */
 };
 #define STATE_TTL_MAX_S UINT64_C(9000000000)
 #define STATE_LEASE_ID_MAX ((uint64_t)INT64_MAX)

@@ -290,6 +290,49 @@ static void a_read_examines_only_what_it_may_return(void **unused)
     }
 }
 
+static void assert_examines(struct state_op op, uint32_t keys)
+{
+    assert_int_equal(read_with(op).code, 0);
+    assert_int_equal(state_examined(world.state), keys);
+}
+
+static void a_key_that_a_read_passes_counts_a_quarter(void **unused)
+{
+    struct state_op op = op_from(STATE_OP_RANGE, "k");
+
+    (void)unused;
+    fill(1610);
+    uint64_t revision = state_revision(world.state);
+    op.query = (struct state_query){.limit = 10, .sort = STATE_BY_MOD};
+    assert_examines(op, 10 + 1600 / 4);
+    op.query = (struct state_query){.mod_min = revision - 9};
+    assert_examines(op, 10 + 1600 / 4);
+}
+
+static void a_page_only_counts_the_later_changes_of_other_pages(void **unused)
+{
+    struct state_op op = op_from(STATE_OP_RANGE, "k");
+
+    (void)unused;
+    state_set_history_bytes(world.state, UINT64_MAX);
+    fill(1600);
+    op.query = (struct state_query){.limit = 5, .revision = state_revision(world.state)};
+    fill(1600);
+    assert_true(read_with(op).code == 0 && state_examined(world.state) < 10 + 1600 / 16);
+}
+
+/* Otherwise a read could sort four times as many keys as an entry. */
+static void a_key_that_displaces_another_counts_in_full(void **unused)
+{
+    struct state_op op = op_from(STATE_OP_RANGE, "k");
+
+    (void)unused;
+    fill(161);
+    apply(op_put("k00000", "newest"));
+    op.query = (struct state_query){.limit = 1, .sort = STATE_BY_MOD};
+    assert_examines(op, 161);
+}
+
 static void undone_changes_count_as_examined(void **unused)
 {
     struct state_op op = op_from(STATE_OP_RANGE, "z");
@@ -568,6 +611,9 @@ int main(void)
         TEST(an_operation_in_parts_must_be_the_only_one),
         TEST(a_transaction_examines_100000_keys),
         TEST(a_read_examines_only_what_it_may_return),
+        TEST(a_key_that_a_read_passes_counts_a_quarter),
+        TEST(a_key_that_displaces_another_counts_in_full),
+        TEST(a_page_only_counts_the_later_changes_of_other_pages),
         TEST(undone_changes_count_as_examined),
         TEST(stored_values_count_as_examined),
         TEST(ids_and_ttls_are_bounded),
