@@ -19,7 +19,6 @@ from typing import Any, NamedTuple
 import delays
 import go
 import h2load
-from gateway import Client, b64
 
 PROTOCOLS = ["grpc", "json"]
 DEFERRED_S = 1.1  # both programs write their databases up to a second after a put
@@ -100,8 +99,7 @@ class Bench(NamedTuple):
         idle = resident_mib(servers.processes)
         if is_last:
             print_delays(name, servers)
-        with Client(servers.addresses[0]) as client:
-            client.ok("kv/put", {"key": b64(h2load.KEY), "value": b64(b"x" * self.size)})
+        self.measure(servers, Case(cases[0].protocol, "put", 64))  # a new node first allocates its memory and files
         figures = {case: self.measure(servers, case) for case in cases}
         if is_last:
             print(f"memory of one {name}: {idle:.1f} MiB idle, {resident_mib(servers.processes):.1f} MiB at the end")
