@@ -4,6 +4,8 @@
 Each request goes to a random member. Status and JSON have to be equal, the order of fields included, except for
 the ids of cluster and member, the term, and the table Difference. Nothing here depends on time: no lease expires,
 and no contestant waits.
+
+Over gRPC, the client converts the same JSON with etcd's definitions. Answers, codes and texts have to be equal.
 """
 import argparse
 import base64
@@ -22,10 +24,16 @@ from typing import Any
 
 import lib_path  # noqa: F401
 import etcd
+import gateway
+import grpc_gateway
 from campaign import run_campaign, say
-from gateway import FAILURES, Client, Json, Stream, b64
+from gateway import FAILURES, Json, b64
 from harness import CALM, Cluster, HTTPAnswer
 from random_requests import BAD_RANGES, LEASES, NAMES, TTLS, UNKNOWN_CANCEL, VALUES, Requests, Spelling
+
+Client = gateway.Client | grpc_gateway.Client
+Stream = gateway.Stream | grpc_gateway.Stream
+PROTOCOLS: dict[str, Callable[[str], Client]] = {"json": gateway.Client, "grpc": grpc_gateway.Client}
 
 
 class Difference(enum.Enum):
@@ -37,7 +45,7 @@ class Difference(enum.Enum):
     PUT_AND_DELETE = "raftd always refuses to put and delete one key; etcd misses some cases, so it is not asked."
     COMPACTION = "A compaction concerns one raftd. All members get the request."
     ASK_AGAIN = "If a holder campaigns or locks again, raftd always puts its key again. etcd gets that put first."
-    ONE_REVISION = "raftd sends one message for each revision of a watch. The messages of etcd are split."
+    ONE_REVISION = "In JSON, raftd sends one message for each revision of a watch. Other messages are split."
     OLDEST_EVENTS = "etcd loses deletes and prev_kv of the compacted revision. These are not compared."
     CANCEL_HEADER = "If a watch is too old, only raftd has a revision in the header. It is not compared."
     # These concern only requests that make no sense.
@@ -47,6 +55,7 @@ class Difference(enum.Enum):
     TWO_FAULTS = "A request with two faults can get the error of the other one: see FAULT_ORDER."
 
 
+ONLY_IN_JSON = {Difference.BASE64, Difference.BAD_JSON}
 ALL_KEYS = {"key": b64(b"\0"), "range_end": b64(b"\0")}
 ALIASES = {"lease/revoke", "lease/timetolive", "lease/leases"}  # also below kv/
 STREAM_BODY_MAX = 512  # etcd reads this much at once, and may drop the rest when it begins to answer
@@ -136,6 +145,7 @@ class Watches:
 class Run:
     def __init__(self, members: list[Client], reference: Client, seed: int) -> None:
         self.members, self.reference = members, reference
+        self.is_json = isinstance(reference, gateway.Client)
         self.draw = Requests(seed)
         self.began = time.monotonic()
         self.sent: collections.Counter[str] = collections.Counter()
@@ -203,7 +213,8 @@ class Run:
 
     def bodies(self, requests: list[Json]) -> tuple[bytes, bytes]:
         """For raftd and for etcd."""
-        seed, any_base64 = self.draw.getrandbits(32), self.differs(Difference.BASE64, self.draw.chance(0.2))
+        seed = self.draw.getrandbits(32)
+        any_base64 = self.differs(Difference.BASE64, self.draw.chance(0.2) and self.is_json)
         return (b"".join(map(Spelling(seed, any_base64).text, requests)),
                 b"".join(map(Spelling(seed, False).text, map(self.for_etcd, requests))))
 
@@ -284,7 +295,8 @@ class Run:
         _, ours, theirs = self.streams(
             "lease/keepalive", lambda: [{"ID": self.draw.lease()} for _ in range(self.draw.randint(1, 3))])
         with ours, theirs:
-            self.same(*([stream.head().status, *iter(stream.next, None)] for stream in (ours, theirs)))
+            self.same(*([isinstance(stream, gateway.Stream) and stream.head().status, *iter(stream.next, None)]
+                        for stream in (ours, theirs)))
 
     def contest(self) -> None:
         """Campaign or lock. If the name has a holder, that holder asks again, because others would wait."""
@@ -330,7 +342,7 @@ class Run:
                     side.read_to(watch, ends[watch])
             for watch in sorted({*ours.messages, *theirs.messages}):
                 end = ends.get(watch) or self.draw.revision
-                messages = self.up_to(end, ours.messages[watch])
+                messages = self.up_to(end, ours.messages[watch] if self.is_json else self.split(ours.messages[watch]))
                 self.same(messages, self.up_to(end, self.split(theirs.messages[watch])))
                 self.events += sum(map(len, parts(messages, "events")))
 
@@ -376,7 +388,7 @@ class Run:
                  (2, "election/proclaim", draw.proclaim), (1, "election/resign", draw.resign),
                  (1, "lock/unlock", draw.unlock)]
         return [*((weight, functools.partial(self.plain, call, request)) for weight, call, request in plain),
-                (2, self.all_keys), (1, self.bad_json), (0.7, self.compact), (0.3, self.drawn_lease),
+                (2, self.all_keys), (self.is_json, self.bad_json), (0.7, self.compact), (0.3, self.drawn_lease),
                 (1, self.keep_alive), (3, self.contest), (0.7, self.observe), (4, self.watch)]
 
     def send(self, count: int) -> None:
@@ -399,11 +411,12 @@ class Run:
                                   f"{self.events} events of watches: no other difference"])
 
 
-def compare(cluster: Cluster, count: int, seed: int) -> Run:
+def compare(cluster: Cluster, protocol: str, count: int, seed: int) -> Run:
     """The cluster is new, and has api=True."""
-    say(f"differential: {count} requests, etcd {'.'.join(map(str, etcd.version()))}, seed {seed}")
+    say(f"differential: {count} requests in {protocol}, etcd {'.'.join(map(str, etcd.version()))}, seed {seed}")
     with etcd.Cluster(1, base=cluster.dir) as reference, contextlib.ExitStack() as stack:
-        *members, other = (stack.enter_context(Client(node.api)) for node in [*cluster.formed(), *reference.formed()])
+        *members, other = (stack.enter_context(PROTOCOLS[protocol](node.api))
+                           for node in [*cluster.formed(), *reference.formed()])
         run = Run(members, other, seed)
         run.send(count)
     return run
@@ -411,12 +424,14 @@ def compare(cluster: Cluster, count: int, seed: int) -> Run:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--protocol", choices=list(PROTOCOLS), default="json")
     parser.add_argument("--requests", type=int, default=100_000)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="default: random")
     options = parser.parse_args()
     cluster = Cluster(3, options=CALM, name="differential", api=True)
-    return run_campaign("differential", cluster, lambda: compare(cluster, options.requests, options.seed),
-                        f"--requests {options.requests} --seed {options.seed}")
+    return run_campaign("differential", cluster,
+                        lambda: compare(cluster, options.protocol, options.requests, options.seed),
+                        f"--protocol {options.protocol} --requests {options.requests} --seed {options.seed}")
 
 
 if __name__ == "__main__":
