@@ -41,6 +41,7 @@ libbsd = dependency('libbsd')
 libmd = dependency('libmd')
 openssl = dependency('openssl', version: '>=3.0')
 jansson = dependency('jansson')
+http_parser = cc.find_library('http_parser', has_headers: ['http_parser.h'])
 nghttp2 = dependency('libnghttp2')
 # Debian 12 has these limits as backports, so the version says nothing.
 if not cc.has_function('nghttp2_option_set_max_continuations', dependencies: nghttp2)

@@ -276,7 +276,9 @@ static int put_refusal(const struct http_refusal *refusal, const char *begin, st
                                      .detail = refusal->code == -RD_EINVALID ? ETCD_MALFORMED : 0};
 
     if (!after(" " V1_PATHS, strchr(begin, ' '))) {
-        return exchange_put_error(etcd_translate(&error), out);
+        int status = exchange_put_error(etcd_translate(&error), out);
+
+        return refusal->code == -RD_EINVALID ? refusal->status : status;
     }
     (void)v1_put_error(&error, out);
     buf_put_u8(out, '\n');

@@ -11,7 +11,6 @@
     "PUT and DELETE of /v1/keys/KEY take If-Match: \"REVISION\" or If-None-Match: *, and no "      \
     "other header is a condition"
 #define WHOLE "send the whole value"
-#define PLAIN "send the body without compression"
 
 static const struct {
     const char *name;     /* with a final '-': each name that begins so */
@@ -23,8 +22,7 @@ static const struct {
     {"Range", NULL, WHOLE},
     {"Content-Range", NULL, WHOLE},
     {"X-Update-Range", NULL, WHOLE},
-    {"Content-Encoding", "identity", PLAIN},
-    {"Transfer-Encoding", "chunked", PLAIN ", with a Content-Length or in chunks"},
+    {"Content-Encoding", "identity", "send the body without compression"},
     {"X-HTTP-Method", NULL, "use that method itself"},
     {"X-HTTP-Method-Override", NULL, "use that method itself"},
     {"X-Method-Override", NULL, "use that method itself"},
@@ -52,15 +50,8 @@ static bool is_condition(const struct http_field *h, uint64_t *revision)
 }
 
 /* NULL: the header does no harm. */
-static const char *advice_against(const struct http_request *r, const struct http_field *h)
+static const char *advice_against(const struct http_field *h)
 {
-    if (strpbrk(h->name, " \t")) {
-        return "remove the blank from its name";
-    }
-    if (strcasecmp(h->name, "Content-Length") == 0 &&
-        strcmp(h->value, http_header(r, h->name)) != 0) {
-        return "send only one length";
-    }
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         size_t size = strlen(refused[i].name);
 
@@ -76,13 +67,12 @@ static const char *advice_against(const struct http_request *r, const struct htt
 }
 
 /* Returns the advice if the header is refused. */
-static const char *take(const struct http_request *r, const struct http_field *h,
-                        struct admin_request *conditional)
+static const char *take(const struct http_field *h, struct admin_request *conditional)
 {
     uint64_t revision;
 
     if (!conditional || !is_condition(h, &revision)) {
-        return advice_against(r, h);
+        return advice_against(h);
     }
     if (conditional->if_revision_set) {
         return "give only one of If-Match, If-None-Match and if_revision";
@@ -100,12 +90,11 @@ int headers_read(struct http_request *r, struct admin_request *conditional, stru
         return 0;
     }
     while (http_header_next(r, &h)) {
-        const char *advice = take(r, &h, conditional);
+        const char *advice = take(&h, conditional);
 
         if (advice) {
             buf_printf(why, "raftd cannot honour the header '%.30s: %.30s': %s", h.name, h.value,
                        advice);
-            http_put_header(r, "Connection", "close"); /* the end of the body may be misread */
             return -RD_EINVALID;
         }
     }

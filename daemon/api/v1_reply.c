@@ -97,6 +97,7 @@ static void message(void *exchange, const void *message)
     const struct native_news *news = message;
     struct exchange *x = exchange;
 
+    exchange_hold(x);
     if (news->topic == NATIVE_NEWS_BEGUN) {
         return;
     }

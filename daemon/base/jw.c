@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/number.h"
 #include "base/units.h"
 #include "base/utf8.h"
 
@@ -97,15 +98,10 @@ void jw_array_end(struct jw *j)
 
 void jw_u64(struct jw *j, const char *key, uint64_t v)
 {
-    char digits[20];
-    size_t first = sizeof digits;
+    char digits[NUMBER_DIGITS_MAX];
 
-    do { /* printf() would take a tenth of the time of a read */
-        digits[--first] = (char)('0' + v % 10);
-        v /= 10;
-    } while (v);
     put_key(j, key, "");
-    buf_put(j->out, digits + first, sizeof digits - first);
+    buf_put(j->out, digits, number_format(v, digits));
 }
 
 void jw_i64(struct jw *j, const char *key, int64_t v)

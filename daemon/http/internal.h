@@ -1,138 +1,138 @@
 /* internal.h - struct http_server, for the files of this directory only.
  *
- * When a client disconnects, libevent frees the connection, and reports that only to a request
- * that is open on it. So each connection has a record with a reference to its bufferevent
- * (connections.c). Each request has a callback for the end of its connection, until its answer is
- * sent (request.c). */
+ * A connection is read in libevent's callback, and written in the turn. Its read event stays
+ * added between requests, and its write event is added only while its socket is full. So a
+ * request costs two system calls. */
 #ifndef RAFTD_HTTP_INTERNAL_H
 #define RAFTD_HTTP_INTERNAL_H
 
-#include <bsd/sys/tree.h>
-#include <event2/buffer.h>
-#include <event2/bufferevent.h>
+#include <event2/event.h>
 #include <event2/event_struct.h>
-#include <event2/http.h>
 #include <event2/listener.h>
 #include <sys/queue.h>
+#include <time.h>
 
 #include "http/http2.h"
+#include "http/message.h"
 #include "http/server.h"
-void h2_turn(struct http_server *h);
 #include "net/listener.h"
 #include "net/log_limit.h"
+#include "net/socket.h"
 
 enum {
     HTTP_SWEEP_MS = 100,
-    HTTP_REAP_CONNS = 64,  /* new connections, after which closed ones are freed without a sweep */
     HTTP_ACCEPTS_MAX = 64, /* per turn, so that many connections do not block the loop */
+    HTTP_READ_MAX = 64 << 10,
+    HTTP_READ_AHEAD_MAX = 2 * HTTP_HEADERS_MAX, /* bytes of pipelined requests */
+    HTTP_SPARES_MAX = 256,                      /* of requests, and of buffers */
+    HTTP_PIECE_TURNS = 4,                       /* that one piece may take through a tunnel */
 };
-
-#define HTTP2_PREFACE "PRI * HTTP/2.0"
 
 enum conn_phase {
-    CONN_ASKS,    /* libevent reads a request, which has to be complete in time */
-    CONN_WAITS,   /* we have its request and have not answered yet */
-    CONN_TAKES,   /* it takes an answer, all of it in time */
-    CONN_STREAMS, /* it takes a stream, and has to go on reading */
-};
-
-enum http_excess {
-    HTTP_WITHIN_LIMITS,
-    HTTP_TOO_LARGE, /* after these two the rest of the body is read */
-    HTTP_TOO_MANY,
-    HTTP_TOO_GREEDY,
-    HTTP_TOO_FAR_AHEAD,
-    HTTP_TOO_SLOW,
-    HTTP_NO_ROOM,
-    HTTP_STOPPING,
+    CONN_ASKS,     /* it sends a request, which has to be complete in time */
+    CONN_WAITS,    /* we have its request and have not answered yet */
+    CONN_TAKES,    /* it takes an answer, all of it in time */
+    CONN_STREAMS,  /* it takes a stream, and has to go on reading */
+    CONN_HTTP2,    /* the same, and its session gets what it sends */
+    CONN_DISCARDS, /* it takes its last bytes. What it sends is dropped, until it closes */
 };
 
 struct http_conn {
-    RB_ENTRY(http_conn) link;
-    TAILQ_ENTRY(http_conn) entering; /* http->entering, while is_entering */
+    TAILQ_ENTRY(http_conn) link;
+    TAILQ_ENTRY(http_conn) ready; /* in http->ready, while is_ready */
     struct http_server *http;
-    struct bufferevent *bev; /* with a reference of ours */
-    struct tunnel *tunnel;   /* NULL: plain */
-    void *memory;            /* http_connection_memory() */
-    struct evbuffer_cb_entry *input_cb, *output_cb;
+    int fd;
+    struct event readable, writable;
+    struct tunnel *tunnel; /* NULL: plain */
+    void *memory;          /* http_connection_memory() */
+    void *session;         /* of HTTP/2 */
+    struct http_request *request;
+    struct buf in;  /* an incomplete line, or pipelined requests */
+    struct buf out; /* its first `sent` bytes are sent */
+    size_t sent;
+    size_t received; /* bytes of the present request */
     enum conn_phase phase;
     uint32_t patience_ms;
-    mono_ms due;             /* 0: patience_ms after the next sweep */
-    uint32_t takes;          /* how often libevent has taken bytes of this request or chunk */
-    size_t received;         /* bytes of the present request */
-    mono_ms behind_since;    /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
-    enum http_excess excess; /* the next sweep refuses it */
-    char begin[sizeof HTTP2_PREFACE]; /* the first bytes of the present request */
-    bool is_entering, woken, ends, paused;
-    void *session;
+    mono_ms since;        /* when its patience began; 0: at the next sweep */
+    mono_ms behind_since; /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
+    char begin[16];       /* the first bytes of the present request */
+    bool is_ready, is_reading, is_writing;
+    bool is_full;      /* its socket takes nothing now */
+    bool is_used;      /* it has sent a request, so its protocol is chosen */
+    bool has_ended;    /* the client sends no more */
+    bool ends_with_it; /* then its request is given up */
+    bool is_last;      /* it ends when `out` is sent */
+    bool is_paused, session_has_more;
 };
-RB_HEAD(http_conns, http_conn);
-TAILQ_HEAD(http_conn_list, http_conn);
+TAILQ_HEAD(http_conns, http_conn);
 
 struct http_request {
-    struct evhttp_request *req; /* NULL: libevent has freed it, the client is gone */
-    struct http_conn *conn;
+    struct http_server *http;
+    struct http_conn *conn; /* NULL: the client is gone */
     void *owner;
-    bool ends_by_close; /* a stream of HTTP/1.0, which has no chunks */
+    struct http_message message;
+    enum http_method method;
+    struct buf headers; /* of the answer */
 };
 
 struct http_server {
     struct event_base *base;
     struct http_server_config config; /* its addresses are not kept */
-    struct evhttp *evhttp;
     struct unix_socket_file files[HTTP_LISTEN_MAX];
     struct evconnlistener *listeners[HTTP_LISTEN_MAX * (LISTENER_SOCKETS_MAX + 1)];
     uint32_t listeners_count;
     uint32_t accepted; /* connections since the last turn */
     /* Index of the listener that is enabled first, modulo their number. */
     uint32_t first_listener;
-    struct tunnels *tunnels;        /* NULL: no HTTPS */
-    struct http_conn_list entering; /* accepted just now, without a tunnel yet */
-    struct event accepted_event;    /* runs after the events that accept connections */
-    mono_ms now;                    /* time of the turn */
-    struct http_conns conns;
-    uint32_t conns_count, conns_added;
-    bool sweep_now; /* a connection is over a limit, or there are too many */
+    struct tunnels *tunnels; /* NULL: no HTTPS */
+    mono_ms now;             /* time of the turn */
+    struct http_conns conns; /* oldest first */
+    struct http_conns ready; /* those that the next flush looks at */
+    uint32_t conns_count, ready_count;
     mono_ms sweep_at;
     size_t received, unsent; /* of all connections */
+    size_t turn_bytes;       /* read since the last turn */
     uint32_t turns_needed;   /* counts down after the last progress of a large transfer */
-    bool is_draining, has_seen_http2;
-    struct evbuffer *chunk;
-    struct log_limit log_limit;
+    bool is_draining;
+    struct http_request *spare_requests[HTTP_SPARES_MAX];
+    struct buf spare_bufs[HTTP_SPARES_MAX];
+    uint32_t spare_requests_count, spare_bufs_count;
+    size_t spare_bytes; /* of spare_bufs */
+    time_t date_at;
+    char date[48]; /* the header's line */
+    struct log_limit secrets_limit, protocols_limit;
     uint64_t requests, refused, cut_off;
+    uint8_t piece[HTTP_READ_MAX]; /* all connections are read into it */
 };
 
-/* connections.c */
-struct http_conn *conns_add(struct http_server *h); /* a new connection, with a bufferevent */
-struct http_conn *conns_find(struct http_server *h, struct evhttp_request *req);
-void conns_sweep(struct http_server *h);
-void conns_reap(struct http_server *h); /* frees those that libevent has closed */
-void conns_free(struct http_server *h);
-/* The phases: it sends the next request, waits for the answer, takes it, or takes a stream. */
-void conn_asks(struct http_conn *c);
-void conn_waits(struct http_conn *c);
-void conn_takes(struct http_conn *c); /* after the answer was sent */
-void conn_streams(struct http_conn *c);
-/* Notices when the client leaves while it waits. Nothing else reads from the connection then. */
-void conn_watch_end(struct http_conn *c);
-int conn_put_refusal(const struct http_conn *c, struct buf *out); /* of its excess; the status */
-void conn_entered(struct http_conn *c); /* removes it from http->entering */
-void conn_hang_up(struct http_conn *c); /* frees it; do not call it from its own callbacks */
+/* conn.c */
+void http_conn_open(struct http_server *h, int fd, bool is_tcp); /* takes the descriptor */
+void http_conn_close(struct http_conn *c); /* sends what the socket takes now, and frees it */
+void http_conn_enter(struct http_conn *c, enum conn_phase phase);
+void http_conn_wake(struct http_conn *c); /* the next flush looks at it */
+size_t http_conn_unsent(const struct http_conn *c);
+void http_conn_put(struct http_conn *c, const void *data, size_t size);
+void http_conn_reserve(struct http_conn *c, size_t size); /* before several http_conn_put() */
+void http_conn_peer(const struct http_conn *c, char text[SOCKET_TEXT_SIZE]);
 
-/* https.c */
-void https_open(struct http_server *h, struct tls_context *tls); /* NULL: no HTTPS */
-void https_close(struct http_server *h); /* after all connections were freed */
-/* A connection was accepted. Called within libevent's callback. */
-void https_accepted(struct http_server *h, struct http_conn *c);
+/* intake.c */
+/* Takes a request from the bytes, or a part of one. The connection may be refused, but stays. */
+void intake_read(struct http_conn *c, struct cursor *in);
+/* Queues the refusal, which is the last answer of the connection. */
+void intake_refuse(struct http_conn *c, enum http_problem problem);
+
+/* sweep.c */
+void sweep_run(struct http_server *h);
 
 /* listen.c */
 int listen_open(struct http_server *h, const struct http_listen *listen);
-void listen_accepted(
-    struct http_server *h); /* a connection was accepted; within libevent's callback */
 void listen_turn(struct http_server *h);
 void listen_stop(struct http_server *h);
+void listen_close(struct http_server *h);
 
-/* request.c: libevent's callback for a new request. */
-void request_cb(struct evhttp_request *req, void *server);
+/* request.c */
+struct http_request *request_new(struct http_conn *c);
+void request_free(struct http_request *r); /* its connection, if any, has no request afterwards */
+void requests_free_spare(struct http_server *h);
 
 #endif

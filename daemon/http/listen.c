@@ -18,7 +18,7 @@ enum {
     USER_TIMEOUT_MS = HTTP_STALL_MS,
 };
 
-static struct shortage shortage;
+static struct shortage shortage; /* of the process, so both ports share it */
 
 static struct evconnlistener *listener_at(const struct http_server *h, uint32_t position)
 {
@@ -33,8 +33,7 @@ static void retry_cb(evutil_socket_t fd, short what, void *listener)
 }
 
 /* The process has no descriptors left. The listener stays readable and the loop would spin, so
- * it pauses. The callback's argument belongs to libevent, so all listeners of the process share
- * `shortage`. The loop does not run after http_server_close(), so the timer cannot outlive the
+ * it pauses. The loop does not run after http_server_close(), so the timer cannot outlive the
  * listener. */
 static void accept_error_cb(struct evconnlistener *listener, void *arg)
 {
@@ -48,9 +47,15 @@ static void accept_error_cb(struct evconnlistener *listener, void *arg)
 }
 
 /* libevent accepts as long as connections wait, which would prolong the turn. */
-void listen_accepted(struct http_server *h)
+static void accept_cb(struct evconnlistener *listener, evutil_socket_t fd, struct sockaddr *from,
+                      int size, void *http)
 {
+    struct http_server *h = http;
+
+    (void)listener;
+    (void)size;
     shortage_over(&shortage, "http");
+    http_conn_open(h, fd, from->sa_family != AF_UNIX);
     if (++h->accepted < HTTP_ACCEPTS_MAX) {
         return;
     }
@@ -63,7 +68,7 @@ void listen_accepted(struct http_server *h)
  * connections on one listener do not block the others. */
 void listen_turn(struct http_server *h)
 {
-    if (h->accepted >= HTTP_ACCEPTS_MAX) {
+    if (h->accepted >= HTTP_ACCEPTS_MAX && !h->is_draining) {
         h->first_listener++;
         for (uint32_t i = 0; i < h->listeners_count; i++) {
             (void)evconnlistener_enable(listener_at(h, h->first_listener + i));
@@ -90,14 +95,13 @@ static int open_sockets(const char *address, struct unix_socket_config local,
 static int take_socket(struct http_server *h, const char *address, int fd)
 {
     struct evconnlistener *listener = evconnlistener_new(
-        h->base, NULL, NULL, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, BACKLOG, fd);
+        h->base, accept_cb, h, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, BACKLOG, fd);
     if (!listener) {
         log_error("http", "cannot listen", LOG_STR("address", address), LOG_ERR(-errno));
         (void)close(fd);
         return -RD_ECONFIG;
     }
     evconnlistener_set_error_cb(listener, accept_error_cb);
-    rd_assert(evhttp_bind_listener(h->evhttp, listener));
     h->listeners[h->listeners_count++] = listener;
     return 0;
 }
@@ -133,8 +137,18 @@ int listen_open(struct http_server *h, const struct http_listen *listen)
 /* New connections wait: for the next process if systemd holds the socket, else for the exit. */
 void listen_stop(struct http_server *h)
 {
-    while (h->listeners_count > 0) {
-        (void)evconnlistener_disable(h->listeners[--h->listeners_count]);
+    for (uint32_t i = 0; i < h->listeners_count; i++) {
+        (void)evconnlistener_disable(h->listeners[i]);
+    }
+}
+
+void listen_close(struct http_server *h)
+{
+    for (uint32_t i = 0; i < h->listeners_count; i++) {
+        evconnlistener_free(h->listeners[i]);
+    }
+    for (size_t i = 0; i < HTTP_LISTEN_MAX; i++) {
+        unix_socket_remove(&h->files[i]);
     }
 }
 

@@ -1,39 +1,12 @@
 /* Opens, runs and closes an HTTP server. */
-#include "base/check.h"
 #include "base/mem.h"
 #include "http/internal.h"
 #include "net/tunnel.h"
 
-/* All methods, so that raftd itself answers those that it does not allow. */
-enum {
-    METHODS = EVHTTP_REQ_GET | EVHTTP_REQ_POST | EVHTTP_REQ_HEAD | EVHTTP_REQ_PUT |
-              EVHTTP_REQ_DELETE | EVHTTP_REQ_OPTIONS | EVHTTP_REQ_TRACE | EVHTTP_REQ_PATCH
-};
-
-/* libevent has accepted a connection and asks for its bufferevent. */
-static struct bufferevent *bev_cb(struct event_base *base, void *http)
-{
-    struct http_server *h = http;
-    struct http_conn *c = conns_add(h);
-
-    (void)base;
-    listen_accepted(h);
-    https_accepted(h, c);
-    return c->bev;
-}
-
-static void open_evhttp(struct http_server *h)
-{
-    h->evhttp = evhttp_new(h->base);
-    rd_assert(h->evhttp);
-    evhttp_set_max_headers_size(h->evhttp, HTTP_HEADERS_MAX);
-    /* connections.c limits bodies, because libevent would refuse them with an HTML page */
-    evhttp_set_max_body_size(h->evhttp, h->config.body_max ? -1 : 0);
-    evhttp_set_allowed_methods(h->evhttp, METHODS);
-    evhttp_set_default_content_type(h->evhttp, NULL);
-    evhttp_set_bevcb(h->evhttp, bev_cb, h);
-    evhttp_set_gencb(h->evhttp, request_cb, h);
-}
+#define PLAIN_TEXT "this port speaks HTTPS: ask https://, and trust the authority of [tls] ca\n"
+#define PLAIN_ANSWER                                                                               \
+    "HTTP/1.1 400 Bad Request\r\nCache-Control: no-store\r\nContent-Type: text/plain; "            \
+    "charset=utf-8\r\nConnection: close\r\n\r\n" PLAIN_TEXT
 
 int http_server_open(struct event_base *base, const struct http_server_config *config,
                      struct http_server **out)
@@ -43,11 +16,11 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
     h->base = base;
     h->config = *config;
     h->sweep_at = UINT64_MAX;
-    RB_INIT(&h->conns);
-    h->chunk = evbuffer_new();
-    rd_assert(h->chunk);
-    open_evhttp(h);
-    https_open(h, config->tls);
+    TAILQ_INIT(&h->conns);
+    TAILQ_INIT(&h->ready);
+    if (config->tls) {
+        h->tunnels = tunnels_new(base, config->tls, PLAIN_ANSWER, config->http2 != NULL);
+    }
     int code = listen_open(h, &config->listen);
     if (code) {
         http_server_close(h);
@@ -62,14 +35,23 @@ void http_server_close(struct http_server *h)
     if (!h) {
         return;
     }
-    evhttp_free(h->evhttp);
-    conns_free(h);
-    https_close(h);
-    for (size_t i = 0; i < HTTP_LISTEN_MAX; i++) {
-        unix_socket_remove(&h->files[i]);
+    listen_close(h);
+    while (!TAILQ_EMPTY(&h->conns)) {
+        http_conn_close(TAILQ_FIRST(&h->conns));
     }
-    evbuffer_free(h->chunk);
+    tunnels_free(h->tunnels);
+    requests_free_spare(h);
+    while (h->spare_bufs_count > 0) {
+        buf_done(&h->spare_bufs[--h->spare_bufs_count]);
+    }
     mem_free(h);
+}
+
+void http_server_set_tls(struct http_server *h, struct tls_context *tls)
+{
+    if (h->tunnels) {
+        tunnels_set_tls(h->tunnels, tls);
+    }
 }
 
 void http_server_drain(struct http_server *h)
@@ -100,12 +82,12 @@ void http_server_turn(struct http_server *h, mono_ms now)
 
     h->now = now;
     h->turns_needed -= h->turns_needed > 0;
-    if (is_first || now >= h->sweep_at || h->sweep_now || h->is_draining) {
-        conns_sweep(h);
-    } else if (h->conns_added >= HTTP_REAP_CONNS) {
-        conns_reap(h);
+    h->turn_bytes = 0;
+    http_server_flush(h);
+    if (is_first || now >= h->sweep_at || h->is_draining ||
+        h->conns_count > h->config.connections_max) {
+        sweep_run(h);
     }
-    h2_turn(h);
     listen_turn(h);
     if (h->tunnels) {
         tunnels_turn(h->tunnels);
@@ -119,7 +101,14 @@ bool http_server_needs_turns(const struct http_server *h)
 
 mono_ms http_server_due(const struct http_server *h)
 {
-    return h->tunnels && tunnels_has_work(h->tunnels) ? h->now : h->sweep_at;
+    bool has_work = h->ready_count > 0 || (h->tunnels && tunnels_has_work(h->tunnels));
+
+    return has_work ? h->now : h->sweep_at;
+}
+
+bool http_server_is_crowded(const struct http_server *h)
+{
+    return h->unsent > HTTP_MEMORY_MAX;
 }
 
 void http_server_stats(const struct http_server *h, struct http_stats *out)

@@ -2,7 +2,7 @@
  * streams. The [http] port and the [api] port each have one.
  *
  * Threads:   loop thread only.
- * Limits:    HTTP_HEADERS_MAX, HTTP_LINES_MAX and `body_max` for a request.
+ * Limits:    `body_max` and those of bounds.h for a request.
  *            If more than `connections_max` connections are open, the server closes the one that
  *            has been idle, sending a request or reading an answer for the longest time.
  *            A client is also disconnected if it does not send a whole request within
@@ -12,9 +12,8 @@
  *            refused. While unsent answers have more, a client that leaves HTTP_UNREAD_MAX bytes
  *            unread for HTTP_CROWDED_MS is disconnected.
  * Errors:    a client that is disconnected within a request gets a refusal first.
- *            libevent itself answers bytes that are not HTTP, headers that are too large, unknown
- *            methods, and a body if `body_max` is 0. It sends an HTML page (400, 413, 417, 501)
- *            and disconnects. A client that has closed its sending side still gets its answer,
+ *            So does one that sends bytes that are not HTTP, an unknown method, or a body whose
+ *            length is unclear. A client that has closed its sending side still gets its answer,
  *            unless http_watch_end() was called.
  * HTTPS:     runs through a tunnel (net/tunnel.h), with the same limits. The handshake counts as
  *            part of the first request. Bytes that the client does not read first fill the
@@ -29,18 +28,17 @@
 
 #include "base/buf.h"
 #include "base/mono.h"
+#include "http/bounds.h"
 #include "net/unix_socket.h"
 
 struct event_base;
+struct http2_handler;
+struct http_conn;
 struct http_server;
 struct http_request;
-struct http_conn;
-struct http_conn *http_conn_of(const struct http_request *r);
 struct tls_context;
 
 enum {
-    HTTP_HEADERS_MAX = 8 << 10,
-    HTTP_LINES_MAX = 128, /* each line takes more memory than it has bytes */
     HTTP_REQUEST_MS = 10000,
     HTTP_STALL_MS = 10000,
     HTTP_CROWDED_MS = 1000,
@@ -75,15 +73,15 @@ struct http_server_config {
     uint32_t idle_ms;        /* from an answer to the next request */
     struct tls_context *tls; /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
     void *user;
-    const struct http2_handler *http2;
-    void *http2_user;
-    /* These two run within libevent's callbacks, so they only queue. on_request() returns the
+    /* These two run within libevent's callbacks or a turn, so they only queue. on_request() returns the
      * request's owner, which on_gone() gets when the connection ends. */
     void *(*on_request)(void *user, struct http_request *r);
     void (*on_gone)(void *owner);
     /* Appends the JSON of a refusal, and returns the status to send. `begin` has the first bytes
      * of the request, as in "PUT /v1/keys/a". */
     int (*put_refusal)(const struct http_refusal *refusal, const char *begin, struct buf *out);
+    const struct http2_handler *http2; /* NULL: HTTP/2 is refused */
+    void *http2_user;
 };
 
 /* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */
@@ -99,9 +97,11 @@ void http_server_drain(struct http_server *h);
 bool http_server_is_drained(const struct http_server *h);
 
 void http_server_turn(struct http_server *h, mono_ms now); /* once per turn, outside callbacks */
-mono_ms http_server_due(const struct http_server *h);      /* UINT64_MAX: no time is set */
-bool http_server_is_crowded(const struct http_server *h);  /* by unsent answers */
-/* A large body or answer is making progress. libevent moves only 4 or 16 KiB of it in a turn. */
+/* Sends what was answered, with one write for each connection. A turn does this too. */
+void http_server_flush(struct http_server *h);
+mono_ms http_server_due(const struct http_server *h);     /* UINT64_MAX: no time is set */
+bool http_server_is_crowded(const struct http_server *h); /* by unsent answers */
+/* A large body or answer is making progress. A turn moves only a piece of it. */
 bool http_server_needs_turns(const struct http_server *h);
 
 struct http_stats {
@@ -113,7 +113,7 @@ struct http_stats {
 };
 void http_server_stats(const struct http_server *h, struct http_stats *out);
 
-/* ---- Reading a request whose client is not gone. Results are borrowed ---- */
+/* ---- Reading a request. Results are borrowed ---- */
 
 enum http_method {
     HTTP_OTHER,
@@ -127,7 +127,6 @@ enum http_method {
 
 struct http_field {
     const char *name, *value;
-    const void *place;
 };
 
 bool http_is_gone(const struct http_request *r);
@@ -147,14 +146,19 @@ bool http_accepts(const struct http_request *r, const char *type);
  * False: there is none. */
 bool http_query_next(const char **query, struct buf *name, struct buf *value);
 bool http_query_has(const struct http_request *r, const char *name);
+
+/* ---- A connection, of either protocol ---- */
+
+struct http_conn *http_conn_of(const struct http_request *r); /* NULL: the client is gone */
 int http_socket(const struct http_conn *c); /* to the client, also under HTTPS; -1: closed */
 /* The same memory for all requests of a connection, zeroed at first. `size` does not change. */
 void *http_connection_memory(struct http_conn *c, size_t size);
+/* Logs a wrong secret or token, once a minute for each user. `c` may be NULL. `user` is NULL if no
+ * user has the name. */
+void http_log_wrong_secret(const struct http_conn *c, const char *user);
 
 /* ---- Answering. Nothing is sent to a client that is gone ---- */
 
-/* Logs a wrong secret or token, once a minute for each user. NULL: no user has the name. */
-void http_log_wrong_secret(const struct http_conn *c, const char *user);
 const char *http_reason(int status); /* "Not Found" */
 void http_put_header(struct http_request *r, const char *name, const char *value);
 /* `type` and `body` are NULL for an answer without content. */

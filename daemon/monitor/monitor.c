@@ -108,6 +108,7 @@ void monitor_turn(struct monitor *m, mono_ms now)
     answer_fresh(m);
     http_server_turn(m->server, now);
     monitor_watchers_turn(m); /* also frees the calls of connections that the server has closed */
+    http_server_flush(m->server);
 }
 
 mono_ms monitor_due(const struct monitor *m)

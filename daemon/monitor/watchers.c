@@ -107,6 +107,7 @@ static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monito
         return false;
     }
     http_buffer_little(call->request);
+    http_watch_end(call->request);
     http_stream_begin(call->request, type);
     return true;
 }

@@ -51,6 +51,11 @@ void tls_free(struct tls *t)
     }
 }
 
+void tls_allow_http2(struct tls *t)
+{
+    tls_allow_http2_in(t->ssl);
+}
+
 const struct tls_context *tls_context_of(const struct tls *t)
 {
     return t->context;

@@ -75,13 +75,15 @@ bool tls_name_is_host(const char *cluster);
 enum tls_end {
     TLS_DIALS,   /* dials a member */
     TLS_ACCEPTS, /* is dialled by a member */
-    TLS_SERVES,  /* serves HTTP/1.1 clients */
+    TLS_SERVES,  /* serves HTTP clients */
 };
 
 struct tls;
 
 struct tls *tls_new(struct tls_context *x, int fd, enum tls_end end);
 void tls_free(struct tls *t); /* NULL is allowed */
+/* Before the handshake of TLS_SERVES: ALPN chooses h2 if the client does not offer http/1.1. */
+void tls_allow_http2(struct tls *t);
 const struct tls_context *tls_context_of(const struct tls *t);
 
 /* Continues the handshake. 0: done. -EAGAIN: wait for the descriptor. -RD_ETLS; -ECONNRESET: an

@@ -312,17 +312,24 @@ static void note_times(struct tls_context *x)
  * void *. */
 static unsigned char member_protocol[] = "\x07" TLS_ALPN;
 static unsigned char web_protocol[] = "\x08" TLS_ALPN_WEB;
+/* HTTP/1.1 is first, because curl offers both and must not send JSON over HTTP/2. */
+static unsigned char web_protocols[] = "\x08" TLS_ALPN_WEB "\x02h2";
+
+void tls_allow_http2_in(SSL *ssl)
+{
+    rd_assert(SSL_set_app_data(ssl, web_protocols) == 1);
+}
 
 /* On the accepting side: accepts only our protocol. If the other side offers none,
  * tls_handshake() finds out. */
 static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_size,
                            const unsigned char *offered, unsigned int offered_size, void *arg)
 {
-    const unsigned char *ours = arg;
+    const unsigned char *ours = SSL_get_app_data(ssl) ? SSL_get_app_data(ssl) : arg;
+    unsigned int size = (unsigned int)strlen((const char *)ours);
     unsigned char *chosen = NULL;
+    int rc = SSL_select_next_proto(&chosen, out_size, ours, size, offered, offered_size);
 
-    (void)ssl;
-    int rc = SSL_select_next_proto(&chosen, out_size, ours, ours[0] + 1U, offered, offered_size);
     *out = chosen;
     return rc == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }

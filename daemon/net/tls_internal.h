@@ -22,6 +22,8 @@ struct tls_context {
 /* Would a session of this context accept the certificate that the peer of `ssl` has shown? */
 bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_end end);
 
+void tls_allow_http2_in(SSL *ssl);
+
 /* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
 void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
 /* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */

@@ -48,6 +48,7 @@ struct tunnels {
     struct event_base *base;
     struct tls_context *tls;
     const char *plain_answer;
+    bool has_http2;
     struct tunnel_list open, leaving, dead, waiting; /* oldest first */
     uint32_t open_count, leaving_count;
     uint64_t refused;
@@ -423,6 +424,9 @@ int tunnels_enter(struct tunnels *ts, int fd, struct tunnel **out)
     t->fd = client;
     t->plain = plain;
     t->tls = tls_new(ts->tls, client, TLS_SERVES);
+    if (ts->has_http2) {
+        tls_allow_http2(t->tls);
+    }
     (void)getpeername(client, (struct sockaddr *)&from, &size);
     socket_text((struct sockaddr *)&from, t->peer, t->host);
     limit_buffer(client);
@@ -463,13 +467,14 @@ int tunnel_socket(const struct tunnel *t)
 /* ---- All of them ---- */
 
 struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
-                            const char *plain_answer)
+                            const char *plain_answer, bool has_http2)
 {
     struct tunnels *ts = mem_zalloc(sizeof *ts);
 
     ts->base = base;
     ts->tls = tls_context_ref(tls);
     ts->plain_answer = plain_answer;
+    ts->has_http2 = has_http2;
     TAILQ_INIT(&ts->open);
     TAILQ_INIT(&ts->leaving);
     TAILQ_INIT(&ts->dead);

@@ -41,7 +41,7 @@ struct tunnel;
 
 /* `plain_answer` (static text) is the answer to clients without TLS. The context is counted. */
 struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
-                            const char *plain_answer);
+                            const char *plain_answer, bool has_http2);
 /* NULL is allowed. The server must have let go of all tunnels. Those that still deliver are
  * closed. */
 void tunnels_free(struct tunnels *ts);

@@ -241,8 +241,12 @@ def test_checks_of_haproxy(api_node):
         assert exchange(api_node, check + b" HTTP/1.0\r\n\r\n").startswith(b"HTTP/1.0 200 "), check
 
 
-def test_a_grpc_client_is_refused_and_logged_once(api_node):
+def test_clients_of_other_protocols_are_refused_and_logged_once(api_node):
     for _ in range(3):
-        assert b" 400 " in exchange(api_node, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")[:20]
+        with api_node.connect_http() as s:
+            s.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")
+            assert s.recv(12) == b"HTTP/1.1 400"
+        assert exchange(api_node, b"\x16\x03\x01").startswith(b"HTTP/1.1 400")
     api_node.stop()
+    assert api_node.log_text().count("speaks TLS on a port without TLS") == 1
     assert api_node.log_text().count("gRPC") == 1

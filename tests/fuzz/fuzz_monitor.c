@@ -1,4 +1,4 @@
-/* A client's bytes, from a real socket through evhttp and the room `monitor`. The first byte says
+/* A client's bytes, from a real socket through the rooms `http` and `monitor`. The first byte says
  * how many turns come between the pieces, and how large the pieces are. Asserted: everything is
  * freed, and no turn is due without work. */
 #include <errno.h>

@@ -131,7 +131,6 @@ static void test_a_request_that_has_to_make_room_is_answered(void **state)
     client_close(&c);
 }
 
-/* libevent allocates three times for each line. */
 static void test_too_many_lines(void **state)
 {
     struct fixture *f = *state;
@@ -139,7 +138,7 @@ static void test_too_many_lines(void **state)
 
     client_send(&c, "GET /livez HTTP/1.1\r\n");
     for (int i = 0; i < 2000; i++) {
-        client_write(&c, ":\n", 2);
+        client_write(&c, "a:\n", 3);
     }
     expect_status(&c, 400);
     client_expect_end(&c);
@@ -156,7 +155,6 @@ static void test_too_many_lines(void **state)
     client_close(&c);
 }
 
-/* One read makes the request complete, before a sweep sees its lines. */
 static void expect_many_lines(struct fixture *f, const char *end, int status)
 {
     struct client c = client_open(f);
@@ -178,10 +176,9 @@ static void test_too_many_lines_at_once(void **state)
 {
     expect_many_lines(*state, "\r\n", 400);
     assert_int_equal(fixture_stats(*state).refused, 1);
-    expect_many_lines(*state, "Content-Length: 1\r\n\r\nx", 413); /* libevent's own answer */
+    expect_many_lines(*state, "Content-Length: 1\r\n\r\nx", 400);
 }
 
-/* With a read watermark, bufferevent would call its reader without end while this is not taken. */
 static void test_the_line_of_a_chunk_that_does_not_end(void **state)
 {
     struct fixture *f = *state;
@@ -235,10 +232,9 @@ static void test_read_ahead_is_bounded(void **state)
             client_write(&c, flood, sizeof flood);
             fixture_pass(f, BEAT_MS);
         }
-        struct http_conn *conn = RB_ROOT(&f->monitor->server->conns);
+        struct http_conn *conn = TAILQ_FIRST(&f->monitor->server->conns);
         assert_non_null(conn);
-        assert_true(evbuffer_get_length(bufferevent_get_input(conn->bev)) <=
-                    (size_t)2 * HTTP_HEADERS_MAX);
+        assert_true(conn->in.size <= (size_t)2 * HTTP_HEADERS_MAX);
         client_close(&c);
         if (i == 0) {
             fixture_answer(f, 0, "{}");
@@ -282,7 +278,7 @@ static void test_half_closed(void **state)
     client_close(&c);
 }
 
-/* In any order of events nothing leaks, and nothing is used after libevent has freed it. */
+/* In any order of events nothing leaks, and nothing is used after it was freed. */
 static void test_clients_that_leave_at_any_time(void **state)
 {
     static const char *const texts[] = {

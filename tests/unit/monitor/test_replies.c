@@ -24,8 +24,7 @@ static void test_versions(void **state)
     client_close(&c);
 }
 
-/* libevent answers these itself. It matters that it answers, and closes. */
-static void test_what_libevent_refuses(void **state)
+static void test_what_the_server_refuses(void **state)
 {
     static const struct {
         const char *text;
@@ -43,10 +42,11 @@ static void test_what_libevent_refuses(void **state)
         {"POST /livez HTTP/1.1\r\nContent-Length: 5\r\n\r\nhello", 413},
         {"POST /livez HTTP/1.1\r\nContent-Length: 99999999999999999999\r\n\r\n", 413},
         {"POST /livez HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n", 413},
-        {"POST /livez HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n", 413},
+        {"POST /livez HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n", 400},
         {"PUT /livez HTTP/1.1\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n", 413},
         {"PUT /livez HTTP/1.1\r\nContent-Length: 5\r\nExpect: miracles\r\n\r\n", 417},
         {"BREW /livez HTTP/1.1\r\n\r\n", 501},
+        {"CONNECT host:80 HTTP/1.1\r\n\r\n", 501},
     };
     struct fixture *f = *state;
     struct answer a;
@@ -61,12 +61,6 @@ static void test_what_libevent_refuses(void **state)
         client_expect_end(&c);
         client_close(&c);
     }
-    struct client c = client_open(f);
-    /* The only one after which libevent does not close. */
-    client_send(&c, "CONNECT host:80 HTTP/1.1\r\n\r\n");
-    client_answer(&c, false, &a);
-    assert_int_equal(a.status, 501);
-    client_close(&c);
     assert_int_equal(fixture_stats(f).requests, 0);
 }
 
@@ -116,9 +110,8 @@ static void test_invalid_bodies(void **state)
     client_close(&c);
 }
 
-/* libevent wants to write an interim answer while we have the request, and finds that it cannot.
- * Then it leaves the request to us without a connection. (A tunnel accepts the write, even if
- * the client has gone.) */
+/* The interim answer cannot be written while we have the request. (A tunnel accepts the write, even
+ * if the client has gone.) */
 static void test_a_request_that_loses_its_connection(void **state)
 {
     struct fixture *f = *state;
@@ -127,15 +120,15 @@ static void test_a_request_that_loses_its_connection(void **state)
         return;
     }
     struct client c = client_open(f);
-    client_send(&c, "GET /v1/status HTTP/1.1\r\nExpect: 100-continue\r\n"
-                    "Transfer-Encoding: chunked\r\n\r\n");
-    client_send(&c, "0\r\n\r\n");
+    const char *head = "GET /v1/status HTTP/1.1\r\nExpect: 100-continue\r\n"
+                       "Transfer-Encoding: chunked\r\n\r\n";
+    fixture_settle(f);
+    client_write(&c, head, strlen(head));
+    assert_true(event_base_loop(f->base, EVLOOP_ONCE) >= 0);
+    client_write(&c, "0\r\n\r\n", 5);
+    client_close(&c);
     fixture_settle(f);
     assert_int_equal(f->asked_count, 1);
-    struct http_conn *conn = RB_ROOT(&f->monitor->server->conns);
-    client_close(&c);
-    assert_int_equal(bufferevent_enable(conn->bev, EV_WRITE), 0);
-    assert_int_equal(evbuffer_add(bufferevent_get_output(conn->bev), "late", 4), 0);
     fixture_pass(f, 2 * HTTP_SWEEP_MS);
     assert_int_equal(fixture_stats(f).connections, 0);
     fixture_answer(f, 0, "{}");
@@ -145,7 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_versions, fixture_setup, fixture_teardown),
-        cmocka_unit_test_setup_teardown(test_what_libevent_refuses, fixture_setup,
+        cmocka_unit_test_setup_teardown(test_what_the_server_refuses, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_headers_that_are_too_large, fixture_setup,
                                         fixture_teardown),

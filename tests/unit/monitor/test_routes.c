@@ -80,7 +80,7 @@ static void test_default_checks(void **state)
     client_close(&c);
 }
 
-/* libevent takes it for a request to a proxy, and closes. */
+/* It is meant for a proxy, so the connection is closed. */
 static void test_a_whole_uri(void **state)
 {
     struct client c = client_open(*state);

@@ -215,22 +215,22 @@ static void test_slow_reader(void **state)
 }
 
 /* On a busy machine the kernel may take a while to see that there is space again. */
-static bool stays_unread(struct fixture *f, struct evbuffer *output)
+static bool stays_unread(struct fixture *f, const struct http_conn *conn)
 {
-    for (int i = 0; i < 30 && evbuffer_get_length(output) > 0; i++) {
+    for (int i = 0; i < 30 && http_conn_unsent(conn) > 0; i++) {
         (void)poll(NULL, 0, 1);
         fixture_settle(f);
     }
-    return evbuffer_get_length(output) > 0;
+    return http_conn_unsent(conn) > 0;
 }
 
 /* Sends states until the client has left one unread. */
 static void fill(struct fixture *f)
 {
-    struct evbuffer *output = bufferevent_get_output(RB_ROOT(&f->monitor->server->conns)->bev);
+    const struct http_conn *conn = TAILQ_FIRST(&f->monitor->server->conns);
 
     f->leader_size = 16 << 10;
-    while (!stays_unread(f, output)) {
+    while (!stays_unread(f, conn)) {
         change(f);
         fixture_settle(f);
     }

@@ -47,7 +47,7 @@ static int rig_open(void **state)
 
     world_init(&r->w);
     struct tls_context *tls = certs_context(1);
-    r->ts = tunnels_new(r->w.base, tls, PLAIN_ANSWER);
+    r->ts = tunnels_new(r->w.base, tls, PLAIN_ANSWER, false);
     tls_context_unref(tls);
     r->ctx = SSL_CTX_new(TLS_client_method());
     assert_int_equal(SSL_CTX_load_verify_file(r->ctx, certs_path("ca.crt")), 1);

@@ -1,0 +1,196 @@
+/* The answer to a request, whole or as a stream. */
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/number.h"
+#include "http/internal.h"
+
+enum {
+    LITTLE_SEND_BUFFER = 16 << 10,
+    HEAD_MAX = 384, /* without the headers of http_put_header() */
+    CHUNK_FRAME_MAX = 24,
+};
+
+static void put_text(struct http_conn *c, const char *text)
+{
+    http_conn_put(c, text, strlen(text));
+}
+
+static void put_number(struct http_conn *c, uint64_t number)
+{
+    char digits[NUMBER_DIGITS_MAX];
+
+    http_conn_put(c, digits, number_format(number, digits));
+}
+
+static const char *date_line(struct http_server *h)
+{
+    time_t now = time(NULL);
+    struct tm parts;
+
+    if (now != h->date_at && gmtime_r(&now, &parts)) {
+        h->date_at = now;
+        (void)strftime(h->date, sizeof h->date, "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts);
+    }
+    return h->date;
+}
+
+void http_put_header(struct http_request *r, const char *name, const char *value)
+{
+    buf_put_str(&r->headers, name);
+    buf_put_str(&r->headers, ": ");
+    buf_put_str(&r->headers, value);
+    buf_put_str(&r->headers, "\r\n");
+}
+
+/* All of it but the length and the empty line. `more` bytes follow. */
+static void put_head(struct http_request *r, int status, const char *type, size_t more)
+{
+    struct http_conn *c = r->conn;
+
+    c->is_last = !r->message.keeps_alive || r->http->is_draining;
+    http_conn_reserve(c, HEAD_MAX + r->headers.size + more);
+    put_text(c, r->message.is_old ? "HTTP/1.0 " : "HTTP/1.1 ");
+    put_number(c, (uint64_t)status);
+    put_text(c, " ");
+    put_text(c, http_reason(status));
+    put_text(c, "\r\nCache-Control: no-store\r\n");
+    http_conn_put(c, r->headers.data, r->headers.size);
+    if (type) {
+        put_text(c, "Content-Type: ");
+        put_text(c, type);
+        put_text(c, "\r\n");
+    }
+    put_text(c, date_line(r->http));
+    if (c->is_last || r->message.is_old) {
+        put_text(c, c->is_last ? "Connection: close\r\n" : "Connection: keep-alive\r\n");
+    }
+}
+
+static void finish(struct http_request *r)
+{
+    if (r->conn) {
+        http_conn_enter(r->conn, CONN_TAKES);
+        http_conn_wake(r->conn);
+    }
+    request_free(r);
+}
+
+/* HTTP/1.0 gets a length too. Without it, a part of an answer would pass for the whole. */
+void http_reply(struct http_request *r, int status, const char *type, const struct buf *body)
+{
+    struct http_conn *c = r->conn;
+    size_t size = body && r->method != HTTP_OPTIONS ? body->size : 0;
+
+    if (c) {
+        put_head(r, status, type, size);
+        if (body || (status != 304 && r->method != HTTP_HEAD)) {
+            put_text(c, "Content-Length: ");
+            put_number(c, size);
+            put_text(c, "\r\n");
+        }
+        put_text(c, "\r\n");
+        if (size > 0 && http_wants_body(r)) {
+            http_conn_put(c, body->data, size);
+        }
+    }
+    finish(r);
+}
+
+void http_watch_end(struct http_request *r)
+{
+    if (r->conn) {
+        r->conn->ends_with_it = true;
+        http_conn_wake(r->conn);
+    }
+}
+
+void http_cut(struct http_request *r)
+{
+    struct http_conn *c = r->conn;
+
+    request_free(r);
+    if (c) {
+        http_conn_close(c);
+    }
+}
+
+/* ---- Streams ---- */
+
+/* HTTP/1.0 has no chunks, so only a reset tells a stream that broke off from one that has ended. The
+ * kernel sends it even if the process is killed. */
+static void set_reset_at_close(const struct http_conn *c, bool resets)
+{
+    const struct linger linger = {.l_onoff = resets};
+
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &linger, sizeof linger);
+}
+
+void http_stream_begin(struct http_request *r, const char *type)
+{
+    struct http_conn *c = r->conn;
+
+    if (!c) {
+        return;
+    }
+    if (r->message.is_old) {
+        r->message.keeps_alive = false;
+        set_reset_at_close(c, true);
+    }
+    put_head(r, 200, type, 0);
+    put_text(c, "X-Accel-Buffering: no\r\n"); /* or nginx holds the stream back */
+    put_text(c, r->message.is_old ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n");
+    http_conn_enter(c, CONN_STREAMS);
+}
+
+static void put_chunk(struct http_conn *c, const uint8_t *data, size_t size)
+{
+    char digits[2 * sizeof size];
+    size_t at = sizeof digits;
+
+    for (size_t rest = size; rest > 0 || at == sizeof digits; rest /= 16) {
+        digits[--at] = "0123456789abcdef"[rest % 16];
+    }
+    http_conn_reserve(c, size + CHUNK_FRAME_MAX);
+    http_conn_put(c, digits + at, sizeof digits - at);
+    put_text(c, "\r\n");
+    http_conn_put(c, data, size);
+    put_text(c, "\r\n");
+}
+
+void http_stream_put(struct http_request *r, const struct buf *chunk)
+{
+    if (!r->conn || chunk->size == 0 || !http_wants_body(r)) {
+        return;
+    }
+    if (r->message.is_old) {
+        http_conn_reserve(r->conn, chunk->size);
+        http_conn_put(r->conn, chunk->data, chunk->size);
+    } else {
+        put_chunk(r->conn, chunk->data, chunk->size);
+    }
+}
+
+void http_stream_end(struct http_request *r)
+{
+    if (r->conn && r->message.is_old) {
+        set_reset_at_close(r->conn, false);
+    } else if (r->conn && http_wants_body(r)) {
+        put_chunk(r->conn, NULL, 0);
+    }
+    finish(r);
+}
+
+void http_buffer_little(struct http_request *r)
+{
+    const int size = LITTLE_SEND_BUFFER;
+
+    if (r->conn) {
+        (void)setsockopt(r->conn->fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
+    }
+}
+
+size_t http_unsent(const struct http_request *r)
+{
+    return r->conn ? http_conn_unsent(r->conn) : 0;
+}

@@ -1,0 +1,11 @@
+/* bounds.h - the limits for the head of a request. */
+#ifndef RAFTD_HTTP_BOUNDS_H
+#define RAFTD_HTTP_BOUNDS_H
+
+enum {
+    HTTP_HEADERS_MAX = 8 << 10, /* bytes of the head and the trailers, or of the line of a chunk */
+    HTTP_LINES_MAX = 128,
+    HTTP_FRAMING_MAX = 32 << 10, /* bytes of a request beyond the largest body */
+};
+
+#endif
