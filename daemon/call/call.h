@@ -68,7 +68,7 @@ struct sink {
     void (*cut)(void *client, const struct call_error *why);
     void (*hold)(void *client);     /* the answer may take long: report it if the client leaves */
     bool (*has_room)(void *client); /* for another message of a stream */
-    bool (*fits)(void *client, size_t answer_size);
+    bool (*fits)(void *client, size_t answer_size); /* it may be smaller than that */
 };
 
 enum call_ask { ASK_NOTHING, ASK_WRITE, ASK_READ, ASK_RENEW, ASK_CONFIRM, ASK_TIME, ASK_TRANSFER };

@@ -15,6 +15,7 @@ ProtobufCBinaryData etcd_bytes(const uint8_t *data, size_t size);
 
 /* These end the call. */
 void etcd_reply(struct call *call, const ProtobufCMessage *message);
+void etcd_reply_within(struct call *call, const ProtobufCMessage *message, size_t size_max);
 void etcd_reply_header(struct call *call); /* or the failure of its write */
 void etcd_fail(struct call *call, enum etcd_failure failure);
 bool etcd_failed(struct call *call); /* as call_failed(), but a failed compare is an answer */

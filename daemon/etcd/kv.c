@@ -11,6 +11,7 @@
  * depends on a contestant's lease is delayed: first by a read, because a revocation may need one,
  * and then by this time. */
 enum { REVOCATION_LEAD_MS = 50 };
+enum { PART_BYTES = 80 }; /* at most, as protobuf, for the numbers of a key or of an operation */
 
 struct kv_call {
     Etcd__RequestOp op;
@@ -34,6 +35,7 @@ struct found { /* what it found */
     const Etcd__RequestOp *op;
     struct answer_step step;
     Etcd__ResponseHeader *header;
+    size_t *size; /* of the whole answer, at most. Cheaper than to measure it */
 };
 
 static Etcd__KeyValue **keys_of(const struct found *f, bool keys_only)
@@ -44,6 +46,7 @@ static Etcd__KeyValue **keys_of(const struct found *f, bool keys_only)
         struct state_kv kv = answer_key(f->all, f->step.first + i);
 
         kv.value_size = keys_only ? 0 : kv.value_size;
+        *f->size += PART_BYTES + kv.key_size + kv.value_size;
         keys[i] = etcd_kv(f->call, kv);
     }
     return keys;
@@ -122,8 +125,12 @@ static uint32_t add_step(const struct found *whole, struct level *in,
     rd_assert(in->answer);
     Etcd__RequestOp **ops = in->answer->succeeded ? in->request->success : in->request->failure;
     Etcd__ResponseOp *answer = etcd_message(call, &etcd__response_op__descriptor);
-    struct found f = {call, whole->all, ops[in->answer->n_responses], *step,
-                      etcd_message(call, &etcd__response_header__descriptor)};
+    struct found f = {call,
+                      whole->all,
+                      ops[in->answer->n_responses],
+                      *step,
+                      etcd_message(call, &etcd__response_header__descriptor),
+                      whole->size};
     struct span parts[2];
     bool is_cut = compile_cut_delete(f.op, &call->calls->scratch, parts) == 2;
 
@@ -174,11 +181,13 @@ static void reply(struct call *call, const struct state_answer *found)
         etcd_fail(call, ETCD_APPLIED_TOO_LARGE);
         return;
     }
+    size_t size = PART_BYTES * ((size_t)found->steps_count + 1);
     struct found f = {call,
                       found,
                       op_of(call),
                       {.type = STATE_OP_TXN, .succeeded = call->result.succeeded},
-                      etcd_header(call, call->result.revision)};
+                      etcd_header(call, call->result.revision),
+                      &size};
     if (!is_txn(call)) { /* a delete has a step for each part */
         f.step = found->steps[0];
         f.step.keys = found->keys_count;
@@ -188,7 +197,7 @@ static void reply(struct call *call, const struct state_answer *found)
     if (is_txn(call)) {
         add_steps(&f, answer);
     }
-    etcd_reply(call, answer);
+    etcd_reply_within(call, answer, size);
 }
 
 /* ---- Running ---- */

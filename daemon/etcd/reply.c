@@ -87,13 +87,18 @@ bool etcd_failed(struct call *call)
     return call->code != -RD_ECONFLICT && call_failed(call);
 }
 
-void etcd_reply(struct call *call, const ProtobufCMessage *message)
+void etcd_reply_within(struct call *call, const ProtobufCMessage *message, size_t size_max)
 {
-    if (call->sink->fits(call->client, protobuf_c_message_get_packed_size(message))) {
+    if (call->sink->fits(call->client, size_max)) {
         call_reply(call, message);
     } else {
         etcd_fail(call, call->kind == CALL_WRITE ? ETCD_APPLIED_TOO_LARGE : ETCD_TOO_MANY);
     }
+}
+
+void etcd_reply(struct call *call, const ProtobufCMessage *message)
+{
+    etcd_reply_within(call, message, protobuf_c_message_get_packed_size(message));
 }
 
 void etcd_reply_header(struct call *call)

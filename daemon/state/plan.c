@@ -50,15 +50,11 @@ static int compare(struct run *r, const struct state_compare *c, uint64_t *actua
 }
 
 /* Continues the walk with the branch that the compares choose. */
-static int enter(struct run *r, const void *data, size_t size, bool *succeeded)
+static int choose(struct run *r, const struct state_txn *txn, bool *succeeded)
 {
-    const struct state_txn *txn;
     uint64_t actual = 0;
     int code = 0;
 
-    if (walk_enter(&r->walk, data, size, &txn)) {
-        return -RD_EINVALID;
-    }
     for (uint32_t i = 0; i < txn->compares_count && code == 0; i++) {
         code = compare(r, &txn->compares[i], &actual);
     }
@@ -70,15 +66,25 @@ static int enter(struct run *r, const void *data, size_t size, bool *succeeded)
     return code && r->walk.depth == 1 && txn->else_count == 0 ? run_refuse(r, code, actual) : 0;
 }
 
+static int enter(struct run *r, const void *data, size_t size, bool *succeeded)
+{
+    const struct state_txn *txn;
+
+    return walk_enter(&r->walk, data, size, &txn) ? -RD_EINVALID : choose(r, txn, succeeded);
+}
+
 /* An entry of version 1 has one level, so the walk checks all of it. */
-static bool is_valid(const struct run *r, const void *txn, size_t size)
+static int enter_outermost(struct run *r, const void *txn, size_t size)
 {
     struct state_survey survey;
 
     if (r->is_entry && state_txn_version(txn, size) == 1) {
-        return true;
+        return enter(r, txn, size, &r->result->succeeded);
     }
-    return state_txn_survey(txn, size, &survey) == 0 && (r->is_entry || !survey.writes);
+    if (walk_survey(&r->walk, txn, size, &survey) || (!r->is_entry && survey.writes)) {
+        return -RD_EINVALID;
+    }
+    return choose(r, walk_again(&r->walk), &r->result->succeeded);
 }
 
 int plan_make(struct run *r, const void *txn, size_t size)
@@ -86,7 +92,7 @@ int plan_make(struct run *r, const void *txn, size_t size)
     const struct state_op *op;
 
     r->walk.depth = r->plan_count = 0;
-    int code = is_valid(r, txn, size) ? enter(r, txn, size, &r->result->succeeded) : -RD_EINVALID;
+    int code = enter_outermost(r, txn, size);
     while (code == 0 && (op = walk_next(&r->walk)) != NULL) {
         r->plan = mem_grow(r->plan, r->plan_count, &r->plan_capacity, sizeof *r->plan);
         struct planned *p = &r->plan[r->plan_count++];

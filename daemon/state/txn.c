@@ -118,8 +118,9 @@ static int op_check(const struct state_op *op)
     if (err == 0 && shape->fields & VALUE) {
         err = within(op->value_size, 0, shape->value_max);
     }
-    for (const struct number *n = numbers; err == 0 && n < numbers + NUMBERS; n++) {
-        err = shape->fields & n->field ? within(number_get(op, n), n->min, n->max) : 0;
+#pragma GCC unroll 16
+    for (const struct number *n = numbers; n < numbers + NUMBERS; n++) {
+        err = !err && shape->fields & n->field ? within(number_get(op, n), n->min, n->max) : err;
     }
     return err;
 }
@@ -200,6 +201,7 @@ static void op_encode(const struct state_op *op, bool is_version_2, struct buf *
     if (fields & END) {
         put_key(out, op->end, op->end_size);
     }
+#pragma GCC unroll 16
     for (const struct number *n = numbers; n < numbers + NUMBERS; n++) {
         if (fields & n->field) {
             buf_put_u64(out, number_get(op, n));
@@ -302,6 +304,7 @@ static int op_decode(struct cursor *c, bool is_version_2, struct state_op *out)
     if (is_version_2) {
         out->flags = cursor_u8(c);
         out->end = fields & END ? take_key(c, &out->end_size) : NULL;
+#pragma GCC unroll 16
         for (const struct number *n = numbers; n < numbers + NUMBERS; n++) {
             if (fields & n->field) {
                 uint64_t value = cursor_u64(c);

@@ -29,5 +29,8 @@ struct state_survey { /* what a transaction may do, in any branch */
 
 /* Checks all levels of a transaction, and the limits that they share. */
 int state_txn_survey(const void *data, size_t size, struct state_survey *out);
+/* The same in a walk. After success, walk_again() enters that transaction without decoding it. */
+int walk_survey(struct walk *w, const void *data, size_t size, struct state_survey *out);
+const struct state_txn *walk_again(struct walk *w);
 
 #endif

@@ -173,7 +173,7 @@ static bool has_room(void *client)
 
 static bool fits(void *client, size_t size)
 {
-    (void)size;
+    ((struct client *)client)->announced = size;
     return has_room(client);
 }
 

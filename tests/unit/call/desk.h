@@ -14,6 +14,7 @@ struct client {
     bool is_cut, is_full;
     int code;
     unsigned detail;
+    size_t announced; /* size of the answer, for fits() */
     char why[NODE_MESSAGE_SIZE];
     uint32_t messages, order; /* order: of its end among those of all clients, from 1 */
     char text[4096];          /* the answer, or all messages */

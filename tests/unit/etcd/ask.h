@@ -12,7 +12,7 @@ static inline void note_json(struct client *c, const void *message, bool is_answ
 {
     struct buf text = BUF_INIT;
 
-    (void)is_answer;
+    assert_true(!is_answer || protobuf_c_message_get_packed_size(message) <= c->announced);
     transcode_out(message, &text);
     desk_note(c, buf_str(&text));
     buf_done(&text);
