@@ -333,6 +333,24 @@ static void a_key_that_displaces_another_counts_in_full(void **unused)
     assert_examines(op, 161);
 }
 
+/* Only the node of the client builds the answer, and all nodes have to refuse the same entries. */
+static void the_answer_to_an_entry_counts_nothing(void **unused)
+{
+    struct state_answer answer = {0};
+    struct state_op op = op_from(STATE_OP_RANGE, "k");
+    struct state_result r;
+
+    (void)unused;
+    fill(100);
+    op.query = (struct state_query){.limit = 1, .sort = STATE_BY_MOD};
+    txn_then(request, with(op, STATE_DESCENDING));
+    struct buf entry = entry_encode(NULL, world.quota, request);
+    state_apply(world.state, ++world.index, world.term, entry.data, entry.size, &r, NULL, &answer);
+    assert_true(answer.keys_count == 1 && state_examined(world.state) == 100);
+    answer_done(&answer);
+    buf_done(&entry);
+}
+
 static void undone_changes_count_as_examined(void **unused)
 {
     struct state_op op = op_from(STATE_OP_RANGE, "z");
@@ -614,6 +632,7 @@ int main(void)
         TEST(a_key_that_a_read_passes_counts_a_quarter),
         TEST(a_key_that_displaces_another_counts_in_full),
         TEST(a_page_only_counts_the_later_changes_of_other_pages),
+        TEST(the_answer_to_an_entry_counts_nothing),
         TEST(undone_changes_count_as_examined),
         TEST(stored_values_count_as_examined),
         TEST(ids_and_ttls_are_bounded),
