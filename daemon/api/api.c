@@ -1,5 +1,8 @@
 #include "api/api.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "api/gateway.h"
 #include "api/grpc.h"
 #include "base/err.h"
@@ -217,6 +220,9 @@ void api_stats_get(const struct api *a, struct api_stats *out)
 void api_each_method(api_method_cb *cb, void *arg)
 {
     for (const struct etcd_method *m = etcd_methods; m->method.run; m++) {
-        cb(arg, m->path, m->help);
+        char names[128];
+
+        (void)snprintf(names, sizeof names, "%s, %s", m->path, strrchr(m->rpc, '.') + 1);
+        cb(arg, names, m->help);
     }
 }

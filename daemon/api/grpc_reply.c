@@ -256,8 +256,10 @@ static bool fits(void *rpc, size_t size)
 {
     const struct rpc *r = rpc;
 
-    return size <= RPC_SMALL_MAX ||
-           (size <= INT32_MAX && session_has_memory(r->session, FLOW_OUT, size));
+    if (size > INT32_MAX) {
+        return r->call->kind != CALL_WRITE; /* send_message() tells a reader why */
+    }
+    return size <= RPC_SMALL_MAX || session_has_memory(r->session, FLOW_OUT, size);
 }
 
 const struct sink rpc_sink = {send_message, end, cut, hold, has_room, fits};

@@ -40,7 +40,7 @@ static const struct {
     [ETCD_READS_TOO_MUCH] = {RD_ETOO_LARGE, CODE_INVALID,
                              "raftd: the request examines more than 100000 keys; read the range "
                              "in pages with \"limit\", in the order of the keys"},
-    [ETCD_ANSWER_TOO_LARGE] = {RD_ETOO_LARGE, CODE_EXHAUSTED,
+    [ETCD_ANSWER_TOO_LARGE] = {RD_ETOO_LARGE, CODE_OUT_OF_RANGE,
                                "raftd: the answer is above 2 GiB; ask for fewer keys"},
     [ETCD_APPLIED_TOO_LARGE] =
         {RD_ETOO_LARGE, CODE_OUT_OF_RANGE,

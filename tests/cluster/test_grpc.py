@@ -58,40 +58,44 @@ FLOODS = {
 }
 
 
-def flood(address, frames, until, connections=20):
-    """Sends on all connections in turn, and reads nothing. One that raftd closes is opened again."""
-    size = max(1, 200_000 // len(frames(1)))
-    chunks = [b"".join(frames(2 * (size * i + j) + 1) for j in range(size)) for i in range(12)]
-    with contextlib.ExitStack() as stack:
-        slots = [None] * connections
-        while not until():
-            for i, slot in enumerate(slots):
-                if not slot:
-                    connection = stack.enter_context(Connection(address, window=0))
-                    connection.socket.setblocking(False)
-                    slot = slots[i] = [connection, memoryview(b""), iter(chunks)]
-                slot[1] = slot[1] or memoryview(next(slot[2], b""))
-                try:
-                    slot[1] = slot[1][slot[0].socket.send(slot[1]):]
-                except BlockingIOError:
-                    pass
-                except ConnectionError:
-                    slot[0].__exit__()
-                    slots[i] = None
-            time.sleep(0.001)
+def flooder(address, chunks):
+    """Sends a little at each step, and reads nothing. It connects again if raftd closes the connection."""
+    while True:
+        with contextlib.suppress(ConnectionError), Connection(address, window=0) as c:
+            c.socket.setblocking(False)
+            for chunk in map(memoryview, chunks):
+                while chunk:
+                    with contextlib.suppress(BlockingIOError):
+                        chunk = chunk[c.socket.send(chunk):]
+                    yield
+            while True:
+                yield
 
 
-@pytest.mark.parametrize("kind", FLOODS)
-def test_a_flood_costs_bounded_memory_and_no_election(api_trio, kind):
+def flood(address, seconds):
+    flooders = []
+    for frames in FLOODS.values():
+        streams = 200_000 // len(frames(1))
+        chunks = [b"".join(frames(2 * (streams * i + j) + 1) for j in range(streams)) for i in range(20)]
+        flooders += [flooder(address, chunks) for _ in range(10)]
+    ends = time.monotonic() + seconds
+    while time.monotonic() < ends:
+        for one in flooders:
+            next(one)
+        time.sleep(0.001)
+    for one in flooders:
+        one.close()
+
+
+def test_floods_cost_bounded_memory_and_no_election(api_trio):
     leader = api_trio.leader()
     term = leader.status()["term"]
-    with Cost([leader], memory=160 * MIB, space=256 * MIB) as cost, Connection(leader.api) as calm:
+    with Cost([leader], memory=224 * MIB, space=320 * MIB) as cost, Connection(leader.api) as calm:
         calm.ok("KV/Put", field(1, b"large") + field(2, bytes(500_000)))
         calm.ok("Lease/LeaseGrant", field(1, 60) + field(2, 7))
         renewals = calm.open("Lease/LeaseKeepAlive", field(1, 7))
-        ends = time.monotonic() + 2
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            flooding = pool.submit(flood, leader.api, FLOODS[kind], lambda: time.monotonic() > ends)
+            flooding = pool.submit(flood, leader.api, 4)
             while not concurrent.futures.wait([flooding], 0.05).done:
                 assert fields(calm.next(renewals))[3] == [60]
                 calm.send(data(renewals, prefixed(field(1, 7))))

@@ -293,6 +293,61 @@ static void thousands_of_resets_are_allowed(void **state)
     frames_expect("18001 200; 18001 end 0; ");
 }
 
+/* ---- Memory ---- */
+
+static void run_until_logged(const char *part)
+{
+    for (int ms = 0; !strstr(buf_str(&peer.log), part); ms++) {
+        assert_true(ms < PATIENCE_MS);
+        frames_run(1);
+    }
+}
+
+static void expect_service_for_others(void)
+{
+    const struct peer greedy = peer;
+
+    frames_open(WIDE);
+    ask(1, KEEP_ALIVE, "{'ID':7}");
+    frames_expect("1 200; 1 end 0; ");
+    ask(3, PUT, repeated(&text, "{'key':'bA==','value':'<AAAA>'}", 5000));
+    frames_expect("3 200; 3 end 0; ");
+    frames_close();
+    peer = greedy;
+}
+
+static void open_requests_have_a_limit(void **state)
+{
+    uint32_t id = 1;
+
+    open_alone(state, WIDE);
+    for (; port_stats().http.refused == 0; id += 2) {
+        assert_true(id < 2 * 90);
+        put_prefix(0, 2 << 20);
+        buf_put_str(&bytes, repeated(&text, "<xxxxxxxxxx>", 100000));
+        send_bytes(id, PUT, "", false);
+        while (peer.out.size > 0) {
+            frames_run(1);
+        }
+    }
+    assert_true(id > 2 * 64);
+    run_until_logged("end 8 etcdserver: too many requests");
+    expect_service_for_others();
+}
+
+static void unread_answers_have_a_limit(void **state)
+{
+    open_alone(state, 100);
+    put_large(1);
+    for (uint32_t id = 3; id < 2 * 4090; id += 2) {
+        ask(id, RANGE, "{'key':'aw=='}");
+    }
+    run_until_logged("end 8 etcdserver: too many requests");
+    expect_service_for_others();
+    frames_run(HTTP_CROWDED_MS + 200);
+    assert_has(buf_str(&peer.log), " 3 reset 2; ");
+}
+
 /* ---- Without a leader ---- */
 
 static void open_cut_off(void **state)
@@ -385,6 +440,8 @@ int main(void)
         grpc_test(only_the_window_of_a_full_stream_is_withheld),
         grpc_test(each_ping_is_answered),
         grpc_test(thousands_of_resets_are_allowed),
+        grpc_test(open_requests_have_a_limit),
+        grpc_test(unread_answers_have_a_limit),
         grpc_test(a_write_of_unknown_outcome_gets_headers),
         grpc_test(only_those_get_no_leader_that_ask_for_one),
         grpc_test(a_stop_answers_the_calls_that_cross_its_notice),
