@@ -147,6 +147,8 @@ void sessions_init(struct grpc *g)
     nghttp2_session_callbacks_set_on_stream_close_callback(g->callbacks, on_stream_closed);
     rd_assert(nghttp2_option_new(&g->option) == 0);
     nghttp2_option_set_no_auto_window_update(g->option, 1);
+    /* Its checks refuse the :authority of Go, which can be a socket's path or a list of URLs. */
+    nghttp2_option_set_no_http_messaging(g->option, 1);
     nghttp2_option_set_no_closed_streams(g->option, 1);
     nghttp2_option_set_stream_reset_rate_limit(g->option, GRPC_RESETS, GRPC_RESETS);
 }

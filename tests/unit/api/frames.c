@@ -53,7 +53,7 @@ void send_begin(uint32_t id, const char *path, const char *more_lines)
     struct buf lines = BUF_INIT;
 
     buf_printf(&lines,
-               ":method POST\n:scheme http\n:path %s\n:authority x\n"
+               ":method POST\n:scheme http\n:path %s\n:authority #initially=[http://a:1]\n"
                "content-type application/grpc\n%s",
                path, more_lines);
     send_headers(id, buf_str(&lines));
