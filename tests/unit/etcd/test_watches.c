@@ -249,6 +249,12 @@ static void only_the_refused_watch_ends(void **state)
     assert_int_equal(desk_failure(&c), -RD_EPERMISSION);
 }
 
+#ifdef MEM_CACHE_BLOCKS /* AddressSanitizer is slow, and hides its memory from mallinfo2() */
+enum { MILLION = 2 * WATCHES_MAX };
+#else
+enum { MILLION = 1000000 };
+#endif
+
 static size_t memory(void)
 {
     const struct mallinfo2 info = mallinfo2();
@@ -284,7 +290,7 @@ static void a_million_watches_leave_nothing_behind(void **state)
         cancel(id);
     }
     settle();
-    for (int64_t id = WATCHES_MAX + 1; got.created < 1000000; id += AT_ONCE) {
+    for (int64_t id = WATCHES_MAX + 1; got.created < MILLION; id += AT_ONCE) {
         open_and_cancel(id, AT_ONCE);
     }
     assert_true(got.cancelled == got.created - 1 && got.refused == 0);
