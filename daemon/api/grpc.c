@@ -104,7 +104,7 @@ static void sweep(struct session *s)
             sweep_rpc(r);
         }
     }
-    g->sweep_at = mono_earlier(g->sweep_at, s->farewell == ENDS ? UINT64_MAX : s->farewell_at);
+    g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
 }
 
 void grpc_turn(struct grpc *g)

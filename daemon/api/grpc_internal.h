@@ -21,7 +21,7 @@ enum {
 
 enum flow { FLOW_IN, FLOW_OUT, FLOWS }; /* memory for requests, and for answers */
 
-enum farewell { STAYS, NOTIFIED, TAKES_NO_MORE, LINGERS, ENDS };
+enum farewell { STAYS, NOTIFIED, TAKES_NO_MORE };
 
 TAILQ_HEAD(rpcs, rpc);
 TAILQ_HEAD(sessions, session);
@@ -61,11 +61,11 @@ struct session {
     struct http_conn *conn; /* NULL: it is closed, and so is `h2` */
     nghttp2_session *h2;
     struct fifo in;
-    bool is_paused;
+    bool is_broken; /* nghttp2 cannot even send a GOAWAY */
     LIST_HEAD(, rpc) rpcs;
     size_t memory[FLOWS];
     enum farewell farewell;
-    mono_ms farewell_at; /* when it takes the next step of that */
+    mono_ms farewell_at; /* when it takes no more, even without the answer to its ping */
 };
 
 struct grpc {

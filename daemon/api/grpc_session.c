@@ -13,27 +13,19 @@ static const uint8_t last_ping[8] = "stopping";
 
 /* ---- The farewell ---- */
 
-static void enter(struct session *s, enum farewell farewell)
-{
-    s->farewell = farewell;
-    s->farewell_at = farewell == TAKES_NO_MORE ? UINT64_MAX : s->grpc->calls->now + GRPC_GOODBYE_MS;
-    s->grpc->sweep_at = mono_earlier(s->grpc->sweep_at, s->farewell_at);
-}
-
-/* The answer to the ping comes after all calls that the client began before it knew. A connection
- * lingers, because a close with unread bytes would reset it, and the last answers might be lost. */
+/* The answer to the ping comes after all calls that the client began before it knew. */
 void session_advance(struct session *s)
 {
     if (s->farewell == STAYS) {
         (void)nghttp2_submit_shutdown_notice(s->h2);
-        enter(s, NOTIFIED);
-    } else if (s->farewell == NOTIFIED) {
+        s->farewell = NOTIFIED;
+        s->farewell_at = s->grpc->calls->now + GRPC_GOODBYE_MS;
+    } else {
         (void)nghttp2_submit_goaway(s->h2, NGHTTP2_FLAG_NONE,
                                     nghttp2_session_get_last_proc_stream_id(s->h2),
                                     NGHTTP2_NO_ERROR, NULL, 0);
-        enter(s, TAKES_NO_MORE);
-    } else {
-        s->farewell = ENDS;
+        s->farewell = TAKES_NO_MORE;
+        s->farewell_at = UINT64_MAX;
     }
     http2_wake(s->conn);
 }
@@ -202,10 +194,8 @@ static void on_read(void *session, const uint8_t *data, size_t size)
 {
     struct session *s = session;
 
-    if (s->farewell < LINGERS) {
-        fifo_put(&s->grpc->heap, &s->in, data, size);
-        line_up(s);
-    }
+    fifo_put(&s->grpc->heap, &s->in, data, size);
+    line_up(s);
 }
 
 void session_read(struct session *s)
@@ -213,10 +203,7 @@ void session_read(struct session *s)
     size_t size = s->in.size < SLICE ? s->in.size : SLICE;
 
     leave_line(s);
-    if (nghttp2_session_mem_recv(s->h2, s->in.data, size) < 0) {
-        s->farewell = ENDS; /* nghttp2 cannot even send a GOAWAY */
-        size = s->in.size;
-    }
+    s->is_broken = s->is_broken || nghttp2_session_mem_recv(s->h2, s->in.data, size) < 0;
     fifo_drop(&s->grpc->heap, &s->in, size);
     line_up(s);
     http2_wake(s->conn);
@@ -226,23 +213,15 @@ static bool on_write(void *session, struct buf *out, size_t room)
 {
     struct session *s = session;
     const uint8_t *frame;
-    ssize_t size = 1;
+    ssize_t size = s->is_broken ? -1 : 1;
 
-    while (s->farewell < LINGERS && out->size < room &&
-           (size = nghttp2_session_mem_send(s->h2, &frame)) > 0) {
+    while (size > 0 && out->size < room && (size = nghttp2_session_mem_send(s->h2, &frame)) > 0) {
         buf_put(out, frame, (size_t)size);
     }
-    if (size == 0 && !nghttp2_session_want_read(s->h2) && !nghttp2_session_want_write(s->h2)) {
-        enter(s, LINGERS);
-        leave_line(s);
-        fifo_drop(&s->grpc->heap, &s->in, s->in.size);
-    }
     line_up(s);
-    if (s->is_paused != (s->in.size > 0)) {
-        s->is_paused = !s->is_paused;
-        http2_pause(s->conn, s->is_paused);
-    }
-    return size >= 0 && s->farewell != ENDS;
+    http2_pause(s->conn, s->in.size > 0);
+    return size > 0 ||
+           (size == 0 && (nghttp2_session_want_read(s->h2) || nghttp2_session_want_write(s->h2)));
 }
 
 /* ---- Life ---- */

@@ -26,6 +26,12 @@ static bool owes(const struct http_conn *c)
                                                               : c->phase != CONN_WAITS;
 }
 
+/* It has only not closed its side yet. An idle client of gRPC may never do that. */
+static bool has_all(const struct http_conn *c)
+{
+    return c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0;
+}
+
 /* While the server drains, a client gets a moment to complete its request, or to read its answer. */
 static mono_ms patience(const struct http_conn *c)
 {
@@ -33,7 +39,7 @@ static mono_ms patience(const struct http_conn *c)
         return c->patience_ms;
     }
     if (c->phase != CONN_ASKS) {
-        return HTTP_CROWDED_MS;
+        return has_all(c) ? HTTP_SWEEP_MS : HTTP_CROWDED_MS;
     }
     return c->is_used && !c->request ? 0 : HTTP_SWEEP_MS;
 }
@@ -67,7 +73,7 @@ void sweep_run(struct http_server *h)
         next = TAILQ_NEXT(c, link);
         c->since = c->since ? c->since : h->now;
         if ((owes(c) && h->now >= c->since + patience(c)) || is_in_the_way(c)) {
-            h->cut_off += c->phase != CONN_ASKS;
+            h->cut_off += c->phase != CONN_ASKS && !has_all(c);
             turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
         }
     }

@@ -403,9 +403,10 @@ static void a_stop_answers_the_calls_that_cross_its_notice(void **state)
     frames_expect("3 200; 3 end 0; ");
     send_frame(NGHTTP2_PING, NGHTTP2_FLAG_ACK, 0, "stopping", 8);
     frames_run(5);
-    assert_string_equal(buf_str(&peer.log), "goaway 3; ");
-    assert_false(api_is_drained(port));
-    frames_expect("goaway 3; closed; ");
+    assert_string_equal(buf_str(&peer.log), "goaway 3; closed; ");
+    assert_false(api_is_drained(port)); /* it still reads, or late frames would reset it */
+    frames_run(2 * (mono_ms)GRPC_GOODBYE_MS);
+    assert_true(api_is_drained(port));
 }
 
 static void a_stop_does_not_wait_for_a_silent_client(void **state)
