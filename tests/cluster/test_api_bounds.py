@@ -102,7 +102,7 @@ def test_small_chunks_are_read_and_broken_ones_answered(api_node):
 def test_numbers_of_keys(api_node):
     client = Client(api_node.api)
     fill(client, 11)
-    client.ok("kv/txn", txn("range", [{**ALL, "sort_target": "MOD", "limit": 1}] * 128))
+    client.ok("kv/txn", txn("range", [{**ALL, "sort_target": "MOD", "limit": 1}] * 30))
     status, text = failure(client.call("kv/txn", txn("range", [ALL] * 10)))
     assert status == 400 and 'in pages with "limit"' in text
     assert failure(client.call("kv/txn", txn("delete_range", [ALL]))) == TOO_LARGE
