@@ -38,6 +38,7 @@ struct node_config {
     uint64_t batch_bytes_max; /* payload of one batch */
     bool keeps_rows; /* the caller stores the rows of the state: see node_checkpoint_take() */
     uint64_t log_keep_entries; /* applied entries that stay in the log for slow followers */
+    uint64_t log_away_entries; /* a leader keeps up to this many more for a member that is away */
     uint64_t log_keep_bytes;   /* about as many bytes of them at most; only with keeps_rows */
     uint64_t log_hold_bytes;   /* the same limit for members that answer and still need them */
     uint32_t piece_bytes_max;  /* of a snapshot, in one message; at least one row */

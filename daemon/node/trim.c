@@ -95,14 +95,33 @@ static raft_index limit(const struct node *n)
     return needed < n->checkpoint.index && !node_log_is_long(n) ? needed : n->checkpoint.index;
 }
 
+/* A member that restarts should find its next entries, because a snapshot ends its history. */
+static bool waits_for_member(const struct node *n, const struct node_segment *oldest)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    uint64_t most = n->config.log_keep_entries + n->config.log_away_entries;
+    struct raft_peer_view peer;
+
+    if (n->trim.entries - oldest->entries >= most || node_log_is_long(n)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (raft_peer_view(n->raft, m->members[i].id, &peer) && peer.match < oldest->last) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Are the other segments enough? On a low disk they always are, because deleted entries free
  * pages for new ones. */
 static bool is_spare(const struct node *n, const struct node_segment *oldest)
 {
     const struct trim *t = &n->trim;
 
-    return n->disk.space.low || t->entries - oldest->entries >= n->config.log_keep_entries ||
-           t->bytes - oldest->bytes >= n->config.log_keep_bytes;
+    return n->disk.space.low || t->bytes - oldest->bytes >= n->config.log_keep_bytes ||
+           (t->entries - oldest->entries >= n->config.log_keep_entries &&
+            !waits_for_member(n, oldest));
 }
 
 void trim_turn(struct node *n)

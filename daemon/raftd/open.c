@@ -21,6 +21,7 @@ enum {
     BATCH_BYTES = 4 << 20,  /* payload of one batch */
     HOLD_BYTES = 64 << 20,  /* log entries kept for members that lag: this size, */
     HOLD_TIMES = 8,         /* or this multiple of log_keep_bytes if that is more */
+    AWAY_TIMES = 10,        /* multiple of log_keep_entries for members that do not answer */
     APPLY_MAX = 4096,       /* entries applied per turn */
     PEER_QUEUE_BYTES = 32 << 20,
     USER_TIMEOUT_MIN_MS = 2000,
@@ -127,6 +128,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
         .batch_bytes_max = BATCH_BYTES,
         .keeps_rows = true,
         .log_keep_entries = c->log_keep_entries,
+        .log_away_entries = c->log_keep_entries * (AWAY_TIMES - 1),
         .log_keep_bytes = c->log_keep_bytes,
         .log_hold_bytes = c->log_keep_bytes * HOLD_TIMES > HOLD_BYTES
                               ? c->log_keep_bytes * HOLD_TIMES

@@ -32,7 +32,7 @@ KINDS = ("fdatasync,fsync,sync_file_range,pwrite64,pwritev,pwritev2,write,writev
          "copy_file_range,sendfile")
 OPTIONS = {"raft.heartbeat_interval": "50ms", "raft.election_timeout": "300ms",
            "storage.log_keep_entries": 20, "storage.log_keep_bytes": "64K", "log.level": "info"}
-AWAY_ENTRIES = 500
+AWAY_ENTRIES = 500  # more than twice the 200 that a leader keeps for the victim
 KEYS_MAX = 2500
 CLIENTS = 8
 TAIL_ENTRIES = 4

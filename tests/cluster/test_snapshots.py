@@ -18,7 +18,7 @@ def leave_behind(node, stay):
     """Kill the node. The others write until their logs begin after its last entry."""
     node.kill()
     had = longest_log(stay)
-    write_until(stay[0], had + 400)
+    write_until(stay[0], had + 1300)
     wait_until(lambda: min(n.status()["first_index"] for n in stay) > had + 1, 20, "the logs are trimmed")
 
 

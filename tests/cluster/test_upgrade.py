@@ -398,7 +398,7 @@ def test_a_snapshot_for_the_other_version(make_cluster, old, away):
     cluster[3].stop()
     stay = [cluster[1], cluster[2]]
     had = longest_log(stay)
-    write_until(cluster[1], had + 400)
+    write_until(cluster[1], had + 1300)
     wait_until(lambda: min(n.status()["first_index"] for n in stay) > had + 1, 20, "the logs are trimmed")
     cluster[3].start()
     states = cluster.settled(seconds=30)

@@ -115,7 +115,7 @@ def test_a_snapshot_cancels_the_watch_of_a_prefix_but_not_of_an_unchanged_key(ma
     with KeyWatch(cluster[3], "--prefix", "k") as watch, KeyWatch(cluster[3], "k") as unchanged:
         has_watches(cluster[3], 2)
         cluster[3].stop()
-        write_until(cluster[1], 500)
+        write_until(cluster[1], 1400)
         wait_until(lambda: min(n.status()["first_index"] for n in cluster.running()) > 100, 30, "the logs are trimmed")
         cluster[3].start()
         assert watch.line(60)["error"]["code"] == "compacted" and watch.end() == 1

@@ -105,6 +105,7 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
     config->raft.id = h->id;
     config->keeps_rows = s->knobs.checkpoint_chance > 0;
     config->log_keep_entries = s->knobs.keep_entries;
+    config->log_away_entries = s->seed % 2 * s->knobs.keep_entries;
     config->log_keep_bytes = s->knobs.keep_bytes;
     if (sim_chance(s, s->knobs.keep_apart)) {
         config->log_keep_entries = config->log_keep_bytes = UINT32_MAX;

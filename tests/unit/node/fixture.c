@@ -15,7 +15,8 @@ uint32_t rig_no_load(void *arg, raft_index first, uint32_t count_max, uint64_t b
 static struct {
     uint64_t entries, bytes, hold_bytes;
     uint32_t piece_bytes;
-} keeps = {1000000, 1 << 30, 1 << 30, 65536};
+    uint64_t away_entries;
+} keeps = {1000000, 1 << 30, 1 << 30, 65536, 0};
 
 void rig_keep(uint64_t entries, uint64_t bytes, uint64_t hold_bytes, uint32_t piece_bytes)
 {
@@ -23,6 +24,12 @@ void rig_keep(uint64_t entries, uint64_t bytes, uint64_t hold_bytes, uint32_t pi
     keeps.bytes = bytes;
     keeps.hold_bytes = hold_bytes;
     keeps.piece_bytes = piece_bytes;
+    keeps.away_entries = 0;
+}
+
+void rig_keep_for_away(uint64_t entries)
+{
+    keeps.away_entries = entries;
 }
 
 struct node_config rig_config(raft_id id, uint32_t founders)
@@ -43,6 +50,7 @@ struct node_config rig_config(raft_id id, uint32_t founders)
                             .batch_bytes_max = 1 << 20,
                             .keeps_rows = true,
                             .log_keep_entries = keeps.entries,
+                            .log_away_entries = keeps.away_entries,
                             .log_keep_bytes = keeps.bytes,
                             .log_hold_bytes = keeps.hold_bytes,
                             .piece_bytes_max = keeps.piece_bytes,

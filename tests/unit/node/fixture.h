@@ -88,7 +88,8 @@ struct node_config rig_config(raft_id id, uint32_t founders);
 /* Changes the node's configuration: it keeps few log entries, and sends snapshots in small
  * pieces. */
 void rig_keep(uint64_t entries, uint64_t bytes, uint64_t hold_bytes, uint32_t piece_bytes);
-raft_load_cb rig_no_load; /* these nodes store nothing on a disk */
+void rig_keep_for_away(uint64_t entries); /* after rig_keep() */
+raft_load_cb rig_no_load;                 /* these nodes store nothing on a disk */
 /* Runs turns, delivers all messages, and lets the time pass. */
 void rig_run(struct rig *g, mono_ms duration);
 /* Runs until all running members follow one leader, and returns it. Fails the test after 10 s. */

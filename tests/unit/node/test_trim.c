@@ -108,16 +108,25 @@ static void more_entries_stay_for_a_member_that_lags(void **state)
     rig_done(&g);
 }
 
-static void nothing_stays_for_a_member_that_is_down(void **state)
+static void a_limited_number_stays_for_a_member_that_is_down(void **state)
 {
     (void)state;
     struct rig g;
 
     rig_keep(16, 1 << 30, 1 << 30, 1000);
+    rig_keep_for_away(100);
     rig_grow(&g, 3, 3);
     g.checkpoints = true;
+    write_some(&g, 100, 10);
+    assert_in_range(entries_left(&g, 1), 16, 16 + 30);
     rig_cut(&g, 3, true);
-    write_some(&g, 200, 10);
+    write_some(&g, 100, 10);
+    assert_in_range(rig_view(&g, 1).base, 1, rig_view(&g, 3).last);
+    write_some(&g, 100, 10);
+    assert_in_range(entries_left(&g, 1), 116, 116 + 30);
+    assert_in_range(entries_left(&g, 2), 16, 16 + 30);
+    node_set_log_use(g.nodes[1], 600000, 1000000);
+    rig_run(&g, 200);
     assert_in_range(entries_left(&g, 1), 16, 16 + 30);
     rig_done(&g);
 }
@@ -258,7 +267,7 @@ int main(void)
         cmocka_unit_test(the_configured_size_of_entries_stays),
         cmocka_unit_test(entries_that_are_not_checkpointed_stay),
         cmocka_unit_test(more_entries_stay_for_a_member_that_lags),
-        cmocka_unit_test(nothing_stays_for_a_member_that_is_down),
+        cmocka_unit_test(a_limited_number_stays_for_a_member_that_is_down),
         cmocka_unit_test(a_log_near_its_limit_keeps_nothing_for_others),
         cmocka_unit_test(a_restart_counts_the_entries_of_the_log),
         cmocka_unit_test(the_log_may_be_empty),
