@@ -72,7 +72,8 @@ const struct option option_table[OPTIONS] = {
      MIB(1), GIB(16384), FIELD(map_size), OPTION_SIZE, 0},
     {"storage", "log_keep_entries", "10000",
      "Number of applied entries that stay in the log, so that a slow follower can catch up from "
-     "the log and needs no copy of the whole state. If a member that answers needs more, more "
+     "the log and needs no copy of the whole state. The leader keeps up to 10 times as many "
+     "for a member that is down. If a member that answers needs more, more "
      "are kept: up to 8 times log_keep_bytes, and at least 64 MiB.",
      1, 1000000000, FIELD(log_keep_entries), OPTION_COUNT, 0},
     {"storage", "log_keep_bytes", "64M",
@@ -89,7 +90,8 @@ const struct option option_table[OPTIONS] = {
      KIB(4), GIB(64), FIELD(state_max_bytes), OPTION_SIZE, 0},
     {"storage", "history_bytes", "16M",
      "Memory for the latest changes of keys. A watch that "
-     "falls further behind is cancelled.",
+     "falls further behind is cancelled. A clean stop saves up to 256 MiB of them for the next "
+     "start.",
      KIB(4), GIB(64), FIELD(history_bytes), OPTION_SIZE, 0},
 
     {"admin", "socket", "/run/raftd/raftd.sock",
