@@ -37,7 +37,8 @@ KEYS_MAX = 2500
 CLIENTS = 8
 TAIL_ENTRIES = 4
 MAY_FAIL = ("/LOCK", "fallocate(")  # for people to read only, and space that is allocated ahead
-HISTORY = "/log/leaders"  # no reply depends on it; test_overview.py has its faults
+# The node works without these files. test_overview.py and test_saved_history.py have their faults.
+HISTORIES = ("/log/leaders", "/log/history")
 TRIES = 3
 UNMET_SHARE = 0.5  # of the calls of a phase: if more are not reached, the sweep proves too little
 FEW_UNMET = 2  # of a sample, which is too small for a share: a flush may have come before the stop
@@ -554,9 +555,12 @@ class Sweep:
         self.drive(phase, None)
         data = self.bench.victim.data
         counts = collections.Counter()
-        for thread, kind, words in calls_on(self.bench.output, data):
+        calls = list(calls_on(self.bench.output, data))
+        savers = {thread for thread, kind, words in calls if kind == "fsync" and "/log/history" in words}
+        for thread, kind, words in calls:
             lane = lane_of(words, phase.attached)
-            if (phase.commits or lane != "log") and HISTORY not in words:
+            is_optional = thread in savers or any(file in words for file in HISTORIES)  # a saver also syncs log/
+            if (phase.commits or lane != "log") and not is_optional:
                 counts[thread, lane, kind] += 1
                 self.paths.setdefault((name, lane), set()).update(paths_in(words, str(data)))
         self.calm()
