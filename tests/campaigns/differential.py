@@ -48,6 +48,7 @@ class Difference(enum.Enum):
     ONE_REVISION = "In JSON, raftd sends one message for each revision of a watch. Other messages are split."
     OLDEST_EVENTS = "etcd loses deletes and prev_kv of the compacted revision. These are not compared."
     CANCEL_HEADER = "If a watch is too old, only raftd has a revision in the header. It is not compared."
+    WIDE_COMPARE = "A compare of a range around raftd's own keys can count as two of the 128. etcd is not asked."
     # These concern only requests that make no sense.
     NEGATIVE_LEASE = "raftd refuses a negative lease id in a grant, and in a put that does not run. etcd is not asked."
     NEGATIVE_REVISION = "raftd reads a negative revision as 0 in a transaction, and as 1 in a watch. etcd gets that."
@@ -55,8 +56,10 @@ class Difference(enum.Enum):
     TWO_FAULTS = "A request with two faults can get the error of the other one: see FAULT_ORDER."
 
 
+RARE = {Difference.WIDE_COMPARE}  # a short run may not meet them
 ONLY_IN_JSON = {Difference.BASE64, Difference.BAD_JSON}
 ALL_KEYS = {"key": b64(b"\0"), "range_end": b64(b"\0")}
+OWN_KEY = b"\0raftd/"
 ALIASES = {"lease/revoke", "lease/timetolive", "lease/leases"}  # also below kv/
 STREAM_BODY_MAX = 512  # etcd reads this much at once, and may drop the rest when it begins to answer
 STREAMS_MAX = 4
@@ -183,6 +186,9 @@ class Run:
                                                               for read in parts(request, "request_range")))
         if error.endswith("duplicate key given in txn request"):
             return self.differs(Difference.PUT_AND_DELETE, puts_and_deletes(request))
+        if error.endswith("too many operations in txn request"):
+            compares = request.get("compare") or []
+            return self.differs(Difference.WIDE_COMPARE, len(compares) == 128 and covers(compares[0], OWN_KEY))
         if error == "election: not leader":
             return self.differs(Difference.NO_FENCE, not request["leader"]["rev"])
         if call == "kv/txn" and error == NO_LEASE:
