@@ -8,43 +8,80 @@
 #include "base/jw.h"
 #include "call/calls.h"
 
+enum { BODY_KEPT_MAX = 256 << 10 };
+
+struct exchange *exchange_new(struct exchange_shared *shared, struct http_request *request)
+{
+    struct exchange *x = mem_cache_take(&shared->blocks, sizeof *x);
+
+    *x = (struct exchange){
+        .shared = shared, .request = request, .status = 200, .body = &shared->body};
+    backlog_init(&x->backlog);
+    return x;
+}
+
+static void clear_body(struct exchange *x)
+{
+    x->body->size = 0;
+    if (x->body->capacity > BODY_KEPT_MAX) {
+        buf_done(x->body);
+    }
+}
+
 static void exchange_free(struct exchange *x)
 {
-    buf_done(&x->body);
-    mem_free(x);
+    if (!backlog_is_empty(&x->backlog)) {
+        TAILQ_REMOVE(&x->shared->sending, x, link);
+        backlog_done(&x->backlog);
+        buf_done(&x->last);
+    }
+    clear_body(x);
+    mem_cache_give(&x->shared->blocks, x);
 }
 
 void exchange_start(struct exchange *x, const struct user *user)
 {
+    struct http_conn *c = http_conn_of(x->request);
+
+    http_forget_body(x->request);
     x->call->user = user;
-    if (owners_has_list(x->owners)) {
-        owners_check_listed(x->owners, x->call,
-                            http_connection_memory(http_conn_of(x->request), sizeof(struct origin)),
-                            http_socket(http_conn_of(x->request)));
+    if (owners_has_list(x->shared->owners)) {
+        owners_check_listed(x->shared->owners, x->call,
+                            http_connection_memory(c, sizeof(struct origin)), http_socket(c));
     }
     calls_start(x->call);
 }
 
-void exchange_put(struct exchange *x, const char *type)
+static void begin_stream(struct exchange *x, const char *type)
 {
     if (!x->is_streaming) {
         x->is_streaming = true;
         http_stream_begin(x->request, type);
     }
-    http_stream_put(x->request, &x->body);
-    buf_done(&x->body);
+}
+
+void exchange_put(struct exchange *x, const char *type)
+{
+    begin_stream(x, type);
+    http_stream_put(x->request, x->body);
+    clear_body(x);
 }
 
 void exchange_reply(struct exchange *x)
 {
-    if (!x->is_streaming) {
-        http_reply(x->request, x->status, x->is_raw ? "application/octet-stream" : HTTP_TYPE_JSON,
-                   &x->body);
-    } else {
-        if (x->body.size > 0) {
-            http_stream_put(x->request, &x->body);
-        }
+    if (!backlog_is_empty(&x->backlog) && !http_is_gone(x->request)) {
+        x->has_ended = true;
+        x->call = NULL;
+        buf_put(&x->last, x->body->data, x->body->size);
+        clear_body(x);
+        return;
+    }
+    if (x->is_streaming) {
+        http_stream_put(x->request, x->body);
         http_stream_end(x->request);
+    } else {
+        http_reply(x->request, x->status, x->is_raw ? "application/octet-stream" : HTTP_TYPE_JSON,
+                   x->body);
     }
     exchange_free(x);
 }
@@ -70,12 +107,74 @@ bool exchange_has_room(void *exchange)
 {
     const struct exchange *x = exchange;
 
-    return http_unsent(x->request) < HTTP_UNREAD_MAX && !http_server_is_crowded(x->server);
+    return backlog_is_empty(&x->backlog) && http_unsent(x->request) < HTTP_UNREAD_MAX &&
+           !http_server_is_crowded(x->shared->server);
 }
 
 bool exchange_fits(void *exchange, size_t size)
 {
     return size <= HTTP_SMALL_MAX || exchange_has_room(exchange);
+}
+
+/* ---- Large messages ---- */
+
+/* Appends a small message to the body. False: it went to the backlog, and the body is empty. */
+static bool encode(struct exchange *x, const ProtobufCMessage *message, bool is_stream)
+{
+    struct transcoder json;
+
+    if (backlog_is_empty(&x->backlog)) {
+        transcoder_begin(&json, message);
+        if (transcoder_write(&json, x->body, HTTP_UNREAD_MAX)) {
+            return true;
+        }
+        TAILQ_INSERT_TAIL(&x->shared->sending, x, link);
+    }
+    clear_body(x);
+    x->is_streaming = true;
+    backlog_add(&x->backlog, x->request, message, is_stream, &x->shared->calls->scratch);
+    return false;
+}
+
+static bool can_send(const struct exchange *x)
+{
+    return !http_is_gone(x->request) && http_unsent(x->request) < HTTP_UNREAD_MAX;
+}
+
+static void send_more(struct exchange *x)
+{
+    TAILQ_REMOVE(&x->shared->sending, x, link);
+    backlog_send(&x->backlog, x->request, x->body);
+    if (!backlog_is_empty(&x->backlog)) {
+        TAILQ_INSERT_TAIL(&x->shared->sending, x, link);
+    } else if (x->has_ended) {
+        buf_put(x->body, x->last.data, x->last.size);
+        buf_done(&x->last);
+        exchange_reply(x);
+    }
+}
+
+/* Each one that has sent goes to the end of the list, where it has no room any more. */
+void exchanges_send(struct exchange_shared *shared)
+{
+    struct share share = {0};
+
+    for (struct exchange *x = TAILQ_FIRST(&shared->sending), *next; x; x = next) {
+        next = TAILQ_NEXT(x, link);
+        if (can_send(x) && share_take(shared->calls, &share)) {
+            send_more(x);
+        }
+    }
+}
+
+bool exchanges_have_work(const struct exchange_shared *shared)
+{
+    const struct exchange *x = TAILQ_FIRST(&shared->sending);
+
+    while (x && !can_send(x)) {
+        x = TAILQ_NEXT(x, link);
+    }
+    return x != NULL;
 }
 
 /* ---- Errors ---- */
@@ -160,10 +259,12 @@ static void v3_message(void *exchange, const void *message)
 {
     struct exchange *x = exchange;
 
-    buf_put_str(&x->body, "{\"result\":");
-    transcode_out(message, &x->body);
-    buf_put_str(&x->body, "}\n");
-    exchange_put(x, HTTP_TYPE_JSON);
+    begin_stream(x, HTTP_TYPE_JSON);
+    buf_put_str(x->body, JSON_RESULT_BEGIN);
+    if (encode(x, message, true)) {
+        buf_put_str(x->body, JSON_RESULT_END);
+        exchange_put(x, HTTP_TYPE_JSON);
+    }
 }
 
 static void v3_end(void *exchange, const void *answer, const struct call_error *error)
@@ -171,11 +272,11 @@ static void v3_end(void *exchange, const void *answer, const struct call_error *
     struct exchange *x = exchange;
 
     if (error) {
-        exchange_count(x->stats, error);
+        exchange_count(x->shared->stats, error);
         x->status = (is_stream(x) ? put_stream_error : exchange_put_error)(
-            etcd_status_of(x->method, x->call, error), &x->body);
+            etcd_status_of(x->method, x->call, error), x->body);
     } else if (answer) {
-        transcode_out(answer, &x->body);
+        (void)encode(x, answer, false);
     }
     exchange_reply(x);
 }
@@ -201,7 +302,7 @@ static void put_v2_node(struct jw *json, const Etcd__KeyValue *kv)
 static void put_v2_range(struct exchange *x, const Etcd__RangeResponse *range)
 {
     const Etcd__RangeRequest *request = call_request(x->call);
-    struct jw json = jw_begin(&x->body);
+    struct jw json = jw_begin(x->body);
     char index[24];
 
     (void)snprintf(index, sizeof index, "%" PRId64, range->header->revision);
@@ -224,7 +325,7 @@ static void put_v2_error(struct exchange *x, struct etcd_status error)
     static const unsigned codes[] = {[CODE_DENIED] = V2_UNAUTHORIZED,
                                      [CODE_UNAVAILABLE] = V2_UNAVAILABLE,
                                      [CODE_UNAUTHENTICATED] = V2_UNAUTHORIZED};
-    struct jw json = jw_begin(&x->body);
+    struct jw json = jw_begin(x->body);
 
     x->status = grpc_status(error.code);
     jw_object(&json, NULL);
@@ -238,12 +339,12 @@ static void v2_end(void *exchange, const void *answer, const struct call_error *
     struct exchange *x = exchange;
 
     if (error) {
-        exchange_count(x->stats, error);
+        exchange_count(x->shared->stats, error);
         put_v2_error(x, etcd_status_of(x->method, x->call, error));
     } else {
         put_v2_range(x, answer);
     }
-    buf_put_u8(&x->body, '\n');
+    buf_put_u8(x->body, '\n');
     exchange_reply(x);
 }
 

@@ -4,23 +4,41 @@
 #define RAFTD_API_EXCHANGE_H
 
 #include "api/api.h"
+#include "api/backlog.h"
 #include "etcd/etcd.h"
 
-struct exchange {
-    TAILQ_ENTRY(exchange) link; /* until the gateway has read it */
+TAILQ_HEAD(exchanges, exchange);
+
+struct exchange_shared { /* by all exchanges of the port */
     struct http_server *server;
+    struct calls *calls;
     struct owners *owners;
     struct api_stats *stats;
+    struct mem_cache blocks;  /* of exchanges */
+    struct buf body;          /* of the answer that is being built, or the next part of a stream */
+    struct exchanges sending; /* those with a backlog */
+};
+
+struct exchange {
+    TAILQ_ENTRY(exchange) link; /* until the gateway has read it, and while it has a backlog */
+    struct exchange_shared *shared;
     struct http_request *request;
     const struct etcd_method *method; /* NULL: the path is not a call of etcd */
-    struct call *call;                /* NULL: it has not begun */
+    struct call *call;                /* NULL: it has not begun, or has ended */
     bool is_streaming;
     bool is_raw, is_ndjson; /* under /v1/ */
     bool has_etag;          /* the answer names a revision of one key */
     bool has_precondition;  /* its if_revision comes from a header */
     int status;
-    struct buf body; /* of the answer, or the next part of the stream */
+    struct buf *body; /* the shared one. It is empty between the calls of a sink */
+    struct backlog backlog;
+    bool has_ended;  /* its call has, and the backlog is still being sent */
+    struct buf last; /* follows the backlog */
 };
+
+struct exchange *exchange_new(struct exchange_shared *shared, struct http_request *request);
+void exchanges_send(struct exchange_shared *shared); /* a turn's share of the backlogs */
+bool exchanges_have_work(const struct exchange_shared *shared);
 
 extern const struct sink exchange_v3;
 extern const struct sink exchange_v2; /* for a range of one key */

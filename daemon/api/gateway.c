@@ -63,7 +63,7 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
         return true;
     }
     (void)exchange_put_error((struct etcd_status){CODE_UNIMPLEMENTED, "Method Not Allowed"},
-                             &x->body);
+                             x->body);
     http_put_header(x->request, "Allow", wanted == HTTP_POST ? "POST" : "GET, HEAD, OPTIONS");
     x->status = 405;
     exchange_reply(x);
@@ -88,14 +88,11 @@ static int read_v3(const struct exchange *x, struct messages *out, struct buf *w
 {
     uint32_t count_max = x->method->method.flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
     size_t size_max = x->method->flags & ETCD_PUBLIC ? HTTP_SMALL_MAX : GATEWAY_BODY_MAX;
-    struct buf body = BUF_INIT;
+    const struct buf *body = http_body(x->request);
 
-    http_take_body(x->request, &body);
-    int code = body.size > size_max ? -RD_ETOO_LARGE
-                                    : transcode_in((const char *)body.data, body.size,
-                                                   x->method->request, count_max, out, why);
-    buf_done(&body);
-    return code;
+    return body->size > size_max ? -RD_ETOO_LARGE
+                                 : transcode_in(cursor_over(body->data, body->size),
+                                                x->method->request, count_max, out, why);
 }
 
 static int read_v2(const struct exchange *x, struct messages *out, struct buf *why)
@@ -130,7 +127,7 @@ static void start(struct gateway *g, struct exchange *x, const struct sink *sink
                   request_reader *read)
 {
     const struct user *user;
-    struct messages requests = {0};
+    struct messages requests = {.pool.spare = &g->entrance->calls->chunks};
     struct buf why = BUF_INIT;
 
     if (!identify(g, x, sink, &user)) {
@@ -191,8 +188,8 @@ static void serve_v2(struct gateway *g, struct exchange *x)
 static void serve_version(struct gateway *g, struct exchange *x)
 {
     (void)g;
-    buf_put_str(&x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
-                          "\",\"raftd\":\"" RAFTD_VERSION "\"}");
+    buf_put_str(x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
+                         "\",\"raftd\":\"" RAFTD_VERSION "\"}");
     exchange_reply(x);
 }
 
@@ -200,7 +197,7 @@ static void serve_health(struct gateway *g, struct exchange *x)
 {
     bool is_healthy = etcd_is_healthy(g->entrance->calls);
 
-    buf_printf(&x->body, "{\"health\":\"%s\"}", is_healthy ? "true" : "false");
+    buf_printf(x->body, "{\"health\":\"%s\"}", is_healthy ? "true" : "false");
     x->status = is_healthy ? 200 : 503;
     exchange_reply(x);
 }
@@ -245,16 +242,11 @@ static void serve(struct gateway *g, struct exchange *x)
 static void *on_request(void *gateway, struct http_request *request)
 {
     struct gateway *g = gateway;
-    struct exchange *x = mem_alloc(sizeof *x);
+    struct exchange *x = exchange_new(&g->shared, request);
     const char *path = after("/v3/", http_path(request));
 
     path = path ? path : after("/v3beta/", http_path(request));
-    *x = (struct exchange){.server = g->server,
-                           .owners = g->owners,
-                           .stats = &g->stats,
-                           .request = request,
-                           .method = path ? etcd_find(path) : NULL,
-                           .status = 200};
+    x->method = path ? etcd_find(path) : NULL;
     enum lane lane = method_lane(x->method ? &x->method->method : v1_find(request));
     TAILQ_INSERT_TAIL(&g->fresh[lane], x, link);
     return x;
@@ -266,6 +258,8 @@ static void on_gone(void *exchange)
 
     if (x->call) {
         calls_abandon(x->call);
+    } else if (x->has_ended) {
+        exchange_cut(x, NULL);
     }
 }
 
@@ -302,11 +296,17 @@ int gateway_open(struct gateway *g, struct event_base *base, struct entrance *en
         .on_gone = on_gone,
         .put_refusal = put_refusal};
 
-    *g = (struct gateway){.entrance = entrance, .owners = port->owners, .users = port->users};
+    *g = (struct gateway){
+        .entrance = entrance,
+        .shared = {.calls = entrance->calls, .owners = port->owners, .stats = &g->stats},
+        .users = port->users};
+    TAILQ_INIT(&g->shared.sending);
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&g->fresh[lane]);
     }
-    return http_server_open(base, &config, &g->server);
+    int code = http_server_open(base, &config, &g->server);
+    g->shared.server = g->server;
+    return code;
 }
 
 static struct exchange *take_first(struct exchanges *list)
@@ -324,12 +324,18 @@ void gateway_close(struct gateway *g)
             exchange_cut(take_first(&g->fresh[lane]), NULL);
         }
     }
+    while (!TAILQ_EMPTY(&g->shared.sending)) {
+        exchange_cut(TAILQ_FIRST(&g->shared.sending), NULL);
+    }
     http_server_close(g->server);
+    mem_cache_done(&g->shared.blocks);
+    buf_done(&g->shared.body);
     users_free(g->users);
 }
 
 void gateway_take(struct gateway *g)
 {
+    exchanges_send(&g->shared);
     for (enum lane lane = 0; lane < entrance_lanes(g->entrance); lane++) {
         struct share share = {0};
 
@@ -341,7 +347,8 @@ void gateway_take(struct gateway *g)
 
 mono_ms gateway_due(const struct gateway *g)
 {
-    bool is_idle = TAILQ_EMPTY(&g->fresh[LANE_URGENT]) && TAILQ_EMPTY(&g->fresh[LANE_NORMAL]);
+    bool is_idle = TAILQ_EMPTY(&g->fresh[LANE_URGENT]) && TAILQ_EMPTY(&g->fresh[LANE_NORMAL]) &&
+                   !exchanges_have_work(&g->shared);
 
     return is_idle ? http_server_due(g->server) : g->entrance->calls->now;
 }

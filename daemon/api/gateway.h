@@ -11,12 +11,10 @@ enum {
     GATEWAY_CONNECTIONS_SPARE = 1024, /* in addition to max_streams */
 };
 
-TAILQ_HEAD(exchanges, exchange);
-
 struct gateway {
     struct entrance *entrance;
     struct http_server *server;
-    struct owners *owners;
+    struct exchange_shared shared;
     struct users *users; /* NULL: no credentials are needed */
     struct api_stats stats;
     struct exchanges fresh[LANES];

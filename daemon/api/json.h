@@ -15,6 +15,7 @@
 enum {
     TRANSCODE_DEPTH_MAX = 16,     /* levels of messages below a request */
     TRANSCODE_VALUES_MAX = 32768, /* in one body: each takes far more memory than it has bytes */
+    TRANSCODE_LEVELS = TRANSCODE_DEPTH_MAX + 2, /* the innermost answer has a header and keys */
 };
 
 struct messages {
@@ -23,10 +24,29 @@ struct messages {
     uint32_t count;
 };
 
-/* Reads 1 to `count_max` messages. An empty body is one empty message. 0, -RD_ETOO_LARGE, or
- * -RD_EINVALID with a sentence appended to `why`. Free `out->pool` in each case. */
-int transcode_in(const char *text, size_t size, const ProtobufCMessageDescriptor *type,
-                 uint32_t count_max, struct messages *out, struct buf *why);
+/* Reads 1 to `count_max` messages into `out`, which is empty. An empty body is one empty message. 0,
+ * -RD_ETOO_LARGE, or -RD_EINVALID with a sentence appended to `why`. Free `out->pool` in each case. */
+int transcode_in(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
+                 struct messages *out, struct buf *why);
 void transcode_out(const ProtobufCMessage *message, struct buf *out); /* appends */
+size_t transcode_size(const ProtobufCMessage *message);               /* of what that appends */
+size_t transcode_size_of(const ProtobufCFieldDescriptor *f);          /* of one value in memory */
+
+struct transcoder { /* writes a message in pieces */
+    struct transcoder_place {
+        const ProtobufCMessage *message;
+        unsigned field;
+        size_t item;
+    } stack[TRANSCODE_LEVELS];
+    uint32_t depth;
+    char sign;           /* comes before the next value; may be 0 */
+    struct cursor bytes; /* the rest of a long value */
+    bool only_counts;    /* it leaves out base64 */
+    size_t left_out;
+};
+
+void transcoder_begin(struct transcoder *t, const ProtobufCMessage *message); /* borrows it */
+/* Appends until `out` has `room` bytes, or up to 16 KiB more. True: the message is complete. */
+bool transcoder_write(struct transcoder *t, struct buf *out, size_t room);
 
 #endif

@@ -31,7 +31,7 @@ int v1_put_error(const struct call_error *error, struct buf *out)
 static void put_id(struct exchange *x, uint64_t id)
 {
     if (id) {
-        buf_printf(&x->body, "id: %" PRIu64 "\n", id);
+        buf_printf(x->body, "id: %" PRIu64 "\n", id);
     }
 }
 
@@ -39,15 +39,15 @@ static void put_id(struct exchange *x, uint64_t id)
 static void begin_event(struct exchange *x, const char *name, uint64_t id)
 {
     if (!x->is_ndjson) {
-        buf_printf(&x->body, "event: %s\n", name);
+        buf_printf(x->body, "event: %s\n", name);
         put_id(x, id);
-        buf_put_str(&x->body, "data: ");
+        buf_put_str(x->body, "data: ");
     }
 }
 
 static void end_event(struct exchange *x)
 {
-    buf_put_str(&x->body, x->is_ndjson ? "\n" : "\n\n");
+    buf_put_str(x->body, x->is_ndjson ? "\n" : "\n\n");
 }
 
 /* Only the last event of a revision has an id, so a client that resumes misses none. */
@@ -57,7 +57,7 @@ static void put_changes(struct exchange *x, const struct native_news *news)
 
     for (const struct watch_event *e = news->events; e < end; e++) {
         uint64_t complete = e + 1 < end ? e[1].kv.mod_revision - 1 : news->revision;
-        struct jw json = jw_begin(&x->body);
+        struct jw json = jw_begin(x->body);
 
         begin_event(x, e->deleted ? "delete" : "put",
                     e->kv.mod_revision <= complete ? e->kv.mod_revision : 0);
@@ -69,7 +69,7 @@ static void put_changes(struct exchange *x, const struct native_news *news)
 static void put_holder(struct exchange *x, const struct native_news *news)
 {
     begin_event(x, "holder", 0);
-    buf_put(&x->body, news->holder->data, news->holder->size);
+    buf_put(x->body, news->holder->data, news->holder->size);
     end_event(x);
 }
 
@@ -77,13 +77,13 @@ static void put_holder(struct exchange *x, const struct native_news *news)
 static void put_heartbeat(struct exchange *x, const struct native_news *news)
 {
     if (!x->is_ndjson) {
-        buf_put_str(&x->body, ": hb\n");
+        buf_put_str(x->body, ": hb\n");
         put_id(x, news->revision);
-        buf_put_u8(&x->body, '\n');
+        buf_put_u8(x->body, '\n');
     } else if (news->revision) {
-        buf_printf(&x->body, "{\"event\":\"hb\",\"revision\":%" PRIu64 "}\n", news->revision);
+        buf_printf(x->body, "{\"event\":\"hb\",\"revision\":%" PRIu64 "}\n", news->revision);
     } else {
-        buf_put_str(&x->body, "{\"event\":\"hb\"}\n");
+        buf_put_str(x->body, "{\"event\":\"hb\"}\n");
     }
 }
 
@@ -111,14 +111,14 @@ static void put_error(struct exchange *x, const struct call_error *error)
 {
     if (x->is_streaming) {
         begin_event(x, "error", 0);
-        (void)v1_put_error(error, &x->body);
+        (void)v1_put_error(error, x->body);
         end_event(x);
         return;
     }
     x->is_raw = false;
-    int status = v1_put_error(error, &x->body);
+    int status = v1_put_error(error, x->body);
     x->status = x->has_precondition && error->code == -RD_ECONFLICT ? 412 : status;
-    buf_put_u8(&x->body, '\n');
+    buf_put_u8(x->body, '\n');
     if (error->code == -RD_ENO_USER) {
         http_put_header(x->request, "WWW-Authenticate", "Basic realm=\"raftd\"");
     }
@@ -143,12 +143,12 @@ static void end(void *exchange, const void *answer, const struct call_error *err
         struct call_error told = *error;
 
         told.code = x->call && call_lacks_level(x->call) ? -RD_ENOT_READY : told.code;
-        exchange_count(x->stats, &told);
+        exchange_count(x->shared->stats, &told);
         put_error(x, &told);
     } else if (text) {
         put_etag(x);
-        buf_put(&x->body, text->data, text->size);
-        buf_put_str(&x->body, x->is_raw ? "" : "\n");
+        buf_put(x->body, text->data, text->size);
+        buf_put_str(x->body, x->is_raw ? "" : "\n");
     }
     exchange_reply(x);
 }

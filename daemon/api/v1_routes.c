@@ -157,8 +157,8 @@ bool v1_refuse_verb(struct exchange *x)
         return false;
     }
     buf_printf(&why, "this path takes %s", buf_str(&allowed));
-    (void)v1_put_error(&(struct call_error){.code = -RD_EINVALID, .why = buf_str(&why)}, &x->body);
-    buf_put_u8(&x->body, '\n');
+    (void)v1_put_error(&(struct call_error){.code = -RD_EINVALID, .why = buf_str(&why)}, x->body);
+    buf_put_u8(x->body, '\n');
     http_put_header(x->request, "Allow", buf_str(&allowed));
     x->status = 405;
     exchange_reply(x);
@@ -181,11 +181,9 @@ static int read_text(enum v1_parameter parameter, const char *text, struct v1_qu
 
 static int read_value(struct http_request *r, struct v1_query *out)
 {
-    struct buf body = BUF_INIT;
+    const struct buf *body = http_body(r);
 
-    http_take_body(r, &body);
-    out->request.value = blob_copy(body.data, body.size);
-    buf_done(&body);
+    out->request.value = blob_copy(body->data, body->size);
     if (out->request.value->size > STATE_VALUE_MAX) {
         return v1_query_refuse(out, -RD_ETOO_LARGE, ADMIN_TOO_LARGE, "the value",
                                out->request.value->size, STATE_VALUE_MAX);
@@ -197,11 +195,8 @@ static int read_value(struct http_request *r, struct v1_query *out)
 static int refuse_parameters_in_body(const struct route *route, struct http_request *r,
                                      struct v1_query *out)
 {
-    struct buf body = BUF_INIT;
+    const char *name = v1_query_named_in(buf_str(http_body(r)), route->parameters);
 
-    http_take_body(r, &body);
-    const char *name = v1_query_named_in(buf_str(&body), route->parameters);
-    buf_done(&body);
     return name ? v1_query_refuse(out, -RD_EINVALID,
                                   "DELETE reads no body: put %s after a ? in the path", name)
                 : 0;

@@ -2,39 +2,91 @@
 
 static const uint8_t digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
+/* Of each digit in both alphabets. */
+#define NO (-1)
+/* clang-format off */
+#define NO_16 NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO
+static const int32_t values[256] = {
+    NO_16, NO_16,
+    NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, 62, NO, 62, NO, 63,
+    52, 53, 54, 55, 56, 57, 58, 59, 60, 61, NO, NO, NO, NO, NO, NO,
+    NO,  0,  1,  2,  3,  4,  5,  6,  7,  8,  9, 10, 11, 12, 13, 14,
+    15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, NO, NO, NO, NO, 63,
+    NO, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40,
+    41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, NO, NO, NO, NO, NO,
+    NO_16, NO_16, NO_16, NO_16, NO_16, NO_16, NO_16, NO_16,
+};
+/* clang-format on */
+
+size_t base64_encoded_size(size_t size)
+{
+    return (size + 2) / 3 * 4;
+}
+
+size_t base64_decoded_max(size_t size)
+{
+    return size / 4 * 3 + 2;
+}
+
+static inline void encode_three(const uint8_t *from, uint8_t *to)
+{
+    uint32_t word = (uint32_t)from[0] << 16 | (uint32_t)from[1] << 8 | from[2];
+
+    to[0] = digits[word >> 18];
+    to[1] = digits[word >> 12 & 63];
+    to[2] = digits[word >> 6 & 63];
+    to[3] = digits[word & 63];
+}
+
 void base64_encode(const void *data, size_t size, struct buf *out)
 {
-    const uint8_t *bytes = data;
+    const uint8_t *from = data;
 
-    buf_reserve(out, (size + 2) / 3 * 4);
-    for (size_t i = 0; i < size; i += 3, out->size += 4) {
-        uint8_t *to = out->data + out->size;
-        uint32_t word = (uint32_t)bytes[i] << 16;
-
-        word |= i + 1 < size ? (uint32_t)bytes[i + 1] << 8 : 0;
-        word |= i + 2 < size ? bytes[i + 2] : 0;
-        to[0] = digits[word >> 18];
-        to[1] = digits[word >> 12 & 63];
-        to[2] = i + 1 < size ? digits[word >> 6 & 63] : '=';
-        to[3] = i + 2 < size ? digits[word & 63] : '=';
+    if (size == 0) {
+        return;
+    }
+    buf_reserve(out, base64_encoded_size(size));
+    uint8_t *to = out->data + out->size;
+    out->size += base64_encoded_size(size);
+    for (; size >= 3; size -= 3, from += 3, to += 4) {
+        encode_three(from, to);
+    }
+    if (size > 0) {
+        encode_three((const uint8_t[]){from[0], size > 1 ? from[1] : 0, 0}, to);
+        to[2] = size > 1 ? to[2] : '=';
+        to[3] = '=';
     }
 }
 
-bool base64_decode(const char *text, size_t size, struct buf *out)
+/* Decodes groups of four digits, up to the first other character. Returns how many. */
+static size_t decode_groups(const uint8_t *from, size_t size, uint8_t *to)
 {
-    uint8_t values[256] = {['-'] = 63, ['_'] = 64}; /* of each digit, plus 1 */
-    uint32_t bits = 0, count = 0, padding = 0;
-    size_t at = out->size;
+    size_t count = 0;
 
-    for (uint8_t i = 0; i < 64; i++) {
-        values[digits[i]] = i + 1;
+    for (; count < size / 4; count++, from += 4, to += 3) {
+        uint32_t word = (uint32_t)values[from[0]] << 18 | (uint32_t)values[from[1]] << 12 |
+                        (uint32_t)values[from[2]] << 6 | (uint32_t)values[from[3]];
+
+        if (word >> 24) {
+            break;
+        }
+        to[0] = (uint8_t)(word >> 16);
+        to[1] = (uint8_t)(word >> 8);
+        to[2] = (uint8_t)word;
     }
-    buf_reserve(out, size / 4 * 3 + 2);
-    for (size_t i = 0; i < size; i++) {
-        uint32_t value = values[(uint8_t)text[i]];
+    return count;
+}
 
-        if (value && !padding) {
-            bits = bits << 6 | (value - 1);
+bool base64_decode_to(const char *text, size_t size, uint8_t *to, size_t *to_size)
+{
+    size_t groups = decode_groups((const uint8_t *)text, size, to), at = 3 * groups;
+    uint32_t bits = 0, count = 0, padding = 0;
+
+    for (size_t i = 4 * groups; i < size; i++) {
+        int32_t value = values[(uint8_t)text[i]];
+
+        if (value != NO && !padding) {
+            bits = bits << 6 | (uint32_t)value;
             count += 6;
         } else if (text[i] == '=') {
             padding++;
@@ -43,12 +95,19 @@ bool base64_decode(const char *text, size_t size, struct buf *out)
         }
         if (count >= 8) {
             count -= 8;
-            out->data[at++] = (uint8_t)(bits >> count);
+            to[at++] = (uint8_t)(bits >> count);
         }
     }
-    if (count == 6 || (padding && padding != count / 2)) {
-        return false;
-    }
-    out->size = at;
-    return true;
+    *to_size = at;
+    return count != 6 && (!padding || padding == count / 2);
+}
+
+bool base64_decode(const char *text, size_t size, struct buf *out)
+{
+    size_t decoded = 0;
+
+    buf_reserve(out, base64_decoded_max(size));
+    bool is_valid = base64_decode_to(text, size, out->data + out->size, &decoded);
+    out->size += is_valid ? decoded : 0;
+    return is_valid;
 }

@@ -2,13 +2,13 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/check.h"
 #include "base/number.h"
 #include "http/internal.h"
 
 enum {
     LITTLE_SEND_BUFFER = 16 << 10,
     HEAD_MAX = 384, /* without the headers of http_put_header() */
-    CHUNK_FRAME_MAX = 24,
 };
 
 static void put_text(struct http_conn *c, const char *text)
@@ -76,7 +76,14 @@ static void finish(struct http_request *r)
     request_free(r);
 }
 
-/* HTTP/1.0 gets a length too. Without it, a part of an answer would pass for the whole. */
+/* HTTP/1.0 gets it too. Without it, a part of an answer would pass for the whole. */
+static void put_length(struct http_conn *c, size_t size)
+{
+    put_text(c, "Content-Length: ");
+    put_number(c, size);
+    put_text(c, "\r\n\r\n");
+}
+
 void http_reply(struct http_request *r, int status, const char *type, const struct buf *body)
 {
     struct http_conn *c = r->conn;
@@ -85,16 +92,24 @@ void http_reply(struct http_request *r, int status, const char *type, const stru
     if (c) {
         put_head(r, status, type, size);
         if (body || (status != 304 && r->method != HTTP_HEAD)) {
-            put_text(c, "Content-Length: ");
-            put_number(c, size);
+            put_length(c, size);
+        } else {
             put_text(c, "\r\n");
         }
-        put_text(c, "\r\n");
         if (size > 0 && http_wants_body(r)) {
             http_conn_put(c, body->data, size);
         }
     }
     finish(r);
+}
+
+void http_reply_begin(struct http_request *r, const char *type, size_t size)
+{
+    if (r->conn) {
+        put_head(r, 200, type, 0);
+        put_length(r->conn, size);
+        http_conn_enter(r->conn, CONN_STREAMS);
+    }
 }
 
 void http_watch_end(struct http_request *r)
@@ -140,22 +155,27 @@ void http_stream_begin(struct http_request *r, const char *type)
     put_head(r, 200, type, 0);
     put_text(c, "X-Accel-Buffering: no\r\n"); /* or nginx holds the stream back */
     put_text(c, r->message.is_old ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n");
+    r->is_chunked = !r->message.is_old && http_wants_body(r);
     http_conn_enter(c, CONN_STREAMS);
 }
 
-static void put_chunk(struct http_conn *c, const uint8_t *data, size_t size)
+void http_stream_announce(struct http_request *r, size_t size)
 {
-    char digits[2 * sizeof size];
-    size_t at = sizeof digits;
+    char line[2 * sizeof size + 2];
+    size_t at = sizeof line;
 
-    for (size_t rest = size; rest > 0 || at == sizeof digits; rest /= 16) {
-        digits[--at] = "0123456789abcdef"[rest % 16];
+    if (!r->conn || !r->is_chunked) {
+        return;
     }
-    http_conn_reserve(c, size + CHUNK_FRAME_MAX);
-    http_conn_put(c, digits + at, sizeof digits - at);
-    put_text(c, "\r\n");
-    http_conn_put(c, data, size);
-    put_text(c, "\r\n");
+    r->chunk_left = size;
+    line[--at] = '\n';
+    line[--at] = '\r';
+    do {
+        line[--at] = "0123456789abcdef"[size % 16];
+        size /= 16;
+    } while (size > 0);
+    http_conn_reserve(r->conn, sizeof line);
+    http_conn_put(r->conn, line + at, sizeof line - at);
 }
 
 void http_stream_put(struct http_request *r, const struct buf *chunk)
@@ -163,20 +183,25 @@ void http_stream_put(struct http_request *r, const struct buf *chunk)
     if (!r->conn || chunk->size == 0 || !http_wants_body(r)) {
         return;
     }
-    if (r->message.is_old) {
-        http_conn_reserve(r->conn, chunk->size);
-        http_conn_put(r->conn, chunk->data, chunk->size);
-    } else {
-        put_chunk(r->conn, chunk->data, chunk->size);
+    if (r->chunk_left == 0) {
+        http_stream_announce(r, chunk->size);
+    }
+    http_conn_reserve(r->conn, chunk->size + 2);
+    http_conn_put(r->conn, chunk->data, chunk->size);
+    if (r->is_chunked) {
+        rd_assert(chunk->size <= r->chunk_left);
+        r->chunk_left -= chunk->size;
+        put_text(r->conn, r->chunk_left ? "" : "\r\n");
     }
 }
 
 void http_stream_end(struct http_request *r)
 {
-    if (r->conn && r->message.is_old) {
+    if (r->conn && r->is_chunked) {
+        http_stream_announce(r, 0);
+        put_text(r->conn, "\r\n");
+    } else if (r->conn) {
         set_reset_at_close(r->conn, false);
-    } else if (r->conn && http_wants_body(r)) {
-        put_chunk(r->conn, NULL, 0);
     }
     finish(r);
 }

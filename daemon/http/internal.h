@@ -23,6 +23,7 @@ enum {
     HTTP_SWEEP_MS = 100,
     HTTP_ACCEPTS_MAX = 64, /* per turn, so that many connections do not block the loop */
     HTTP_READ_MAX = 64 << 10,
+    HTTP_WRITE_MAX = 256 << 10,                 /* of one connection in a turn */
     HTTP_READ_AHEAD_MAX = 2 * HTTP_HEADERS_MAX, /* bytes of pipelined requests */
     HTTP_SPARES_MAX = 256,                      /* of requests, and of buffers */
     HTTP_PIECE_TURNS = 4,                       /* that one piece may take through a tunnel */
@@ -73,6 +74,9 @@ struct http_request {
     struct http_message message;
     enum http_method method;
     struct buf headers; /* of the answer */
+    bool is_chunked;
+    size_t chunk_left; /* bytes that the announced chunk still needs */
+    size_t backlog;
 };
 
 struct http_server {
@@ -106,10 +110,13 @@ struct http_server {
 };
 
 /* conn.c */
-void http_conn_open(struct http_server *h, int fd, bool is_tcp); /* takes the descriptor */
 void http_conn_close(struct http_conn *c); /* sends what the socket takes now, and frees it */
 void http_conn_enter(struct http_conn *c, enum conn_phase phase);
 void http_conn_wake(struct http_conn *c); /* the next flush looks at it */
+void http_conn_rest(struct http_conn *c); /* it does not */
+void http_conn_end_session(struct http_conn *c);
+void http_borrow(struct http_server *h, struct buf *b); /* a spare buffer, if `b` has no memory */
+void http_give_back(struct http_server *h, struct buf *b);
 size_t http_conn_unsent(const struct http_conn *c);
 void http_conn_put(struct http_conn *c, const void *data, size_t size);
 void http_conn_reserve(struct http_conn *c, size_t size); /* before several http_conn_put() */
@@ -120,6 +127,9 @@ void http_conn_peer(const struct http_conn *c, char text[SOCKET_TEXT_SIZE]);
 void intake_read(struct http_conn *c, struct cursor *in);
 /* Queues the refusal, which is the last answer of the connection. */
 void intake_refuse(struct http_conn *c, enum http_problem problem);
+
+/* traffic.c */
+void traffic_open(struct http_server *h, int fd, bool is_tcp); /* takes the descriptor */
 
 /* sweep.c */
 void sweep_run(struct http_server *h);

@@ -55,7 +55,7 @@ static void accept_cb(struct evconnlistener *listener, evutil_socket_t fd, struc
     (void)listener;
     (void)size;
     shortage_over(&shortage, "http");
-    http_conn_open(h, fd, from->sa_family != AF_UNIX);
+    traffic_open(h, fd, from->sa_family != AF_UNIX);
     if (++h->accepted < HTTP_ACCEPTS_MAX) {
         return;
     }

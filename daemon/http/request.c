@@ -17,9 +17,17 @@ struct http_request *request_new(struct http_conn *c)
 
     r->http = h;
     r->conn = c;
-    r->headers.size = 0;
+    r->headers.size = r->chunk_left = 0;
+    r->is_chunked = false;
     message_begin(&r->message);
     return r;
+}
+
+void http_set_backlog(struct http_request *r, size_t size)
+{
+    size = r->conn ? size : 0;
+    r->http->unsent += size - r->backlog;
+    r->backlog = size;
 }
 
 static void destroy(struct http_request *r)
@@ -33,6 +41,7 @@ void request_free(struct http_request *r)
 {
     struct http_server *h = r->http;
 
+    http_set_backlog(r, 0);
     if (r->conn) {
         r->conn->request = NULL;
     }
@@ -99,15 +108,15 @@ bool http_has_fragment(const struct http_request *r)
     return r->message.has_fragment;
 }
 
-void http_take_body(struct http_request *r, struct buf *out)
+struct buf *http_body(struct http_request *r)
 {
-    struct buf *body = &r->message.body;
+    return &r->message.body;
+}
 
-    buf_reserve(out, body->size + 1);
-    buf_put(out, body->data, body->size);
-    body->size = 0;
-    if (body->capacity > KEPT_MAX) {
-        buf_done(body);
+void http_forget_body(struct http_request *r)
+{
+    if (r->message.body.capacity > KEPT_MAX) {
+        buf_done(&r->message.body);
     }
 }
 

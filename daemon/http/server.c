@@ -106,11 +106,6 @@ mono_ms http_server_due(const struct http_server *h)
     return has_work ? h->now : h->sweep_at;
 }
 
-bool http_server_is_crowded(const struct http_server *h)
-{
-    return h->unsent > HTTP_MEMORY_MAX;
-}
-
 void http_server_stats(const struct http_server *h, struct http_stats *out)
 {
     *out = (struct http_stats){.requests = h->requests,

@@ -135,8 +135,9 @@ bool http_wants_body(const struct http_request *r); /* false for HEAD and OPTION
 const char *http_path(const struct http_request *r);
 const char *http_query(const struct http_request *r);                    /* after the '?', or "" */
 const char *http_header(const struct http_request *r, const char *name); /* NULL: none */
-void http_take_body(struct http_request *r, struct buf *out);            /* appends it */
-void http_unescape(const char *text, struct buf *out);                   /* appends, without %XX */
+struct buf *http_body(struct http_request *r);
+void http_forget_body(struct http_request *r);         /* frees a large one */
+void http_unescape(const char *text, struct buf *out); /* appends, without %XX */
 /* Moves to the next header, from a zeroed field to the first. False: there is none. */
 bool http_header_next(const struct http_request *r, struct http_field *field);
 bool http_has_fragment(const struct http_request *r); /* a '#' has ended its path or query */
@@ -166,11 +167,16 @@ void http_reply(struct http_request *r, int status, const char *type, const stru
 /* The answer may take long, so on_gone() has to report a client that leaves. */
 void http_watch_end(struct http_request *r);
 void http_stream_begin(struct http_request *r, const char *type);
+/* An answer with status 200 and a body of this size, which follows as a stream does. */
+void http_reply_begin(struct http_request *r, const char *type, size_t size);
+void http_stream_announce(struct http_request *r, size_t size); /* the next bytes are one chunk */
 void http_stream_put(struct http_request *r, const struct buf *chunk);
 void http_stream_end(struct http_request *r);
 /* Makes the kernel's buffer small, so that a slow reader is noticed early. */
 void http_buffer_little(struct http_request *r);
 size_t http_unsent(const struct http_request *r);
+/* Memory that the user keeps for the rest of the answer. It counts for http_server_is_crowded(). */
+void http_set_backlog(struct http_request *r, size_t size);
 /* Closes the connection without the last chunk. A stream of HTTP/1.0 over plain TCP is reset. */
 void http_cut(struct http_request *r);
 

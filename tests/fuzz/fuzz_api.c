@@ -1,14 +1,17 @@
 /* A request of the [api] port. The input is the path of a method, a blank, and the body. Asserted:
  *   - the body is read, or refused with a reason
+ *   - the scanner and jansson accept the same texts, and find the same values
  *   - a message that is written as JSON and read again is the same
  *   - a transaction that compiles is valid for the state
  *   - a user with a prefix changes no other key, and its results do not depend on other keys.
  * An input that begins with "?" is the query of a path under /v1/. It is refused with a reason, or
  * its values are within their limits. */
+#include <jansson.h>
 #include <string.h>
 
 #include "api/gateway.h"
 #include "api/json.h"
+#include "api/json_scan.h"
 #include "api/v1_query.h"
 #include "base/check.h"
 #include "base/err.h"
@@ -33,16 +36,71 @@ static struct buf packed(const ProtobufCMessage *message)
 static void check_round_trip(const ProtobufCMessage *message)
 {
     struct buf text = BUF_INIT, why = BUF_INIT;
-    struct messages again;
+    struct messages again = {0};
 
     transcode_out(message, &text);
-    rd_assert(transcode_in(buf_str(&text), text.size, message->descriptor, 1, &again, &why) == 0);
+    rd_assert(transcode_size(message) == text.size);
+    rd_assert(
+        transcode_in(cursor_over(text.data, text.size), message->descriptor, 1, &again, &why) == 0);
     struct buf before = packed(message), after = packed(again.items[0]);
     rd_assert(span_order(before.data, before.size, after.data, after.size) == 0);
     buf_done(&before);
     buf_done(&after);
     buf_done(&text);
     pool_done(&again.pool);
+}
+
+/* ---- The scanner ---- */
+
+static bool is_same(const struct token *t, const json_t *value)
+{
+    static const json_type types[] = {
+        [TOKEN_OBJECT] = JSON_OBJECT,   [TOKEN_ARRAY] = JSON_ARRAY, [TOKEN_STRING] = JSON_STRING,
+        [TOKEN_INTEGER] = JSON_INTEGER, [TOKEN_REAL] = JSON_REAL,   [TOKEN_TRUE] = JSON_TRUE,
+        [TOKEN_FALSE] = JSON_FALSE,     [TOKEN_NULL] = JSON_NULL};
+
+    return value && json_typeof(value) == types[t->type] &&
+           (t->type != TOKEN_ARRAY || t->size == json_array_size(value)) &&
+           (t->type != TOKEN_STRING || (t->size == json_string_length(value) &&
+                                        memcmp(t->text, json_string_value(value), t->size) == 0));
+}
+
+/* Of members with the same name, jansson keeps only the last. So only the last member is followed. */
+static void compare_values(const struct token *t, const json_t *value)
+{
+    rd_assert(is_same(t, value));
+    while (t->span > 1) {
+        const struct token *last = t + 1, *end = t + t->span;
+        size_t names = t->type == TOKEN_OBJECT;
+
+        while (last + names + last[names].span < end) {
+            last += names + last[names].span;
+        }
+        value = names ? json_object_getn(value, last->text, last->size)
+                      : json_array_get(value, t->size - 1);
+        t = last + names;
+        rd_assert(is_same(t, value));
+    }
+}
+
+/* jansson also refuses numbers that it cannot store, and overlooks a NUL after a number or word. */
+static void check_scanner(const char *text, size_t size)
+{
+    struct pool pool = {0};
+    struct scan s = {.text = cursor_over(text, size), .pool = &pool, .values_left = UINT32_MAX};
+    bool is_valid = scan_value(&s) == 0 && !scan_has_more(&s);
+    json_error_t error;
+    json_t *value = json_loadb(text, size, JSON_DECODE_ANY, &error);
+
+    if (!value) {
+        rd_assert(!is_valid || json_error_code(&error) == json_error_numeric_overflow ||
+                  json_error_code(&error) == json_error_stack_overflow);
+    } else if (!memchr(text, 0, size)) {
+        rd_assert(is_valid);
+        compare_values(s.tokens, value);
+    }
+    json_decref(value);
+    pool_done(&pool);
 }
 
 /* ---- The state ---- */
@@ -179,9 +237,10 @@ static void check_body(const struct etcd_method *method, const char *body, size_
 {
     uint32_t count_max = method->method.flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
     struct buf why = BUF_INIT;
-    struct messages in;
-    int code = transcode_in(body, size, method->request, count_max, &in, &why);
+    struct messages in = {0};
+    int code = transcode_in(cursor_over(body, size), method->request, count_max, &in, &why);
 
+    check_scanner(body, size);
     rd_assert(why.size ? code == -RD_EINVALID : code == 0 || code == -RD_ETOO_LARGE);
     rd_assert(code || (in.count > 0 && in.count <= count_max));
     for (uint32_t i = 0; code == 0 && i < in.count; i++) {

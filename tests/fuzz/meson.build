@@ -10,7 +10,7 @@ if get_option('fuzz')
   fuzz_driver = files('finding.c')
 endif
 fuzz_targets = {
-  'api': [api, proto],
+  'api': [api, proto, jansson],
   'config': [config],
   'conn': [net, raft],
   'frame': [wire],

@@ -25,7 +25,8 @@ static inline int read_json(const char *text, const ProtobufCMessageDescriptor *
     for (; *text; text++) {
         buf_put_u8(&json, (uint8_t)(*text == '\'' ? '"' : *text));
     }
-    int code = transcode_in((const char *)json.data, json.size, type, 2, out, why);
+    *out = (struct messages){0};
+    int code = transcode_in(cursor_over(json.data, json.size), type, 2, out, why);
     buf_done(&json);
     return code;
 }
