@@ -33,12 +33,25 @@ size_t utf8_sequence(const uint8_t *p, size_t left)
     return 0;
 }
 
+static bool is_ascii_word(const uint8_t *p, size_t left)
+{
+    uint64_t word;
+
+    if (left < sizeof word) {
+        return false;
+    }
+    memcpy(&word, p, sizeof word);
+    return (word & 0x8080808080808080U) == 0;
+}
+
 bool utf8_is_valid(const void *data, size_t size)
 {
     const uint8_t *p = data;
 
     while (size) {
-        size_t n = *p < 0x80 ? 1 : utf8_sequence(p, size);
+        size_t n = is_ascii_word(p, size) ? sizeof(uint64_t)
+                   : *p < 0x80            ? 1
+                                          : utf8_sequence(p, size);
         if (n == 0) {
             return false;
         }

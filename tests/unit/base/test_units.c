@@ -322,6 +322,14 @@ static void utf8(void **state)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         assert_false(utf8_is_valid(bad[i], strlen(bad[i])));
     }
+    for (size_t at = 0; at < 19; at++) { /* at each place of a word, and across two words */
+        char text[] = "aaaaaaaaaaaaaaaaaaaa";
+
+        text[at] = '\xc3';
+        assert_false(utf8_is_valid(text, 20));
+        text[at + 1] = '\xa9';
+        assert_true(utf8_is_valid(text, 20));
+    }
     assert_true(utf8_is_valid("a\0b", 3));
     assert_true(utf8_is_valid(NULL, 0));
     assert_false(utf8_is_valid("\xc3\xa9", 1)); /* the size counts, not a NUL */
