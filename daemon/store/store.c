@@ -307,6 +307,11 @@ void store_set_stall_timeout(struct store *s, uint64_t ms)
     s->stall_timeout_ms = ms;
 }
 
+uint64_t store_disk_free(const struct store *s)
+{
+    return store_free_bytes(s->files.log.path);
+}
+
 void store_stats_get(struct store *s, struct store_stats *out)
 {
     uint64_t outstanding_ms = store_committer_outstanding_ms(&s->committer);
@@ -318,7 +323,7 @@ void store_stats_get(struct store *s, struct store_stats *out)
         .commit_p99_us = store_latency_percentile(&s->latency, 99),
         .log_bytes = store_log_bytes(s),
         .state_bytes = store_rows_bytes(&s->rows),
-        .free_bytes = store_free_bytes(s->files.log.path),
+        .free_bytes = store_disk_free(s),
         .commits = s->commits,
         .entries = s->entries,
     };

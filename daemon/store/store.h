@@ -200,8 +200,9 @@ struct store_stats {
     uint64_t free_bytes;                   /* of the file system; UINT64_MAX: unknown */
     uint64_t commits, entries;
 };
-void store_stats_get(struct store *s, struct store_stats *out);
-void store_set_stall_timeout(struct store *s, uint64_t ms); /* used for `stalled` from now on */
+void store_stats_get(struct store *s, struct store_stats *out); /* sorts the commit times */
+uint64_t store_disk_free(const struct store *s);                /* only its free_bytes */
+void store_set_stall_timeout(struct store *s, uint64_t ms);     /* used for `stalled` from now on */
 uint64_t store_log_bytes(struct store *s); /* as in the stats; cheap enough for every commit */
 
 #endif

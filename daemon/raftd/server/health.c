@@ -42,11 +42,10 @@ void server_health_commit(struct server *s, uint64_t took_ms)
 static bool has_only_reserve(struct server *s)
 {
     struct store_space space;
-    struct store_stats stats;
 
     store_space_get(s->store, &space);
-    store_stats_get(s->store, &stats);
-    return stats.free_bytes < space.wanted_bytes / 2; /* the amount that is reserved next */
+    return store_disk_free(s->store) <
+           space.wanted_bytes / 2; /* the amount that is reserved next */
 }
 
 enum peer_disk server_disk(const struct server *s)
