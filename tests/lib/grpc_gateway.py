@@ -2,6 +2,7 @@
 
 The definitions of the messages come from the installed etcd, not from raftd. So a wrong field number shows.
 """
+import contextlib
 import functools
 import json
 import pathlib
@@ -14,6 +15,7 @@ from typing import Any
 
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
+from google.protobuf.message import DecodeError
 
 from gateway import Json
 from harness import SLOWDOWN, HTTPAnswer
@@ -30,10 +32,11 @@ def definitions() -> Any:
     """A Go program contains each of its .proto files, compiled and compressed."""
     program, found = pathlib.Path(shutil.which("etcd") or "etcd").read_bytes(), {}
     for match in re.finditer(re.escape(GZIP_HEAD), program):
-        file = descriptor_pb2.FileDescriptorProto.FromString(
-            zlib.decompressobj(wbits=31).decompress(memoryview(program)[match.start():][:1 << 20]))
-        file.name = file.name.rpartition("/")[2]
-        found[file.name] = file
+        with contextlib.suppress(zlib.error, DecodeError):  # other compressed data
+            file = descriptor_pb2.FileDescriptorProto.FromString(
+                zlib.decompressobj(wbits=31).decompress(memoryview(program)[match.start():][:1 << 20]))
+            file.name = file.name.rpartition("/")[2]
+            found[file.name] = file
     pool = descriptor_pool.DescriptorPool()
     for number, name in enumerate(FILES):
         found[name].dependency[:] = FILES[:number]  # the others only define options
