@@ -124,8 +124,8 @@ const struct option option_table[OPTIONS] = {
      0, 0, FIELD(http_show_locks), OPTION_YES_NO, 0},
 
     {"api", "listen", "",
-     "Address and port for keys, leases and locks over HTTP: raftd's own paths under /v1/, and "
-     "etcd's v3 JSON protocol for clients such as LavinMQ and Patroni, which expect "
+     "Address and port for keys, leases and locks: raftd's own HTTP paths under /v1/, and etcd's "
+     "v3 protocol in gRPC and JSON for clients such as etcdctl and Patroni, which expect "
      "127.0.0.1:2379. Or a Unix socket for the group of [admin], such as "
      "unix:/run/raftd/api.sock. One line for each, at most 8. Without users, every local user "
      "can write through a loopback address.",
