@@ -18,6 +18,7 @@ fuzz_targets = {
   'monitor': [monitor, libbsd],
   'node': [node, wire],
   'raft_step': [wire, raft],
+  'saved_history': [state],
   'state': [state],
   'store_pages': [store],
   'store_record': [store, raft, state],

@@ -1,0 +1,174 @@
+/* A saved history, and a state that is at one of its revisions. The input chooses the state, and then
+ * has steps that change the bytes. Usually the checksums are corrected afterwards. Asserted:
+ *   - a refusal leaves the history as it was
+ *   - a loaded history ends at the state's revision, takes memory in proportion to the bytes, and
+ *     can be watched, saved and loaded again
+ *   - without corrected checksums, each event is one that has happened. */
+#include <endian.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crc.h"
+#include "state/saved.h"
+#include "state/watch.h"
+#include "target.h"
+
+enum { ENTRIES = 12, HEAD_SIZE = 57, VERSION_SIZE = 32, KEEP_SUMS = 0x80, COST_FACTOR = 8 };
+enum { SET, INSERT, REMOVE, CUT, STEP_KINDS, STEP_SIZE = 4 };
+
+static const struct saved_owner owner = {.cluster.bytes = {1}, .store.bytes = {2}};
+
+/* Puts and deletes of four keys, of which two are contestants. */
+static struct state *state_after(uint64_t entries)
+{
+    static const char *const keys[] = {"a", "b", "l/1", "m/1"};
+    struct state *s = state_new();
+    struct state_txn *txn = mem_alloc(sizeof *txn);
+    struct state_result result;
+
+    state_set_history_bytes(s, UINT64_MAX);
+    for (uint64_t index = 1; index <= entries; index++) {
+        struct buf bytes = BUF_INIT, entry = BUF_INIT;
+
+        state_txn_init(txn);
+        txn->ops[0] = (struct state_op){.type = STATE_OP_GRANT, .lease = index, .ttl_s = 1};
+        for (txn->ops_count = 1; txn->ops_count <= index % 4; txn->ops_count++) {
+            uint64_t dice = hash64_mix(index, txn->ops_count);
+            const char *key = keys[dice % 4];
+
+            txn->ops[txn->ops_count] =
+                (struct state_op){.type = dice / 4 % 3 ? STATE_OP_PUT : STATE_OP_DELETE,
+                                  .key = (const uint8_t *)key,
+                                  .key_size = (uint16_t)strlen(key),
+                                  .value = (const uint8_t *)"value",
+                                  .value_size = dice / 4 % 3 ? (uint32_t)index % 5 : 0,
+                                  .lease = dice / 4 % 3 && key[1]};
+        }
+        rd_assert(state_txn_encode(txn, &bytes) == 0);
+        state_command_encode(
+            &(struct state_command){.quota = UINT64_MAX, .txn = bytes.data, .txn_size = bytes.size},
+            &entry);
+        state_apply(s, index, 1, entry.data, entry.size, &result, NULL, NULL);
+        rd_assert(result.code == 0);
+        buf_done(&bytes);
+        buf_done(&entry);
+    }
+    mem_free(txn);
+    return s;
+}
+
+static void change_bytes(struct cursor *c, struct buf *file)
+{
+    uint8_t kind = cursor_u8(c) % STEP_KINDS;
+    size_t at = cursor_u16(c) % file->size;
+    uint8_t byte = cursor_u8(c);
+
+    if (kind == INSERT) {
+        buf_put_u8(file, 0);
+        memmove(file->data + at + 1, file->data + at, file->size - at - 1);
+    }
+    if (kind == REMOVE) {
+        memmove(file->data + at, file->data + at + 1, --file->size - at);
+    } else if (kind == CUT) {
+        file->size = at;
+    } else {
+        file->data[at] = byte;
+    }
+}
+
+static void skip_revision(struct cursor *c)
+{
+    for (uint32_t left = cursor_u32(c); left > 0 && !c->bad; left--) {
+        uint8_t flags = cursor_u8(c);
+
+        (void)cursor_bytes(c, cursor_u16(c) + (flags & 2 ? sizeof(uint64_t) : 0));
+        if (flags & 1) {
+            (void)cursor_bytes(c, VERSION_SIZE);
+            (void)cursor_bytes(c, cursor_u32(c));
+        }
+    }
+}
+
+static void correct_sums(struct buf *file)
+{
+    struct cursor c = cursor_over(file->data, file->size);
+    uint32_t crc = 0;
+    size_t from = 0;
+
+    for ((void)cursor_bytes(&c, HEAD_SIZE); cursor_bytes(&c, sizeof crc); skip_revision(&c)) {
+        size_t at = file->size - c.left - sizeof crc;
+
+        crc = crc32c(crc, file->data + from, at - from);
+        memcpy(file->data + at, &(uint32_t){htole32(crc)}, sizeof crc);
+        from = at + sizeof crc;
+    }
+}
+
+static uint64_t mix_kv(uint64_t hash, const struct state_kv *kv)
+{
+    hash = hash64(hash64(hash, kv->key, kv->key_size), kv->value, kv->value_size);
+    return hash64_mix(hash64_mix(hash, kv->mod_revision), kv->version);
+}
+
+/* A hash of all events from this revision on. */
+static uint64_t events_from(const struct state *s, uint64_t revision)
+{
+    const struct span all = {(const uint8_t *)"", (const uint8_t *)"", 1, 1};
+    struct watch *w =
+        watch_open(state_watches(s), &(struct watch_wish){.span = all, .start = revision});
+    uint64_t budget = UINT64_MAX, hash = 0;
+    struct watch_event e;
+    enum watch_found found;
+
+    while ((found = watch_read(w, &budget, &e)) == WATCH_EVENT) {
+        rd_assert(e.kv.mod_revision >= revision && e.kv.mod_revision <= state_revision(s));
+        revision = e.kv.mod_revision;
+        hash = mix_kv(mix_kv(hash, &e.kv), &e.previous);
+    }
+    rd_assert(found == WATCH_IDLE && watch_revision(w) == state_revision(s));
+    watch_close(w);
+    return hash;
+}
+
+static void check_loaded(struct state *s, const struct state *twin, struct buf *file, bool is_true)
+{
+    const struct state_history h = state_history(s);
+    uint64_t events = events_from(s, h.oldest);
+
+    rd_assert(h.oldest > 0 && h.oldest <= state_revision(s));
+    rd_assert(h.bytes <= COST_FACTOR * file->size);
+    rd_assert(!is_true || events == events_from(twin, h.oldest));
+    file->size = 0;
+    saved_encode(s, &owner, SIZE_MAX, file);
+    rd_assert(!saved_load(s, &owner, file->data, file->size));
+    rd_assert(state_history(s).oldest == h.oldest && events_from(s, h.oldest) == events);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct cursor c = cursor_over(data, size);
+    uint8_t first = cursor_u8(&c);
+    struct state *writer = state_after(ENTRIES);
+    struct state *s = state_after(1 + first % (ENTRIES + 2U)), *twin = state_after(state_index(s));
+    struct buf file = BUF_INIT;
+
+    saved_encode(writer, &owner, SIZE_MAX, &file);
+    while (c.left >= STEP_SIZE && file.size > 0) {
+        change_bytes(&c, &file);
+    }
+    if (!(first & KEEP_SUMS)) {
+        correct_sums(&file);
+    }
+    uint8_t *exact = mem_dup(file.data, file.size + !file.size); /* for AddressSanitizer */
+    if (saved_load(s, &owner, exact, file.size)) {
+        rd_assert(events_from(s, 1) == events_from(twin, 1));
+    } else {
+        check_loaded(s, twin, &file, first & KEEP_SUMS);
+    }
+    mem_free(exact);
+    buf_done(&file);
+    state_free(writer);
+    state_free(s);
+    state_free(twin);
+    return 0;
+}
