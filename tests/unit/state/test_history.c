@@ -270,7 +270,9 @@ static uint64_t load_a_part(void)
     }
     uint64_t oldest = state_history(world.state).oldest;
     const char *from[] = {"a=1", "a=1", "a=2", "-b", "b=2"};
+    const uint64_t changes[] = {10, 10, 8, 7, 2};
 
+    assert_int_equal(state_history(world.state).changes, changes[oldest - 1]);
     expect("", oldest, strstr(STORY, from[oldest - 1]));
     return oldest;
 }
