@@ -1,7 +1,6 @@
 /* Carries the history of keys from a clean stop to the next start, so that watches can resume. */
 #include "base/log.h"
 #include "raftd/internal.h"
-#include "store/parting.h"
 
 enum { SAVED_BYTES_MAX = 256 << 20 }; /* it bounds the time and the memory of a stop and a start */
 
@@ -15,7 +14,7 @@ void raftd_key_history_load(struct server *s)
 {
     struct buf saved = BUF_INIT;
 
-    if (!store_parting_read(s->config->data_dir, size_max(s), &saved)) {
+    if (!store_read_history(s->store, size_max(s), &saved)) {
         return;
     }
     const char *why = node_restore_history(s->node, saved.data, saved.size);

@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
-#include "store/parting.h"
 
 enum {
     APPEND_BYTES = 1 << 20,   /* payload of one AppendEntries */
@@ -414,8 +413,7 @@ int raftd_open(struct config *config, const struct server_source *source, struct
         return code;
     }
     s->ran = true;
-    store_parting_remove(
-        config->data_dir); /* only now: a start that fails leaves it for the next */
+    store_remove_history(s->store); /* only now: a start that fails leaves it for the next */
     raftd_history_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);

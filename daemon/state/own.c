@@ -5,7 +5,7 @@
 
 #include "state/internal.h"
 
-static const char loss_key[] = OWN_PREFIX "lost-after"; /* value: u64 index, u64 revision */
+static const char loss_key[] = OWN_LOSS_KEY;
 
 uint32_t own_cut(const struct span *span, struct span parts[2])
 {
@@ -50,17 +50,6 @@ void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows)
                                    .value_size = (uint32_t)value.size},
                 rows);
     buf_done(&value);
-}
-
-/* A loss at level 1 leaves no note. But it shows, because there are more revisions than entries. */
-bool own_may_be_lost(const struct state *s, uint64_t revision)
-{
-    struct state_kv loss = {0};
-
-    (void)state_get(s, loss_key, sizeof loss_key - 1, &loss);
-    struct cursor value = cursor_over(loss.value, loss.value_size);
-    (void)cursor_u64(&value);
-    return revision < cursor_u64(&value) || revision + s->index < s->revision;
 }
 
 bool own_is_outdated(const struct state *s, uint64_t lease)

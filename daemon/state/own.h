@@ -12,6 +12,7 @@
 #include "state/state.h"
 
 #define OWN_PREFIX "\0raftd/"
+#define OWN_LOSS_KEY OWN_PREFIX "lost-after" /* own_note_loss(): u64 index, u64 revision */
 
 struct own_key {
     uint16_t size;
@@ -36,8 +37,6 @@ bool own_is_evicted(const struct state *s, uint64_t lease);
 /* Notes that the entries after the last applied one are lost, and that the state continues at
  * `revision`. `rows` may be NULL. */
 void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows);
-/* Is the revision from before such a loss? Then a client may have seen versions that are lost. */
-bool own_may_be_lost(const struct state *s, uint64_t revision);
 /* Was it granted before such a loss? Then its client may rely on keys that no longer exist. */
 bool own_is_outdated(const struct state *s, uint64_t lease);
 

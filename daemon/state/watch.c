@@ -208,10 +208,21 @@ static bool is_old_news(const struct watch *w, const struct kv_item *item)
            (w->no_puts ? item->create_revision : item->mod_revision) < w->next;
 }
 
+/* Is the revision from before a loss of entries? Then the client may know versions that are lost.
+ * A loss at level 1 leaves no note. But it shows, because there are more revisions than entries. */
+static bool is_before_loss(const struct state *s, uint64_t revision)
+{
+    const struct kv_item *note = kv_find(&s->map, OWN_LOSS_KEY, sizeof OWN_LOSS_KEY - 1);
+    struct cursor value = cursor_over(note ? kv_value(note) : NULL, note ? note->value_size : 0);
+
+    (void)cursor_u64(&value);
+    return revision < cursor_u64(&value) || revision + s->index < s->revision;
+}
+
 static bool may_pass_gap(const struct watch *w)
 {
     return w->group->span.end_size == 0 && !w->group->is_line &&
-           w->next >= w->set->history->compacted && !own_may_be_lost(w->set->state, w->next - 1);
+           w->next >= w->set->history->compacted && !is_before_loss(w->set->state, w->next - 1);
 }
 
 /* The history lacks revisions that the watch needs. The version that its key had where the history

@@ -121,6 +121,16 @@ void store_leave_history(struct store *s, struct buf *history)
     *history = (struct buf)BUF_INIT;
 }
 
+bool store_read_history(const struct store *s, size_t size_max, struct buf *out)
+{
+    return store_parting_read(s->files.dir.path, size_max, out);
+}
+
+void store_remove_history(const struct store *s)
+{
+    store_parting_remove(s->files.dir.path);
+}
+
 void store_close(struct store *s)
 {
     store_worker_done(&s->rows.worker);

@@ -85,9 +85,13 @@ int store_start(struct store *s);
 /* Finishes the batch in flight, writes everything to LMDB and joins the threads. If the disk does
  * not answer for 5 s, the process ends with one log line and status 81. */
 void store_close(struct store *s);
-/* Takes the bytes. store_close() writes them last, when all that matters is durable (parting.h). */
-void store_leave_history(struct store *s, struct buf *history);
 int store_event_fd(const struct store *s);
+
+/* The saved history (parting.h). store_leave_history() takes the bytes, and store_close() writes them
+ * last, when everything else is durable. */
+void store_leave_history(struct store *s, struct buf *history);
+bool store_read_history(const struct store *s, size_t size_max, struct buf *out); /* false: none */
+void store_remove_history(const struct store *s);
 
 /* One group commit. A crash may undo a `base` without `reset`: then the log begins earlier. */
 struct store_batch {
