@@ -103,10 +103,15 @@ void exchange_hold(void *exchange)
     http_watch_end(x->request);
 }
 
+/* A contestant that has closed its side counts as gone, as it does while it waits. Otherwise raftd would
+ * encode the holder's value, of up to 1 MiB, for each client that has left. */
 bool exchange_has_room(void *exchange)
 {
     const struct exchange *x = exchange;
 
+    if (x->call && x->call->contestant && http_has_ended(x->request)) {
+        return false;
+    }
     return backlog_is_empty(&x->backlog) && http_unsent(x->request) < HTTP_UNREAD_MAX &&
            !http_server_is_crowded(x->shared->server);
 }

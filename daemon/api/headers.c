@@ -53,8 +53,10 @@ static bool is_condition(const struct http_field *h, uint64_t *revision)
 static const char *advice_against(const struct http_field *h)
 {
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+        if ((h->name[0] | ' ') != (refused[i].name[0] | ' ')) {
+            continue;
+        }
         size_t size = strlen(refused[i].name);
-
         if (strncasecmp(h->name, refused[i].name, size + (refused[i].name[size - 1] != '-')) == 0) {
             const char *harmless = refused[i].harmless;
 

@@ -46,7 +46,7 @@ struct transcoder { /* writes a message in pieces */
 };
 
 void transcoder_begin(struct transcoder *t, const ProtobufCMessage *message); /* borrows it */
-/* Appends until `out` has `room` bytes, or up to 16 KiB more. True: the message is complete. */
+/* Appends until `out` has `room` bytes, or about 16 KiB more. True: the message is complete. */
 bool transcoder_write(struct transcoder *t, struct buf *out, size_t room);
 
 #endif

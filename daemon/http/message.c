@@ -227,10 +227,23 @@ static enum http_problem read_head_line(struct http_message *m, const char *line
     return m->part == PART_HEAD ? HTTP_FINE : check_head(m);
 }
 
+/* Only blanks and extensions may follow the size. */
+static bool is_chunk_size(const char *line)
+{
+    while (isxdigit((uint8_t)*line)) {
+        line++;
+    }
+    while (*line == ' ') {
+        line++;
+    }
+    return *line == ';' || *line == '\r';
+}
+
 static enum http_problem read_chunk_line(struct http_message *m, const char *line, size_t size)
 {
     if (size < 2 || line[size - 2] != '\r' || !is_clean(line, size) ||
-        (m->part == PART_CHUNK_END && size > 2)) {
+        (m->part == PART_CHUNK_END && size > 2) ||
+        (m->part == PART_CHUNK && !is_chunk_size(line))) {
         return HTTP_TOO_GREEDY;
     }
     m->part = m->part == PART_CHUNK_END ? PART_CHUNK : m->part;

@@ -72,6 +72,11 @@ bool http_is_gone(const struct http_request *r)
     return !r->conn;
 }
 
+bool http_has_ended(const struct http_request *r)
+{
+    return !r->conn || r->conn->has_ended;
+}
+
 enum http_method http_method(const struct http_request *r)
 {
     return r->method;

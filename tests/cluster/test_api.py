@@ -10,6 +10,7 @@ import subprocess
 import pytest
 from gateway import Client, b64, failure, named, watching
 from harness import CALM, ROOT, SLOWDOWN, WITH_PARENT, wait_until
+from inject import CALL, Attached, strace_works
 from test_http_limits import metrics
 
 NO_LEASE = (500, "requested lease not found")
@@ -226,6 +227,22 @@ def test_pipelined_requests_are_answered_in_order(api_node):
         s.sendall(b"".join(requests))
         s.shutdown(socket.SHUT_WR)
         assert list(map(int, re.findall(rb'"ID":"(\d+)"', s.makefile("rb").read()))) == list(range(1, 300))
+
+
+@pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
+def test_a_request_costs_one_read_and_one_write(api_node, tmp_path):
+    def ask(path):
+        s.sendall(request(path, named("k")))
+        assert s.recv(4096).startswith(b"HTTP/1.1 200")
+
+    with dial(api_node) as s:
+        ask("kv/put")
+        with Attached(api_node, None, tmp_path / "calls", "%net,%desc"):
+            for path in ("kv/put", "kv/range") * 11:
+                ask(path)
+    lines = (tmp_path / "calls").read_text().splitlines()
+    kinds = [CALL.match(line).group(2) for line in lines if "<socket:" in line and CALL.match(line)]
+    assert kinds[kinds.index("recvfrom"):][:40] == ["recvfrom", "sendto"] * 20
 
 
 def test_a_request_is_carried_out_after_its_client_has_left(api_node):

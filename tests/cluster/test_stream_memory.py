@@ -1,5 +1,7 @@
 """Many clients that are sent the same large values do not each get a copy in raftd's memory."""
 import contextlib
+import http.client
+import json
 import select
 import socket
 
@@ -64,6 +66,40 @@ def test_400_clients_that_do_not_read(node, kind):
         for s in sockets:
             s.sendall(REQUESTS[kind])
         until_some_are_closed(node, cost)
+
+
+def test_a_contestant_that_has_left_is_not_sent_the_holder(node):
+    node.pause()
+    with connect(node) as s:
+        s.sendall(REQUESTS["lock-is-held"])
+        s.shutdown(socket.SHUT_WR)
+        node.resume()
+        assert s.recv(12) == b""
+
+
+@pytest.mark.no_sanitizer("it measures memory, which a sanitizer keeps")
+def test_a_large_answer_is_encoded_while_its_client_reads(node):
+    with Client(node.api) as client, Cost([node], memory=4 * MIB) as cost, connect(node) as s:
+        s.sendall(request("kv/txn", {"success": [{"request_range": named(KEY)}] * 20}))
+        answer = http.client.HTTPResponse(s)
+        answer.begin()
+        cost.sample()
+        client.ok("kv/deleterange", named(KEY))
+        assert answer.length > 20 * MIB
+        ranges = json.loads(answer.read())["responses"]
+        assert [r["response_range"]["kvs"][0]["value"] for r in ranges] == [b64(VALUES[-1])] * 20
+
+
+def test_a_large_message_is_one_chunk(node):
+    with connect(node) as s, s.makefile("rb") as answer:
+        s.sendall(REQUESTS["watch"])
+        while answer.readline() != b"\r\n":
+            pass
+        results = []
+        for _ in range(4):
+            results.append(json.loads(answer.read(int(answer.readline(), 16)))["result"])
+            assert answer.readline() == b"\r\n"
+        assert [r["events"][0]["kv"]["value"] for r in results[1:]] == list(map(b64, VALUES))
 
 
 def test_200_clients_of_the_socket_that_do_not_read(node):

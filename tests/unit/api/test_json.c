@@ -88,6 +88,62 @@ static void a_body_is_a_sequence_of_objects(void **state)
     REFUSES(authenticate_request, "{'name':'a\\u0000b'}", "not a JSON object");
 }
 
+static void only_valid_json_is_read(void **state)
+{
+    static const char *const wrong[] = {"{'a':01}",
+                                        "{'a':1.}",
+                                        "{'a':-}",
+                                        "{'a':1e}",
+                                        "{'a':tru}",
+                                        "{'a':[1,]}",
+                                        "{'a':1,}",
+                                        "{'a' 1}",
+                                        "{a:1}",
+                                        "{'a':[1}}",
+                                        "{'a':'\\x'}",
+                                        "{'a':'\\u12'}",
+                                        "{'a':'\\ud83d'}",
+                                        "{'a':'\\ude00\\ude00'}",
+                                        "{'a':'\t'}",
+                                        "{'a':'\xc0\x80'}",
+                                        "{'a':'12345678\xff'}",
+                                        "{'a':'\\",
+                                        "1"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        REFUSES(empty, wrong[i], "not a JSON object");
+    }
+    READS(authenticate_request,
+          "{ 'x' : [ -0.5E+3 , {'name':1} ] , 'n\\u0061me' : '\\/\\u00E9\\ud83d\\ude00' }",
+          "{'name':'/é\xf0\x9f\x98\x80'}");
+    READS(lease_id, "{'ID':1,'ID':2,'I':3,'IDs':4}", "{'ID':'2'}");
+}
+
+static void pieces_add_up_to_the_whole(void **state)
+{
+    struct buf text = BUF_INIT, whole = BUF_INIT, joined = BUF_INIT, piece = BUF_INIT;
+    struct transcoder t;
+    struct messages in;
+
+    (void)state;
+    repeated(&text, "{'success':[{},{'request_put':{'value':'<YWJj>YQ==','lease':7}}]}", 20000);
+    assert_int_equal(read_json(buf_str(&text), TYPE(txn_request), &in, &whole), 0);
+    transcode_out(in.items[0], &whole);
+    assert_int_equal(transcode_size(in.items[0]), whole.size);
+    transcoder_begin(&t, in.items[0]);
+    for (bool is_done = false; !is_done; buf_done(&piece)) {
+        is_done = transcoder_write(&t, &piece, 1);
+        assert_true(piece.size < 17 << 10);
+        buf_put(&joined, piece.data, piece.size);
+    }
+    assert_string_equal(buf_str(&joined), buf_str(&whole));
+    pool_done(&in.pool);
+    buf_done(&text);
+    buf_done(&whole);
+    buf_done(&joined);
+}
+
 static void depth_and_values_are_limited(void **state)
 {
     const char *nested = "<{'success':[{'request_txn':>{}<}]}>";
@@ -111,6 +167,8 @@ int main(void)
         cmocka_unit_test(numbers_have_64_bits),
         cmocka_unit_test(a_wrong_type_names_the_field),
         cmocka_unit_test(a_body_is_a_sequence_of_objects),
+        cmocka_unit_test(only_valid_json_is_read),
+        cmocka_unit_test(pieces_add_up_to_the_whole),
         cmocka_unit_test(depth_and_values_are_limited),
     };
 

@@ -1,6 +1,6 @@
 monitor_fixture_lib = static_library('monitor_fixture', 'fixture.c',
-  include_directories: inc, dependencies: [monitor, net_fixture, cmocka, libbsd], c_args: warnings)
-monitor_fixture = declare_dependency(link_with: monitor_fixture_lib, dependencies: [monitor, net_fixture, cmocka, libbsd],
+  include_directories: inc, dependencies: [monitor, net_fixture, cmocka], c_args: warnings)
+monitor_fixture = declare_dependency(link_with: monitor_fixture_lib, dependencies: [monitor, net_fixture, cmocka],
   include_directories: include_directories('.'))
 # What clients see is the same by HTTPS.
 https_env = ['RAFTD_DEV_CERTS=' + dev_certs, 'RAFTD_TEST_TLS=1']

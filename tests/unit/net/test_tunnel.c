@@ -533,20 +533,33 @@ static void clients_that_are_refused(void **state)
     }
 }
 
-static void http_1_1_is_chosen(void **state)
+static void expect_protocol(struct rig *r, const char *offered, const char *expected)
 {
-    struct end e = end_silent(*state);
+    struct end e = end_silent(r);
     const unsigned char *chosen = NULL;
     unsigned int size = 0;
 
-    assert_int_equal(SSL_set_alpn_protos(e.tls, (const unsigned char *)"\x02h2\x08http/1.1", 12),
-                     0);
+    assert_int_equal(
+        SSL_set_alpn_protos(e.tls, (const unsigned char *)offered, (unsigned)strlen(offered)), 0);
     assert_int_equal(SSL_set1_host(e.tls, "localhost"), 1);
     assert_int_equal(shake(&e), 1);
     SSL_get0_alpn_selected(e.tls, &chosen, &size);
-    assert_int_equal(size, 8);
-    assert_memory_equal(chosen, "http/1.1", 8);
+    assert_int_equal(size, strlen(expected));
+    assert_memory_equal(chosen, expected, size);
     end_close(&e);
+}
+
+static void h2_is_chosen_only_without_http_1_1(void **state)
+{
+    struct rig *r = *state;
+    struct tls_context *tls = certs_context(1);
+
+    expect_protocol(r, "\x02h2\x08http/1.1", "http/1.1");
+    tunnels_free(r->ts);
+    r->ts = tunnels_new(r->w.base, tls, PLAIN_ANSWER, true);
+    tls_context_unref(tls);
+    expect_protocol(r, "\x02h2\x08http/1.1", "http/1.1");
+    expect_protocol(r, "\x08grpc-exp\x02h2", "h2");
 }
 
 /* Existing tunnels keep their certificate. */
@@ -607,7 +620,7 @@ int main(void)
         TEST(a_turn_has_its_share_of_handshakes),
         TEST(plain_text_is_answered),
         TEST(clients_that_are_refused),
-        TEST(http_1_1_is_chosen),
+        TEST(h2_is_chosen_only_without_http_1_1),
         TEST(other_certificates),
         TEST(without_descriptors),
     };
