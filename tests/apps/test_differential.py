@@ -5,7 +5,7 @@ import differential
 from harness import CALM
 
 
-@pytest.mark.parametrize("protocol, requests", [("json", 2200), ("grpc", 1600)])
+@pytest.mark.parametrize("protocol, requests", [("json", 4000), ("grpc", 1600)])
 def test_raftd_answers_like_etcd(make_cluster, protocol, requests):
     run = differential.compare(make_cluster(3, options=CALM, api=True), protocol, requests, seed=1)
     print(run.summary())

@@ -1,5 +1,5 @@
 /* A request of the [api] port. The input is the path of a method, a blank, and the body. Asserted:
- *   - the body is read, or refused with a reason
+ *   - the body is read, or refused with a reason, as JSON and as protobuf
  *   - the scanner and jansson accept the same texts, and find the same values
  *   - a message that is written as JSON and read again is the same
  *   - a transaction that compiles is valid for the state
@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/grpc_decode.h"
 #include "api/json.h"
 #include "api/json_scan.h"
 #include "api/v1_query.h"
@@ -251,6 +252,19 @@ static void check_body(const struct etcd_method *method, const char *body, size_
     buf_done(&why);
 }
 
+static void check_protobuf(const struct etcd_method *method, const uint8_t *data, size_t size)
+{
+    struct pool pool = {0};
+    struct call_error error = {0};
+    void *request = grpc_decode(data, size, method->request, &pool, &error);
+
+    rd_assert(!request == (error.why != NULL) && pool.size <= 1024 + 256 * size);
+    if (request) {
+        check_keys(request, method->request);
+    }
+    pool_done(&pool);
+}
+
 static void check_query(const uint8_t *data, size_t size)
 {
     struct buf query = BUF_INIT;
@@ -284,6 +298,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct etcd_method *method = etcd_find(buf_str(&path));
     if (method && method->method.run) {
         check_body(method, (const char *)blank + 1, size - path.size - 1);
+        check_protobuf(method, blank + 1, size - path.size - 1);
     }
     buf_done(&path);
     return 0;
