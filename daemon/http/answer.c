@@ -7,7 +7,6 @@
 #include "http/internal.h"
 
 enum {
-    LITTLE_SEND_BUFFER = 16 << 10,
     HEAD_MAX = 384, /* without the headers of http_put_header() */
 };
 
@@ -208,10 +207,8 @@ void http_stream_end(struct http_request *r)
 
 void http_buffer_little(struct http_request *r)
 {
-    const int size = LITTLE_SEND_BUFFER;
-
     if (r->conn) {
-        (void)setsockopt(r->conn->fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
+        http_conn_buffer_little(r->conn);
     }
 }
 

@@ -1,4 +1,5 @@
 /* A connection: its phase, its buffers, and its end. */
+#include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -7,7 +8,7 @@
 #include "http/internal.h"
 #include "net/tunnel.h"
 
-enum { SPARE_BYTES = 1 << 20 };
+enum { SPARE_BYTES = 1 << 20, LITTLE_SEND_BUFFER = 16 << 10 };
 
 void http_conn_wake(struct http_conn *c)
 {
@@ -90,6 +91,22 @@ void http_conn_put(struct http_conn *c, const void *data, size_t size)
     c->http->unsent += size;
 }
 
+void http_conn_buffer_little(struct http_conn *c)
+{
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &(int){LITTLE_SEND_BUFFER}, sizeof(int));
+}
+
+ssize_t http_conn_send(struct http_conn *c)
+{
+    size_t size = http_conn_unsent(c) < HTTP_WRITE_MAX ? http_conn_unsent(c) : HTTP_WRITE_MAX;
+    const uint8_t *data = c->out.data + c->sent;
+    ssize_t n =
+        c->tunnel ? tunnel_write(c->tunnel, data, size) : send(c->fd, data, size, MSG_NOSIGNAL);
+
+    c->is_full = n < (ssize_t)size;
+    return n < 0 && !c->tunnel ? -errno : n;
+}
+
 /* ---- The end ---- */
 
 void http_conn_end_session(struct http_conn *c)
@@ -122,9 +139,7 @@ void http_conn_close(struct http_conn *c)
     struct http_server *h = c->http;
 
     if (http_conn_unsent(c) > 0 && !c->is_full) {
-        (void)send(c->fd, c->out.data + c->sent,
-                   http_conn_unsent(c) < HTTP_WRITE_MAX ? http_conn_unsent(c) : HTTP_WRITE_MAX,
-                   MSG_NOSIGNAL);
+        (void)http_conn_send(c);
     }
     end_request(c);
     http_conn_end_session(c);
@@ -135,9 +150,10 @@ void http_conn_close(struct http_conn *c)
     h->received -= c->received;
     (void)event_del(&c->readable);
     (void)event_del(&c->writable);
-    (void)close(c->fd);
     if (c->tunnel) {
         tunnel_let_go(c->tunnel);
+    } else {
+        (void)close(c->fd);
     }
     buf_done(&c->in);
     http_give_back(h, &c->out);
@@ -149,7 +165,7 @@ void http_conn_close(struct http_conn *c)
 
 int http_socket(const struct http_conn *c)
 {
-    return c->tunnel ? tunnel_socket(c->tunnel) : c->fd;
+    return c->fd;
 }
 
 void *http_connection_memory(struct http_conn *c, size_t size)
@@ -165,7 +181,7 @@ void http_conn_peer(const struct http_conn *c, char text[SOCKET_TEXT_SIZE])
     struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
     socklen_t size = sizeof from;
 
-    (void)getpeername(http_socket(c), (struct sockaddr *)&from, &size);
+    (void)getpeername(c->fd, (struct sockaddr *)&from, &size);
     if (from.ss_family == AF_UNIX) {
         memcpy(text, "unix", sizeof "unix");
     } else {

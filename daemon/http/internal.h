@@ -26,7 +26,7 @@ enum {
     HTTP_WRITE_MAX = 256 << 10,                 /* of one connection in a turn */
     HTTP_READ_AHEAD_MAX = 2 * HTTP_HEADERS_MAX, /* bytes of pipelined requests */
     HTTP_SPARES_MAX = 256,                      /* of requests, and of buffers */
-    HTTP_PIECE_TURNS = 4,                       /* that one piece may take through a tunnel */
+    HTTP_PIECE_TURNS = 4,                       /* between two pieces of a large transfer */
 };
 
 enum conn_phase {
@@ -118,8 +118,10 @@ void http_conn_end_session(struct http_conn *c);
 void http_borrow(struct http_server *h, struct buf *b); /* a spare buffer, if `b` has no memory */
 void http_give_back(struct http_server *h, struct buf *b);
 size_t http_conn_unsent(const struct http_conn *c);
+ssize_t http_conn_send(struct http_conn *c); /* some unsent bytes: how many, or -errno */
 void http_conn_put(struct http_conn *c, const void *data, size_t size);
 void http_conn_reserve(struct http_conn *c, size_t size); /* before several http_conn_put() */
+void http_conn_buffer_little(struct http_conn *c);
 void http_conn_peer(const struct http_conn *c, char text[SOCKET_TEXT_SIZE]);
 
 /* intake.c */

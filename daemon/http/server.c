@@ -70,7 +70,7 @@ static struct tunnels_stats tunnels_of(const struct http_server *h)
     return stats;
 }
 
-/* A tunnel still has the end of the answer when its connection is closed. */
+/* The exit would reset a tunnel that lingers, and destroy the end of its answer. */
 bool http_server_is_drained(const struct http_server *h)
 {
     return h->conns_count == 0 && tunnels_of(h).leaving == 0;
@@ -89,8 +89,9 @@ void http_server_turn(struct http_server *h, mono_ms now)
         sweep_run(h);
     }
     listen_turn(h);
-    if (h->tunnels) {
+    if (h->tunnels) { /* after the answers, because handshakes take time */
         tunnels_turn(h->tunnels);
+        http_server_flush(h);
     }
 }
 

@@ -16,8 +16,7 @@
  *            length is unclear. A client that has closed its sending side still gets its answer,
  *            unless http_watch_end() was called.
  * HTTPS:     runs through a tunnel (net/tunnel.h), with the same limits. The handshake counts as
- *            part of the first request. Bytes that the client does not read first fill the
- *            tunnel's buffers, and count only after that. Unix sockets have no HTTPS.
+ *            part of the first request. Unix sockets have no HTTPS.
  * Ownership: a request exists from `on_request` until http_reply(), http_stream_end() or
  *            http_cut(), even if its client is gone. */
 #ifndef RAFTD_HTTP_SERVER_H
@@ -152,7 +151,7 @@ bool http_query_has(const struct http_request *r, const char *name);
 /* ---- A connection, of either protocol ---- */
 
 struct http_conn *http_conn_of(const struct http_request *r); /* NULL: the client is gone */
-int http_socket(const struct http_conn *c); /* to the client, also under HTTPS; -1: closed */
+int http_socket(const struct http_conn *c);                   /* to the client */
 /* The same memory for all requests of a connection, zeroed at first. `size` does not change. */
 void *http_connection_memory(struct http_conn *c, size_t size);
 /* Logs a wrong secret or token, once a minute for each user. `c` may be NULL. `user` is NULL if no

@@ -25,7 +25,7 @@ static size_t smaller(size_t a, size_t b)
 /* How many bytes it may read now. */
 static size_t appetite(const struct http_conn *c)
 {
-    if (c->has_ended || c->is_paused) {
+    if (c->has_ended || c->is_paused || (c->tunnel && tunnel_is_shaking(c->tunnel))) {
         return 0;
     }
     if (c->phase == CONN_HTTP2) {
@@ -73,6 +73,21 @@ static void take(struct http_conn *c, const uint8_t *data, size_t size)
     }
 }
 
+static ssize_t receive(struct http_conn *c, size_t size)
+{
+    if (c->tunnel) {
+        return tunnel_read(c->tunnel, c->http->piece, size);
+    }
+    ssize_t n = recv(c->fd, c->http->piece, size, 0);
+    return n < 0 ? -errno : n;
+}
+
+/* TLS has taken bytes from the socket that were not read yet. */
+static bool has_pending(const struct http_conn *c)
+{
+    return c->is_reading && c->tunnel && tunnel_has_pending(c->tunnel);
+}
+
 /* An error counts as the end, so that a request is carried out even if its client has left. */
 static void readable_cb(evutil_socket_t fd, short what, void *conn)
 {
@@ -80,18 +95,21 @@ static void readable_cb(evutil_socket_t fd, short what, void *conn)
     struct http_server *h = c->http;
     size_t size = smaller(appetite(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
 
+    (void)fd;
     (void)what;
     if (size > 0) {
-        ssize_t n = recv(fd, h->piece, size, 0);
+        ssize_t n = receive(c, size);
         if (n > 0) {
             h->turn_bytes += (size_t)n;
             take(c, h->piece, (size_t)n);
         }
-        c->has_ended = n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
+        c->has_ended = n == 0 || (n < 0 && n != -EAGAIN && n != -EINTR);
         h->turns_needed = n == HTTP_READ_MAX ? HTTP_PIECE_TURNS : h->turns_needed;
     }
     if (appetite(c) == 0) {
         set_event(&c->readable, &c->is_reading, false);
+    }
+    if (!c->is_reading || has_pending(c)) {
         http_conn_wake(c);
     }
 }
@@ -123,12 +141,10 @@ static void shrink_out(struct http_conn *c)
 static bool send_out(struct http_conn *c)
 {
     struct http_server *h = c->http;
-    size_t size = smaller(http_conn_unsent(c), HTTP_WRITE_MAX);
-    ssize_t n = send(c->fd, c->out.data + c->sent, size, MSG_NOSIGNAL);
+    ssize_t n = http_conn_send(c);
 
-    c->is_full = n < (ssize_t)size;
     if (n < 0) {
-        return errno == EAGAIN || errno == EINTR;
+        return n == -EAGAIN || n == -EINTR;
     }
     if (http_conn_unsent(c) >= HTTP_UNREAD_MAX) {
         h->turns_needed = HTTP_PIECE_TURNS;
@@ -204,6 +220,9 @@ static bool advance(struct http_conn *c)
         }
     }
     if (c->phase == CONN_DISCARDS && is_sent && c->is_last) {
+        if (c->tunnel) {
+            return false; /* it lingers by itself */
+        }
         /* A close would reset it if the client still sends, and destroy the last bytes. */
         (void)shutdown(c->fd, SHUT_WR);
         c->is_last = false;
@@ -230,6 +249,9 @@ static void step(struct http_conn *c)
     }
     set_event(&c->readable, &c->is_reading, appetite(c) > 0);
     set_event(&c->writable, &c->is_writing, c->is_full);
+    if (has_pending(c)) {
+        event_active(&c->readable, EV_READ, 0);
+    }
     /* Another turn follows at once: for its next bytes, or for a stream that waits for room. */
     if (!c->is_full && (http_conn_unsent(c) > 0 || c->session_has_more || (sends && had_no_room))) {
         http_conn_rest(c);
@@ -244,24 +266,29 @@ void http_server_flush(struct http_server *h)
     }
 }
 
+static void tunnel_changed(void *conn)
+{
+    http_conn_wake(conn);
+}
+
 void traffic_open(struct http_server *h, int fd, bool is_tcp)
 {
-    struct tunnel *tunnel = NULL;
+    struct http_conn *c = mem_alloc(sizeof *c);
 
+    *c =
+        (struct http_conn){.http = h, .fd = fd, .phase = CONN_ASKS, .patience_ms = HTTP_REQUEST_MS};
     if (is_tcp) { /* it may have connected before an inherited listener was tuned */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     }
-    if (is_tcp && h->tunnels && tunnels_enter(h->tunnels, fd, &tunnel)) {
-        h->refused++;
-        (void)close(fd);
-        return;
+    if (is_tcp && h->tunnels) {
+        c->tunnel = tunnels_enter(h->tunnels, fd, tunnel_changed, c);
     }
-    struct http_conn *c = mem_alloc(sizeof *c);
-    *c = (struct http_conn){
-        .http = h, .fd = fd, .tunnel = tunnel, .phase = CONN_ASKS, .patience_ms = HTTP_REQUEST_MS};
+    if (c->tunnel && h->config.body_max == 0) { /* a read-only port has only small answers */
+        http_conn_buffer_little(c);
+    }
     rd_assert(!event_assign(&c->readable, h->base, fd, EV_READ | EV_PERSIST, readable_cb, c));
     rd_assert(!event_assign(&c->writable, h->base, fd, EV_WRITE | EV_PERSIST, writable_cb, c));
-    set_event(&c->readable, &c->is_reading, true);
+    set_event(&c->readable, &c->is_reading, !c->tunnel);
     TAILQ_INSERT_TAIL(&h->conns, c, link);
     h->conns_count++;
 }

@@ -66,6 +66,8 @@ void monitor_call_gone(struct monitor_call *call);
 void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_t wait_ms);
 void monitor_watchers_stream(struct monitor *m, struct monitor_call *call);
 void monitor_watchers_view(struct monitor *m, struct monitor_call *call);
+void monitor_watchers_reap(
+    struct monitor *m); /* frees the calls of clients that are gone or too slow */
 void monitor_watchers_turn(struct monitor *m);
 mono_ms monitor_watchers_due(const struct monitor *m);
 

@@ -107,8 +107,9 @@ void monitor_turn(struct monitor *m, mono_ms now)
     m->now = now;
     answer_fresh(m);
     http_server_turn(m->server, now);
-    monitor_watchers_turn(m); /* also frees the calls of connections that the server has closed */
+    monitor_watchers_turn(m);
     http_server_flush(m->server);
+    monitor_watchers_reap(m);
 }
 
 mono_ms monitor_due(const struct monitor *m)

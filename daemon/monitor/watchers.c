@@ -264,13 +264,18 @@ static void waiting_turn(struct monitor *m)
     }
 }
 
-void monitor_watchers_turn(struct monitor *m)
+void monitor_watchers_reap(struct monitor *m)
 {
     if (m->gone) {
         reap(m, &m->waiting);
         reap(m, &m->streams);
         reap(m, &m->viewers.calls);
     }
+}
+
+void monitor_watchers_turn(struct monitor *m)
+{
+    monitor_watchers_reap(m);
     viewers_turn(m);
     if (m->watchers == 0) {
         m->beat_at = UINT64_MAX;
@@ -282,9 +287,6 @@ void monitor_watchers_turn(struct monitor *m)
     streams_tell(m, true);
     if (m->now >= m->beat_at) {
         streams_beat(m);
-    }
-    if (m->gone) { /* clients that read too slowly */
-        reap(m, &m->streams);
     }
 }
 

@@ -1,5 +1,4 @@
-/* socket.h - options of TCP sockets between members, a way to replace a socket, and addresses as
- * text.
+/* socket.h - options of TCP sockets between members, and addresses as text.
  *
  * Threads:   any.
  * Errors:    0 or -errno. */
@@ -17,10 +16,6 @@ enum {
 /* Sets no delay, keepalive, and that a link is dead after user_timeout_ms without an answer.
  * Accepted connections inherit this from their listener. */
 int socket_tune(int fd, uint32_t user_timeout_ms);
-
-/* Replaces the socket `fd` by one end of a pair of Unix sockets, under the same number. `moved`
- * gets the old socket, `other` the other end of the pair. After an error nothing has changed. */
-int socket_divert(int fd, int *moved, int *other);
 
 /* "10.0.0.1:7400", "[::1]:7400"; "?" for other families. `host` gets the address without the
  * port, and may be NULL. */

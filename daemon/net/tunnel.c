@@ -1,5 +1,3 @@
-/* Carries bytes between TLS and a socket pair. Each event moves at most one record. While one
- * side has not taken its bytes, the other side is not read; epoll reports it again later. */
 #include "net/tunnel.h"
 
 #include <errno.h>
@@ -13,32 +11,31 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/shortage.h"
 #include "net/log_limit.h"
 #include "net/socket.h"
+
+enum { RECORD_SMALL = 1024 }; /* no further record is expected after a smaller one */
 
 enum tunnel_state {
     TUNNEL_SHAKES,
     TUNNEL_OPEN,
-    TUNNEL_LINGERS, /* everything was sent; what the client still sends is ignored */
-    TUNNEL_CLOSED,
+    TUNNEL_REFUSED, /* it has ended, and the client has to get the alert */
+    TUNNEL_BROKEN,  /* it has ended without one */
+    TUNNEL_LINGERS, /* the server has let go; what the client still sends is ignored */
 };
 
 struct tunnel {
-    TAILQ_ENTRY(tunnel) link;    /* in one of the lists open, leaving and dead */
+    TAILQ_ENTRY(tunnel) link;    /* in all->open or all->leaving */
     TAILQ_ENTRY(tunnel) waiting; /* all->waiting, while is_waiting */
     struct tunnels *all;
     enum tunnel_state state;
-    bool is_waiting;  /* for a step of its handshake */
-    bool wants_write; /* the handshake, or reading, waits until the client can be written to */
-    bool in_ended;    /* the client sends no more, or the server reads no more */
-    bool out_ended;   /* the server sends no more */
-    bool is_held;     /* the server has not let go yet */
-    bool is_leaving;
-    int fd, plain; /* the client's socket; our end of the pair, -1: closed */
+    bool is_waiting; /* for a step of its handshake */
+    bool in_ended;   /* the client sends no more */
+    int fd;
     struct tls *tls;
-    struct event fd_readable, fd_writable, plain_readable, plain_writable, deadline;
-    struct buf in, out; /* from the client, and to it: bytes that were not taken yet */
+    struct event ready, deadline;
+    void (*changed)(void *arg);
+    void *arg;
     char peer[SOCKET_TEXT_SIZE];
     char host[SOCKET_HOST_SIZE];
 };
@@ -49,15 +46,13 @@ struct tunnels {
     struct tls_context *tls;
     const char *plain_answer;
     bool has_http2;
-    struct tunnel_list open, leaving, dead, waiting; /* oldest first */
+    struct tunnel_list open, leaving, waiting; /* oldest first */
     uint32_t open_count, leaving_count;
     uint64_t refused;
     struct log_limit log_limit;
-    struct shortage shortage;
-    uint8_t piece[TLS_RECORD_MAX];
 };
 
-/* ---- Ends ---- */
+/* ---- Events ---- */
 
 static void set_deadline(struct tunnel *t, uint32_t ms)
 {
@@ -67,82 +62,27 @@ static void set_deadline(struct tunnel *t, uint32_t ms)
     (void)event_add(&t->deadline, &wait);
 }
 
-static void close_plain(struct tunnel *t)
+static void wait_for(struct tunnel *t, short what, event_callback_fn callback)
 {
-    if (t->plain >= 0) {
-        (void)event_del(&t->plain_readable);
-        (void)event_del(&t->plain_writable);
-        (void)close(t->plain);
-        t->plain = -1;
-    }
+    rd_assert(!event_assign(&t->ready, t->all->base, t->fd, what, callback, t));
+    (void)event_add(&t->ready, NULL);
 }
 
-static void tunnel_close(struct tunnel *t)
+static void stop_waiting(struct tunnel *t)
 {
-    struct tunnels *ts = t->all;
-
     if (t->is_waiting) {
-        TAILQ_REMOVE(&ts->waiting, t, waiting);
+        TAILQ_REMOVE(&t->all->waiting, t, waiting);
         t->is_waiting = false;
     }
-    TAILQ_REMOVE(t->is_leaving ? &ts->leaving : &ts->open, t, link);
-    *(t->is_leaving ? &ts->leaving_count : &ts->open_count) -= 1;
-    close_plain(t);
-    (void)event_del(&t->fd_readable);
-    (void)event_del(&t->fd_writable);
+    (void)event_del(&t->ready);
     (void)event_del(&t->deadline);
-    (void)close(t->fd);
-    t->fd = -1;
-    t->state = TUNNEL_CLOSED;
-    if (!t->is_held) {
-        TAILQ_INSERT_TAIL(&ts->dead, t, link);
-    }
 }
 
-/* The tunnel to close if there are too many: one that has sent everything, or the oldest. There
- * are many, so it is never the newest. */
-static struct tunnel *first_to_go(struct tunnels *ts)
+static void enter(struct tunnel *t, enum tunnel_state state)
 {
-    struct tunnel *t = TAILQ_FIRST(&ts->leaving);
-
-    while (t && t->state != TUNNEL_LINGERS) {
-        t = TAILQ_NEXT(t, link);
-    }
-    return t ? t : TAILQ_FIRST(&ts->leaving);
-}
-
-/* The server has let go or has closed its end. */
-static void tunnel_leave(struct tunnel *t)
-{
-    struct tunnels *ts = t->all;
-
-    if (t->is_leaving) {
-        return;
-    }
-    TAILQ_REMOVE(&ts->open, t, link);
-    ts->open_count--;
-    t->is_leaving = true;
-    TAILQ_INSERT_TAIL(&ts->leaving, t, link);
-    ts->leaving_count++;
-    set_deadline(t, TUNNEL_LEAVE_MS);
-    if (ts->leaving_count > TUNNELS_LEAVING_MAX) {
-        tunnel_close(first_to_go(ts));
-    }
-}
-
-/* Everything was sent. A plain close would reset the connection if the client still sends, and
- * the reset would destroy the last bytes. */
-static void tunnel_linger(struct tunnel *t)
-{
-    tunnel_leave(t);
-    if (t->tls) {
-        tls_finish(t->tls);
-    }
-    (void)shutdown(t->fd, SHUT_WR);
-    close_plain(t);
-    t->wants_write = false;
-    t->state = TUNNEL_LINGERS;
-    set_deadline(t, TUNNEL_LINGER_MS);
+    stop_waiting(t);
+    t->state = state;
+    t->changed(t->arg);
 }
 
 /* ---- Errors ---- */
@@ -161,163 +101,143 @@ static void log_refused(struct tunnel *t, const char *why)
 }
 
 /* OpenSSL has sent its alert by now. */
-static void tunnel_refuse(struct tunnel *t)
+static void fail(struct tunnel *t, int code)
 {
     const char *answer = t->all->plain_answer;
 
+    if (code != -RD_ETLS) {
+        log_debug("net", "HTTPS connection ended", LOG_STR("address", t->peer), LOG_ERR(code));
+        enter(t, TUNNEL_BROKEN);
+        return;
+    }
     log_refused(t, tls_why(t->tls));
     if (tls_is_plain(t->tls)) {
         (void)send(t->fd, answer, strlen(answer), MSG_NOSIGNAL);
     }
+    enter(t, TUNNEL_REFUSED);
+}
+
+static void check_client(struct tunnel *t)
+{
+    if (!tls_is_accepted_by(t->tls, t->all->tls)) {
+        log_refused(
+            t, "has a certificate that has expired, or whose authority has left api.client_ca");
+        (void)shutdown(t->fd, SHUT_RDWR);
+        enter(t, TUNNEL_BROKEN);
+    }
+}
+
+/* ---- The end ---- */
+
+static void tunnel_close(struct tunnel *t)
+{
+    stop_waiting(t);
+    if (t->state == TUNNEL_LINGERS) {
+        TAILQ_REMOVE(&t->all->leaving, t, link);
+        t->all->leaving_count--;
+    }
     tls_free(t->tls);
-    t->tls = NULL;
-    tunnel_linger(t);
+    (void)close(t->fd);
+    mem_free(t);
 }
 
-/* False: the tunnel is closed. */
-static bool is_still_accepted(struct tunnel *t)
+static void discard_cb(evutil_socket_t fd, short what, void *tunnel)
 {
-    if (tls_is_accepted_by(t->tls, t->all->tls)) {
-        return true;
-    }
-    log_refused(t, "has a certificate that has expired, or whose authority has left api.client_ca");
-    tunnel_close(t);
-    return false;
-}
+    uint8_t waste[TLS_RECORD_MAX];
+    ssize_t n = recv(fd, waste, sizeof waste, 0);
 
-static void tunnel_fail(struct tunnel *t, int code)
-{
-    if (code == -RD_ETLS) {
-        tunnel_refuse(t);
-    } else {
-        log_debug("net", "HTTPS connection ended", LOG_STR("address", t->peer), LOG_ERR(code));
-        tunnel_close(t);
-    }
-}
-
-/* ---- From the client to the server ---- */
-
-static void give(struct tunnel *t)
-{
-    if (t->in.size) {
-        ssize_t n = send(t->plain, t->in.data, t->in.size, MSG_NOSIGNAL);
-        if (n < 0 && errno == EAGAIN) {
-            return;
-        }
-        t->in_ended = t->in_ended || n < 0;
-        buf_drop(&t->in, n < 0 ? t->in.size : (size_t)n);
-    }
-    if (t->in.size == 0) {
-        buf_done(&t->in);
-        if (t->in_ended) {
-            (void)shutdown(t->plain, SHUT_WR);
-        }
-    }
-}
-
-static void pull(struct tunnel *t)
-{
-    ssize_t n = tls_read(t->tls, t->all->piece, TLS_RECORD_MAX);
-
-    t->wants_write = n == -EAGAIN && tls_wants_write(t->tls);
-    if (n < 0) {
-        if (n != -EAGAIN) {
-            tunnel_fail(t, (int)n);
-        }
-        return;
-    }
-    buf_put(&t->in, t->all->piece, (size_t)n);
-    t->in_ended = n == 0;
-    give(t);
-}
-
-/* What the client sends after the end is ignored. */
-static void discard(struct tunnel *t)
-{
-    ssize_t n = recv(t->fd, t->all->piece, TLS_RECORD_MAX, 0);
-
+    (void)what;
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
+        tunnel_close(tunnel);
+    }
+}
+
+/* A plain close would reset the connection if the client still sends, and the reset would destroy the
+ * last bytes. */
+void tunnel_let_go(struct tunnel *t)
+{
+    struct tunnels *ts = t->all;
+
+    TAILQ_REMOVE(&ts->open, t, link);
+    ts->open_count--;
+    if (t->state == TUNNEL_SHAKES || t->state == TUNNEL_BROKEN) {
         tunnel_close(t);
-    }
-}
-
-/* ---- From the server to the client ---- */
-
-static void put(struct tunnel *t)
-{
-    if (t->out.size) {
-        ssize_t n = tls_write(t->tls, t->out.data, t->out.size);
-        if (n == -EAGAIN) {
-            return;
-        }
-        if (n < 0) {
-            tunnel_fail(t, (int)n);
-            return;
-        }
-        buf_drop(&t->out, (size_t)n);
-    }
-    if (t->out.size == 0) {
-        buf_done(&t->out);
-        if (t->out_ended) {
-            tunnel_linger(t);
-        }
-    }
-}
-
-static void take(struct tunnel *t)
-{
-    ssize_t n = recv(t->plain, t->all->piece, TLS_RECORD_MAX, 0);
-
-    if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
         return;
-    }
-    if (n > 0) {
-        buf_put(&t->out, t->all->piece, (size_t)n);
-    } else if (t->state == TUNNEL_SHAKES) {
-        tunnel_close(t); /* the server has given up */
-        return;
-    } else {
-        t->out_ended = true;
-        tunnel_leave(t);
     }
     if (t->state == TUNNEL_OPEN) {
-        put(t);
+        tls_finish(t->tls);
     }
+    (void)shutdown(t->fd, SHUT_WR);
+    if (ts->leaving_count == TUNNELS_LEAVING_MAX) {
+        tunnel_close(TAILQ_FIRST(&ts->leaving));
+    }
+    t->state = TUNNEL_LINGERS;
+    TAILQ_INSERT_TAIL(&ts->leaving, t, link);
+    ts->leaving_count++;
+    wait_for(t, EV_READ | EV_PERSIST, discard_cb);
+    set_deadline(t, TUNNEL_LINGER_MS);
 }
 
-/* ---- Events to wait for ---- */
+/* ---- Bytes ---- */
 
-static void want(struct event *e, bool yes)
+bool tunnel_is_shaking(const struct tunnel *t)
 {
-    if (!yes) {
-        (void)event_del(e);
-    } else if (!event_pending(e, EV_READ | EV_WRITE, NULL)) {
-        (void)event_add(e, NULL);
-    }
+    return t->state == TUNNEL_SHAKES;
 }
 
-static void settle(struct tunnel *t)
+static bool can_read(const struct tunnel *t)
 {
-    bool is_open = t->state == TUNNEL_OPEN;
-    bool can_read = is_open ? !t->in_ended && t->in.size == 0 : !t->is_waiting;
+    return t->state == TUNNEL_OPEN && !t->in_ended;
+}
 
-    if (t->state == TUNNEL_CLOSED) {
-        return;
+/* A read wants to write only if the client asks for answers of TLS itself, and takes none. */
+ssize_t tunnel_read(struct tunnel *t, uint8_t *data, size_t size)
+{
+    size_t done = 0;
+
+    for (ssize_t n = RECORD_SMALL; n >= RECORD_SMALL && done < size && can_read(t);) {
+        n = tls_read(t->tls, data + done, size - done);
+        done += n > 0 ? (size_t)n : 0;
+        t->in_ended = n == 0;
+        if (n < 0 && (n != -EAGAIN || tls_wants_write(t->tls))) {
+            fail(t, (int)n);
+        }
     }
-    want(&t->fd_readable, can_read && !t->wants_write);
-    want(&t->fd_writable, t->wants_write || (is_open && t->out.size));
-    if (t->plain >= 0) {
-        want(&t->plain_readable, !t->out_ended && t->out.size == 0);
-        want(&t->plain_writable, t->in.size > 0);
+    return done == 0 && can_read(t) ? -EAGAIN : (ssize_t)done;
+}
+
+bool tunnel_has_pending(const struct tunnel *t)
+{
+    return !can_read(t) || tls_pending(t->tls);
+}
+
+ssize_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t size)
+{
+    size_t done = 0;
+
+    while (t->state == TUNNEL_OPEN && done < size) {
+        ssize_t n = tls_write(t->tls, data + done, size - done);
+
+        if (n == -EAGAIN) {
+            return done ? (ssize_t)done : n;
+        }
+        if (n < 0) {
+            fail(t, (int)n);
+        } else {
+            done += (size_t)n;
+        }
     }
+    return t->state == TUNNEL_OPEN ? (ssize_t)done : -EPIPE;
 }
 
 /* ---- The handshake: each turn does a few steps, because they take time of the loop ---- */
 
-static void wait_for_turn(struct tunnel *t)
+static void shake_cb(evutil_socket_t fd, short what, void *tunnel)
 {
+    struct tunnel *t = tunnel;
+
+    (void)fd, (void)what;
     t->is_waiting = true;
-    t->wants_write = false;
     TAILQ_INSERT_TAIL(&t->all->waiting, t, waiting);
 }
 
@@ -326,142 +246,52 @@ static void shake(struct tunnel *t)
     TAILQ_REMOVE(&t->all->waiting, t, waiting);
     t->is_waiting = false;
     int code = tls_handshake(t->tls);
-    t->wants_write = code == -EAGAIN && tls_wants_write(t->tls);
-    if (code == 0 && !is_still_accepted(t)) { /* a reload came during the handshake */
-        return;
-    }
-    if (code == 0) {
-        t->state = TUNNEL_OPEN;
-        (void)event_del(&t->deadline);
-        put(t);
-    } else if (code != -EAGAIN) {
-        tunnel_fail(t, code);
-    }
-    settle(t);
-}
-
-/* ---- Events ---- */
-
-static void client_cb(evutil_socket_t fd, short what, void *arg)
-{
-    struct tunnel *t = arg;
-    bool reads = what & EV_READ || t->wants_write;
-
-    (void)fd;
-    if (t->state == TUNNEL_SHAKES) {
-        wait_for_turn(t);
-    } else if (t->state == TUNNEL_LINGERS) {
-        discard(t);
-    } else if (what & EV_WRITE && t->out.size) {
-        put(t);
-    }
-    if (t->state == TUNNEL_OPEN && reads) {
-        pull(t);
-    }
-    settle(t);
-}
-
-static void server_cb(evutil_socket_t fd, short what, void *arg)
-{
-    struct tunnel *t = arg;
-
-    (void)fd;
-    if (what & EV_WRITE) {
-        give(t);
+    if (code == -EAGAIN) {
+        wait_for(t, tls_wants_write(t->tls) ? EV_WRITE : EV_READ, shake_cb);
+    } else if (code) {
+        fail(t, code);
     } else {
-        take(t);
+        enter(t, TUNNEL_OPEN);
+        check_client(t); /* a reload may have come during the handshake */
     }
-    settle(t);
 }
 
-static void deadline_cb(evutil_socket_t fd, short what, void *arg)
+static void deadline_cb(evutil_socket_t fd, short what, void *tunnel)
 {
-    struct tunnel *t = arg;
+    struct tunnel *t = tunnel;
 
     (void)fd, (void)what;
-    if (t->state == TUNNEL_SHAKES) {
-        _Static_assert(TUNNEL_SHAKE_MS == 5000, "the line below and docs/tls.md say 5 s");
-        log_refused(t, "has not finished the TLS handshake within 5 s");
+    if (t->state == TUNNEL_LINGERS) {
+        tunnel_close(t);
+        return;
     }
-    tunnel_close(t);
+    _Static_assert(TUNNEL_SHAKE_MS == 5000, "the line below and docs/tls.md say 5 s");
+    log_refused(t, "has not finished the TLS handshake within 5 s");
+    enter(t, TUNNEL_BROKEN);
 }
 
-/* ---- Creation ---- */
-
-static void limit_buffer(int fd)
-{
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){TUNNEL_BUFFER}, sizeof(int));
-}
-
-static void assign_events(struct tunnel *t)
-{
-    struct event_base *base = t->all->base;
-    const short reads = EV_READ | EV_PERSIST;
-    const short writes = EV_WRITE | EV_PERSIST;
-
-    rd_assert(!event_assign(&t->fd_readable, base, t->fd, reads, client_cb, t));
-    rd_assert(!event_assign(&t->fd_writable, base, t->fd, writes, client_cb, t));
-    rd_assert(!event_assign(&t->plain_readable, base, t->plain, reads, server_cb, t));
-    rd_assert(!event_assign(&t->plain_writable, base, t->plain, writes, server_cb, t));
-    rd_assert(!event_assign(&t->deadline, base, -1, 0, deadline_cb, t));
-}
-
-int tunnels_enter(struct tunnels *ts, int fd, struct tunnel **out)
+struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg)
 {
     struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
     socklen_t size = sizeof from;
-    int client;
-    int plain;
-    int code = socket_divert(fd, &client, &plain);
+    struct tunnel *t = mem_alloc(sizeof *t);
 
-    if (code) {
-        shortage_note(&ts->shortage, "http", -code);
-        return code;
-    }
-    shortage_over(&ts->shortage, "http");
-    struct tunnel *t = mem_zalloc(sizeof *t);
-    t->all = ts;
-    t->fd = client;
-    t->plain = plain;
-    t->tls = tls_new(ts->tls, client, TLS_SERVES);
+    *t = (struct tunnel){.all = ts,
+                         .fd = fd,
+                         .tls = tls_new(ts->tls, fd, TLS_SERVES),
+                         .changed = changed,
+                         .arg = arg};
     if (ts->has_http2) {
         tls_allow_http2(t->tls);
     }
-    (void)getpeername(client, (struct sockaddr *)&from, &size);
+    (void)getpeername(fd, (struct sockaddr *)&from, &size);
     socket_text((struct sockaddr *)&from, t->peer, t->host);
-    limit_buffer(client);
-    limit_buffer(plain);
-    limit_buffer(fd);
-    assign_events(t);
     TAILQ_INSERT_TAIL(&ts->open, t, link);
     ts->open_count++;
-    t->is_held = true;
+    rd_assert(!event_assign(&t->deadline, ts->base, -1, 0, deadline_cb, t));
     set_deadline(t, TUNNEL_SHAKE_MS);
-    settle(t);
-    *out = t;
-    return 0;
-}
-
-void tunnel_let_go(struct tunnel *t)
-{
-    t->is_held = false;
-    if (t->state == TUNNEL_CLOSED) {
-        TAILQ_INSERT_TAIL(&t->all->dead, t, link);
-    } else if (t->state == TUNNEL_SHAKES) {
-        tunnel_close(t);
-    } else {
-        tunnel_leave(t);
-    }
-}
-
-const char *tunnel_peer(const struct tunnel *t)
-{
-    return t->peer;
-}
-
-int tunnel_socket(const struct tunnel *t)
-{
-    return t->fd;
+    wait_for(t, EV_READ, shake_cb);
+    return t;
 }
 
 /* ---- All of them ---- */
@@ -477,7 +307,6 @@ struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
     ts->has_http2 = has_http2;
     TAILQ_INIT(&ts->open);
     TAILQ_INIT(&ts->leaving);
-    TAILQ_INIT(&ts->dead);
     TAILQ_INIT(&ts->waiting);
     return ts;
 }
@@ -486,9 +315,10 @@ void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls)
 {
     tls_context_unref(ts->tls);
     ts->tls = tls_context_ref(tls);
-    for (struct tunnel *t = TAILQ_FIRST(&ts->open), *next; t; t = next) {
-        next = TAILQ_NEXT(t, link);
-        (void)is_still_accepted(t);
+    for (struct tunnel *t = TAILQ_FIRST(&ts->open); t; t = TAILQ_NEXT(t, link)) {
+        if (t->state == TUNNEL_OPEN) {
+            check_client(t);
+        }
     }
 }
 
@@ -499,18 +329,11 @@ void tunnels_turn(struct tunnels *ts)
     for (int i = 0; i < TUNNEL_SHAKES_MAX && (t = TAILQ_FIRST(&ts->waiting)) != NULL; i++) {
         shake(t);
     }
-    while ((t = TAILQ_FIRST(&ts->dead)) != NULL) {
-        TAILQ_REMOVE(&ts->dead, t, link);
-        tls_free(t->tls);
-        buf_done(&t->in);
-        buf_done(&t->out);
-        mem_free(t);
-    }
 }
 
 bool tunnels_has_work(const struct tunnels *ts)
 {
-    return !TAILQ_EMPTY(&ts->waiting) || !TAILQ_EMPTY(&ts->dead);
+    return !TAILQ_EMPTY(&ts->waiting);
 }
 
 void tunnels_free(struct tunnels *ts)
@@ -520,10 +343,9 @@ void tunnels_free(struct tunnels *ts)
     if (!ts) {
         return;
     }
-    while ((t = TAILQ_FIRST(&ts->open)) != NULL || (t = TAILQ_FIRST(&ts->leaving)) != NULL) {
+    while ((t = TAILQ_FIRST(&ts->leaving)) != NULL) {
         tunnel_close(t);
     }
-    tunnels_turn(ts);
     tls_context_unref(ts->tls);
     mem_free(ts);
 }

@@ -1,24 +1,15 @@
-/* tunnel.h - adds TLS to a server that reads and writes plain bytes on a descriptor.
+/* tunnel.h - TLS for the connections of a server: the handshake, the bytes, and an orderly end.
  *
- * The server's descriptor `fd` keeps its number, but becomes one end of a socket pair. The tunnel
- * has the other end and the connection to the client, and carries bytes between them. The server
- * sees no difference to a plain connection:
- *   - bytes that the server does not read wait at the client
- *   - after the server has closed `fd`, the client still gets everything that was written
- *   - if the client closes the connection, the server reads the end of the stream.
+ * The tunnel waits for the socket during the handshake and after tunnel_let_go(). In between, the
+ * server does.
  *
  * Threads:   loop thread only.
- * Ownership: `fd` stays the server's. A tunnel is valid until tunnel_let_go(), even if the client
- *            has closed the connection. The server has to call that function when it closes `fd`:
- *            while the client reads nothing, the tunnel does not notice the close.
- * Limits:    Each connection of the server has one tunnel. After tunnel_let_go() the client has
- *            TUNNEL_LEAVE_MS to read the rest. At most TUNNELS_LEAVING_MAX tunnels are in this
- *            state. If there is one more, the oldest tunnel that has delivered everything is
- *            closed. If there is none, the oldest of all is closed.
+ * Ownership: the tunnel takes the socket, and keeps it open at least until tunnel_let_go().
+ * Limits:    After tunnel_let_go() the client has TUNNEL_LINGER_MS to close. Of more than
+ *            TUNNELS_LEAVING_MAX such tunnels, the oldest is closed.
  *            A turn does TUNNEL_SHAKES_MAX steps of handshakes, in the order of arrival. A whole
- *            handshake may take TUNNEL_SHAKE_MS. Each direction buffers one TLS record, and
- *            TUNNEL_BUFFER in each socket.
- * Errors:    0 or -errno. A refused client gets a TLS alert, and there is one log line a minute
+ *            handshake may take TUNNEL_SHAKE_MS.
+ * Errors:    A refused client gets a TLS alert, and there is one log line a minute
  *            for each host and reason. */
 #ifndef RAFTD_NET_TUNNEL_H
 #define RAFTD_NET_TUNNEL_H
@@ -30,10 +21,8 @@
 enum {
     TUNNEL_SHAKES_MAX = 4, /* 4 x 6 ms of the loop's time with an RSA key of 4096 bits */
     TUNNEL_SHAKE_MS = 5000,
-    TUNNEL_LEAVE_MS = 10000,
-    TUNNEL_LINGER_MS = 1000, /* after the last byte, until the client has closed */
+    TUNNEL_LINGER_MS = 1000,
     TUNNELS_LEAVING_MAX = 64,
-    TUNNEL_BUFFER = 16 << 10,
 };
 
 struct tunnels; /* all tunnels of one server */
@@ -42,23 +31,26 @@ struct tunnel;
 /* `plain_answer` (static text) is the answer to clients without TLS. The context is counted. */
 struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
                             const char *plain_answer, bool has_http2);
-/* NULL is allowed. The server must have let go of all tunnels. Those that still deliver are
- * closed. */
+/* NULL is allowed. The server must have let go of all tunnels. Those that linger are closed. */
 void tunnels_free(struct tunnels *ts);
-/* For new tunnels. Closes the open ones whose client it does not accept. */
+/* For new tunnels. Ends the open ones whose client it does not accept. */
 void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls);
 
-/* From now on the connection on `fd` (non-blocking) begins with a handshake, and `fd` is the
- * server's end of the tunnel. No event of libevent may be pending on it. 0; or -errno after one
- * log line, and `fd` is unchanged. */
-int tunnels_enter(struct tunnels *ts, int fd, struct tunnel **out);
-/* Call this when the server closes `fd`. What it has written is still delivered. */
+/* Begins the handshake on `fd`, which is non-blocking. `changed` runs when the handshake is over, and
+ * when the tunnel ends by itself. It must not call tunnel_let_go(). */
+struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg);
+/* No event of the server may be pending on the socket. What it has written is still delivered. */
 void tunnel_let_go(struct tunnel *t);
 
-const char *tunnel_peer(const struct tunnel *t); /* the address of the client */
-int tunnel_socket(const struct tunnel *t);       /* its connection; -1: that is closed */
+bool tunnel_is_shaking(const struct tunnel *t);
+/* After the handshake. They return a number of bytes, or -EAGAIN. Each error ends the tunnel: then a
+ * read returns 0, and a write -EPIPE. The bytes that a write has not taken must come again. */
+ssize_t tunnel_read(struct tunnel *t, uint8_t *data, size_t size);
+ssize_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t size);
+bool tunnel_has_pending(
+    const struct tunnel *t); /* a read has a result, even if the socket is idle */
 
-/* Does steps of handshakes and frees closed tunnels. Call it once per turn, outside callbacks. */
+/* Does steps of handshakes. Call it once per turn, outside callbacks. */
 void tunnels_turn(struct tunnels *ts);
 bool tunnels_has_work(const struct tunnels *ts); /* the next turn has to begin at once */
 

@@ -110,8 +110,8 @@ static void test_invalid_bodies(void **state)
     client_close(&c);
 }
 
-/* The interim answer cannot be written while we have the request. (A tunnel accepts the write, even
- * if the client has gone.) */
+/* The interim answer cannot be written while we have the request. (TCP accepts the write, even if
+ * the client has gone.) */
 static void test_a_request_that_loses_its_connection(void **state)
 {
     struct fixture *f = *state;

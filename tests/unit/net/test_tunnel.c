@@ -1,4 +1,4 @@
-/* Tunnels: a client with TLS, and a server with a plain descriptor. */
+/* Tunnels: a client with TLS, and a server that polls. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,6 @@
 #include <openssl/ssl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -24,7 +23,7 @@
 
 #define PLAIN_ANSWER "HTTP/1.1 400 Bad Request\r\n\r\n"
 
-enum { MUCH = 3 << 20, KEPT_MAX = 512 << 10 };
+enum { MUCH = 3 << 20, KEPT_MAX = 512 << 10, BUFFER = 16 << 10 };
 
 struct rig {
     struct world w;
@@ -105,14 +104,18 @@ static struct end end_plain(struct rig *r)
     return e;
 }
 
+static void changed(void *arg)
+{
+    (void)arg;
+}
+
 /* Connected through a tunnel, nothing sent yet. */
 static struct end end_silent(struct rig *r)
 {
     struct end e = end_plain(r);
-    int server = e.server;
 
-    assert_int_equal(tunnels_enter(r->ts, e.server, &e.tunnel), 0);
-    assert_int_equal(e.server, server);
+    assert_int_equal(setsockopt(e.server, SOL_SOCKET, SO_SNDBUF, &(int){BUFFER}, sizeof(int)), 0);
+    e.tunnel = tunnels_enter(r->ts, e.server, changed, NULL);
     e.tls = SSL_new(r->ctx);
     assert_int_equal(SSL_set_fd(e.tls, e.fd), 1);
     return e;
@@ -120,13 +123,9 @@ static struct end end_silent(struct rig *r)
 
 static void server_close(struct end *e)
 {
-    if (e->server >= 0) {
-        assert_int_equal(close(e->server), 0);
-    }
     if (e->tunnel) {
         tunnel_let_go(e->tunnel);
     }
-    e->server = -1;
     e->tunnel = NULL;
 }
 
@@ -164,7 +163,30 @@ static struct end end_open(struct rig *r)
     struct end e = end_silent(r);
 
     assert_int_equal(shake(&e), 1);
+    soon(r, !tunnel_is_shaking(e.tunnel));
     return e;
+}
+
+static ssize_t server_read(struct end *e, void *data, size_t size)
+{
+    ssize_t n = -EAGAIN;
+
+    soon(e->r, n != -EAGAIN || (!tunnel_is_shaking(e->tunnel) &&
+                                (n = tunnel_read(e->tunnel, data, size)) != -EAGAIN));
+    return n;
+}
+
+static void server_send(struct end *e, const char *text)
+{
+    assert_int_equal(tunnel_write(e->tunnel, (const uint8_t *)text, strlen(text)), strlen(text));
+}
+
+static void expect_end(struct end *e)
+{
+    char byte;
+
+    assert_int_equal(server_read(e, &byte, 1), 0);
+    server_close(e);
 }
 
 /* From the client to the server, and back. */
@@ -173,9 +195,11 @@ static void expect_echo(struct end *e)
     char text[8] = "";
 
     assert_int_equal(SSL_write(e->tls, "ping", 4), 4);
-    soon(e->r, recv(e->server, text, sizeof text, MSG_PEEK) == 4);
-    assert_int_equal(recv(e->server, text, sizeof text, 0), 4);
-    assert_int_equal(send(e->server, "pong", 4, 0), 4);
+    assert_int_equal(server_read(e, text, 3), 3);
+    assert_true(tunnel_has_pending(e->tunnel));
+    assert_int_equal(server_read(e, text, sizeof text), 1);
+    assert_false(tunnel_has_pending(e->tunnel));
+    server_send(e, "pong");
     soon(e->r, result(e, SSL_peek(e->tls, text, sizeof text)) == 4);
     assert_int_equal(SSL_read(e->tls, text, sizeof text), 4);
     assert_memory_equal(text, "pong", 4);
@@ -232,7 +256,7 @@ static uint8_t byte_at(size_t position)
     return (uint8_t)(position * 7 + position / 256);
 }
 
-/* If the server does not read, the tunnel does not store the data. Later everything arrives. */
+/* If the client does not read, the tunnel does not store the data. Later everything arrives. */
 static void much_data_for_a_client_that_does_not_read(void **state)
 {
     struct end e = end_open(*state);
@@ -245,14 +269,14 @@ static void much_data_for_a_client_that_does_not_read(void **state)
         data[i] = byte_at(i);
     }
     for (int quiet = 0; quiet < 20; quiet++) {
-        ssize_t n = send(e.server, data + sent, MUCH - sent, 0);
+        ssize_t n = tunnel_write(e.tunnel, data + sent, MUCH - sent);
         sent += n > 0 ? (size_t)n : 0;
         quiet = n > 0 ? 0 : quiet;
         turn(e.r);
     }
-    assert_in_range(sent, TUNNEL_BUFFER, KEPT_MAX);
+    assert_in_range(sent, BUFFER, KEPT_MAX);
     while (received < MUCH) {
-        ssize_t n = send(e.server, data + sent, MUCH - sent, 0);
+        ssize_t n = tunnel_write(e.tunnel, data + sent, MUCH - sent);
         sent += n > 0 ? (size_t)n : 0;
         turn(e.r);
         int got = result(&e, SSL_read(e.tls, piece, sizeof piece));
@@ -277,7 +301,7 @@ static void much_data_for_a_server_that_does_not_read(void **state)
         turn(e.r);
         /* When the client reads again, the server's data is read, too. */
         for (ssize_t got = 1; n == 0 && got > 0;) {
-            got = recv(e.server, piece, sizeof piece, 0);
+            got = tunnel_read(e.tunnel, piece, sizeof piece);
             received += got > 0 ? (size_t)got : 0;
         }
     }
@@ -294,11 +318,10 @@ static void a_client_that_has_closed_its_side_is_answered(void **state)
 
     assert_int_equal(SSL_write(e.tls, "last", 4), 4);
     (void)SSL_shutdown(e.tls);
-    soon(e.r, recv(e.server, text, sizeof text, MSG_PEEK) == 4);
-    assert_int_equal(recv(e.server, text, sizeof text, 0), 4);
-    soon(e.r, recv(e.server, text, sizeof text, 0) == 0);
-    assert_int_equal(send(e.server, "answer", 6, 0), 6);
-    assert_int_equal(shutdown(e.server, SHUT_WR), 0);
+    assert_int_equal(server_read(&e, text, sizeof text), 4);
+    assert_int_equal(server_read(&e, text, sizeof text), 0);
+    server_send(&e, "answer");
+    server_close(&e);
     soon(e.r, result(&e, SSL_peek(e.tls, text, sizeof text)) == 6);
     assert_int_equal(SSL_read(e.tls, text, sizeof text), 6);
     soon(e.r, result(&e, SSL_read(e.tls, text, sizeof text)) < 0);
@@ -316,7 +339,7 @@ static void the_end_of_the_server_is_noticed(void **state)
 
     assert_int_equal(SSL_write(e.tls, "not read", 8), 8);
     turn(e.r);
-    assert_int_equal(send(e.server, "over", 4, 0), 4);
+    server_send(&e, "over");
     server_close(&e);
     for (int i = 0; i < 10; i++) {
         turn(e.r);
@@ -341,7 +364,7 @@ static void a_reset_is_an_end(void **state)
                          0);
         assert_int_equal(close(e.fd), 0);
         e.fd = -1;
-        soon(r, has_ended(e.server));
+        expect_end(&e);
         assert_int_equal(stats(r).open + stats(r).leaving, 0);
         end_close(&e);
     }
@@ -359,69 +382,22 @@ static void a_server_that_gives_up(void **state)
     end_close(&e);
 }
 
-/* Of the clients that do not take the rest, the oldest is closed. */
+/* Of the clients that do not close, the oldest is closed. */
 static void the_number_of_leaving_tunnels_is_limited(void **state)
 {
     enum { MORE = 6 };
     struct rig *r = *state;
     static struct end ends[TUNNELS_LEAVING_MAX + MORE];
-    static const char filler[KEPT_MAX];
 
     for (int i = 0; i < TUNNELS_LEAVING_MAX + MORE; i++) {
         ends[i] = end_open(r);
-        assert_int_equal(setsockopt(ends[i].fd, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int)),
-                         0);
-        for (int quiet = 0; quiet < 5; quiet++) { /* until the sockets are full */
-            quiet = send(ends[i].server, filler, sizeof filler, 0) > 0 ? 0 : quiet;
-            turn(r);
-        }
+    }
+    for (int i = 0; i < TUNNELS_LEAVING_MAX + MORE; i++) {
         server_close(&ends[i]);
-        assert_int_equal(stats(r).open, 0);
         assert_true(stats(r).leaving <= TUNNELS_LEAVING_MAX);
     }
     assert_int_equal(stats(r).leaving, TUNNELS_LEAVING_MAX);
     for (int i = 0; i < TUNNELS_LEAVING_MAX + MORE; i++) {
-        end_close(&ends[i]);
-    }
-    soon(r, stats(r).leaving == 0);
-}
-
-/* Clients that have everything are only waited for. They are closed before one that still needs
- * data. */
-static void complete_tunnels_are_closed_first(void **state)
-{
-    struct rig *r = *state;
-    static struct end ends[TUNNELS_LEAVING_MAX + 6];
-    static uint8_t data[KEPT_MAX];
-    uint8_t piece[16384];
-    struct end slow = end_open(r);
-    size_t sent = 0;
-    size_t received = 0;
-    int got;
-
-    assert_int_equal(setsockopt(slow.fd, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int)), 0);
-    for (int quiet = 0; quiet < 5 && sent < sizeof data; quiet++) {
-        ssize_t n = send(slow.server, data + sent, sizeof data - sent, 0);
-        sent += n > 0 ? (size_t)n : 0;
-        quiet = n > 0 ? 0 : quiet;
-        turn(r);
-    }
-    server_close(&slow);
-    for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
-        ends[i] = end_open(r);
-        expect_echo(&ends[i]);
-        server_close(&ends[i]);
-        turn(r);
-        assert_true(stats(r).leaving <= TUNNELS_LEAVING_MAX);
-    }
-    while ((got = result(&slow, SSL_read(slow.tls, piece, sizeof piece))) >= 0) {
-        received += (size_t)got;
-        turn(r);
-    }
-    assert_int_equal(received, sent);
-    assert_int_equal(SSL_get_shutdown(slow.tls), SSL_RECEIVED_SHUTDOWN);
-    end_close(&slow);
-    for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
         end_close(&ends[i]);
     }
     soon(r, stats(r).leaving == 0);
@@ -470,8 +446,8 @@ static void plain_text_is_answered(void **state)
         soon(r, recv(e.fd, text, sizeof text, MSG_PEEK) > 0);
         assert_int_equal(recv(e.fd, text, sizeof text, 0), strlen(PLAIN_ANSWER));
         assert_memory_equal(text, PLAIN_ANSWER, strlen(PLAIN_ANSWER));
+        expect_end(&e);
         soon(r, has_ended(e.fd));
-        soon(r, has_ended(e.server));
         end_close(&e);
     }
     assert_int_equal(log_release("speaks no TLS; write https://"), 1);
@@ -524,7 +500,7 @@ static void clients_that_are_refused(void **state)
         log_catch();
         struct end e = end_silent(r);
         assert_int_equal(shake(&e), -1);
-        soon(r, has_ended(e.server));
+        expect_end(&e);
         end_close(&e);
         assert_int_equal(log_release(rows[i].said), 1);
         SSL_CTX_free(r->ctx);
@@ -580,29 +556,6 @@ static void other_certificates(void **state)
     end_close(&fresh);
 }
 
-static void without_descriptors(void **state)
-{
-    struct rig *r = *state;
-    struct end e = end_plain(r);
-    struct rlimit limit;
-    char text[8];
-
-    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
-    int lowest = dup(e.fd);
-    assert_int_equal(close(lowest), 0);
-    log_catch();
-    for (int more = 0; more < 3; more++) { /* it needs three, one after the other */
-        const struct rlimit few = {.rlim_cur = (rlim_t)(lowest + more), .rlim_max = limit.rlim_max};
-        assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);
-        assert_int_equal(tunnels_enter(r->ts, e.server, &e.tunnel), -EMFILE);
-    }
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
-    assert_int_equal(log_release("no descriptor is left"), 1);
-    assert_int_equal(send(e.server, "plain", 5, 0), 5);
-    assert_int_equal(recv(e.fd, text, sizeof text, 0), 5);
-    end_close(&e);
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
@@ -616,13 +569,11 @@ int main(void)
         TEST(a_reset_is_an_end),
         TEST(a_server_that_gives_up),
         TEST(the_number_of_leaving_tunnels_is_limited),
-        TEST(complete_tunnels_are_closed_first),
         TEST(a_turn_has_its_share_of_handshakes),
         TEST(plain_text_is_answered),
         TEST(clients_that_are_refused),
         TEST(h2_is_chosen_only_without_http_1_1),
         TEST(other_certificates),
-        TEST(without_descriptors),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
