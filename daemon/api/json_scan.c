@@ -64,25 +64,6 @@ static bool add(struct scan *s, enum token_type type, const void *text, size_t s
 
 /* ---- Strings ---- */
 
-/* How many of the first bytes are ASCII, and no quote, backslash or control character. */
-static size_t count_plain(const uint8_t *p, size_t size)
-{
-    const uint64_t ones = UINT64_MAX / 255;
-    size_t i = 0;
-
-    for (uint64_t w; i + sizeof w <= size; i += sizeof w) {
-        memcpy(&w, p + i, sizeof w);
-        if ((w | (w - ones * ' ') | ((w ^ ones * '"') - ones) | ((w ^ ones * '\\') - ones)) &
-            ones * 0x80) {
-            break;
-        }
-    }
-    while (i < size && p[i] >= ' ' && p[i] < 0x80 && p[i] != '"' && p[i] != '\\') {
-        i++;
-    }
-    return i;
-}
-
 /* The XXXX of \uXXXX. 0: it is something else. */
 static uint32_t read_unit(struct cursor *in)
 {
@@ -160,7 +141,7 @@ static bool scan_string(struct scan *s)
     bool has_escapes = false;
 
     for (;;) {
-        skip(s, count_plain(s->text.data, s->text.left));
+        skip(s, utf8_count_plain(s->text.data, s->text.left));
         size_t size = (size_t)(s->text.data - begin);
         if (take(s, '"')) {
             return has_escapes ? add_unescaped(s, cursor_over(begin, size))

@@ -1,9 +1,9 @@
 /* The sink of the paths under /v1/. A stream has Server-Sent Events, or lines of JSON. */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "api/v1.h"
 #include "base/err.h"
+#include "base/number.h"
 #include "native/native.h"
 #include "native/report.h"
 
@@ -126,10 +126,10 @@ static void put_error(struct exchange *x, const struct call_error *error)
 
 static void put_etag(const struct exchange *x)
 {
-    char etag[24];
+    char etag[NUMBER_DIGITS_MAX + sizeof "\"\""] = "\"";
 
     if (x->has_etag) {
-        (void)snprintf(etag, sizeof etag, "\"%" PRIu64 "\"", x->call->result.revision);
+        etag[1 + number_format(x->call->result.revision, etag + 1)] = '"';
         http_put_header(x->request, "ETag", etag);
     }
 }

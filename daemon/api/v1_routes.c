@@ -169,13 +169,13 @@ bool v1_refuse_verb(struct exchange *x)
 
 /* ---- Reading the request ---- */
 
-static int read_text(enum v1_parameter parameter, const char *text, struct v1_query *out)
+/* The body of the answer is still empty, and lends its memory. */
+static int read_text(struct exchange *x, enum v1_parameter parameter, const char *text,
+                     struct v1_query *out)
 {
-    struct buf plain = BUF_INIT;
-
-    http_unescape(text, &plain);
-    int code = v1_query_take(parameter, &plain, out);
-    buf_done(&plain);
+    http_unescape(text, x->body);
+    int code = v1_query_take(parameter, x->body, out);
+    x->body->size = 0;
     return code;
 }
 
@@ -227,10 +227,10 @@ static int read_request(const struct route *route, struct exchange *x, struct v1
     }
     code = code ? code : read_headers(route, x, out);
     if (code == 0 && route->argument) {
-        code = read_text(arguments[route->argument].parameter, argument_of(route, r), out);
+        code = read_text(x, arguments[route->argument].parameter, argument_of(route, r), out);
     }
     if (code == 0 && route->parameters & P(AFTER) && last && last[0]) {
-        code = read_text(V1_AFTER, last, out);
+        code = read_text(x, V1_AFTER, last, out);
     }
     if (code == 0 && (route->verb == HTTP_PUT || route->verb == HTTP_POST)) {
         code = read_value(r, out);

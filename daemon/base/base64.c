@@ -1,10 +1,27 @@
 #include "base/base64.h"
 
-static const uint8_t digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+#include <string.h>
+
+/* clang-format off */
+/* The two digits of each number with 12 bits. */
+#define PAIRS_4(first, a, b, c, d) {first, a}, {first, b}, {first, c}, {first, d}
+#define ROW(f) \
+    PAIRS_4(f, 'A', 'B', 'C', 'D'), PAIRS_4(f, 'E', 'F', 'G', 'H'), PAIRS_4(f, 'I', 'J', 'K', 'L'), \
+    PAIRS_4(f, 'M', 'N', 'O', 'P'), PAIRS_4(f, 'Q', 'R', 'S', 'T'), PAIRS_4(f, 'U', 'V', 'W', 'X'), \
+    PAIRS_4(f, 'Y', 'Z', 'a', 'b'), PAIRS_4(f, 'c', 'd', 'e', 'f'), PAIRS_4(f, 'g', 'h', 'i', 'j'), \
+    PAIRS_4(f, 'k', 'l', 'm', 'n'), PAIRS_4(f, 'o', 'p', 'q', 'r'), PAIRS_4(f, 's', 't', 'u', 'v'), \
+    PAIRS_4(f, 'w', 'x', 'y', 'z'), PAIRS_4(f, '0', '1', '2', '3'), PAIRS_4(f, '4', '5', '6', '7'), \
+    PAIRS_4(f, '8', '9', '+', '/')
+#define ROWS_8(a, b, c, d, e, f, g, h) ROW(a), ROW(b), ROW(c), ROW(d), ROW(e), ROW(f), ROW(g), ROW(h)
+static const char pairs[1 << 12][2] = {
+    ROWS_8('A', 'B', 'C', 'D', 'E', 'F', 'G', 'H'), ROWS_8('I', 'J', 'K', 'L', 'M', 'N', 'O', 'P'),
+    ROWS_8('Q', 'R', 'S', 'T', 'U', 'V', 'W', 'X'), ROWS_8('Y', 'Z', 'a', 'b', 'c', 'd', 'e', 'f'),
+    ROWS_8('g', 'h', 'i', 'j', 'k', 'l', 'm', 'n'), ROWS_8('o', 'p', 'q', 'r', 's', 't', 'u', 'v'),
+    ROWS_8('w', 'x', 'y', 'z', '0', '1', '2', '3'), ROWS_8('4', '5', '6', '7', '8', '9', '+', '/'),
+};
 
 /* Of each digit in both alphabets. */
 #define NO (-1)
-/* clang-format off */
 #define NO_16 NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO
 static const int32_t values[256] = {
     NO_16, NO_16,
@@ -32,10 +49,8 @@ static inline void encode_three(const uint8_t *from, uint8_t *to)
 {
     uint32_t word = (uint32_t)from[0] << 16 | (uint32_t)from[1] << 8 | from[2];
 
-    to[0] = digits[word >> 18];
-    to[1] = digits[word >> 12 & 63];
-    to[2] = digits[word >> 6 & 63];
-    to[3] = digits[word & 63];
+    memcpy(to, pairs[word >> 12], 2);
+    memcpy(to + 2, pairs[word & 0xfff], 2);
 }
 
 void base64_encode(const void *data, size_t size, struct buf *out)

@@ -33,10 +33,12 @@ static void put_escape(struct buf *out, uint8_t c)
 
 static void put_escaped(struct buf *out, const uint8_t *p, size_t size)
 {
-    uint8_t highest = utf8_is_valid(p, size) ? 0xff : 0x7f;
+    size_t first = utf8_count_plain(p, size);
+    uint8_t highest = first == size || utf8_is_valid(p, size) ? 0xff : 0x7f;
 
     buf_put_u8(out, '"');
-    for (size_t i = 0, plain; i < size; i++) {
+    buf_put(out, p, first);
+    for (size_t i = first, plain; i < size; i++) {
         for (plain = i; i < size && p[i] >= 0x20 && p[i] <= highest && p[i] != 0x7f &&
                         p[i] != '"' && p[i] != '\\';) {
             i++;

@@ -89,3 +89,22 @@ void utf8_make_printable(void *text, size_t size)
         }
     }
 }
+
+/* It tests eight bytes at once: each term sets the high bit of a byte that is not plain. */
+size_t utf8_count_plain(const uint8_t *p, size_t size)
+{
+    const uint64_t ones = UINT64_MAX / 255;
+    size_t i = 0;
+
+    for (uint64_t w; i + sizeof w <= size; i += sizeof w) {
+        memcpy(&w, p + i, sizeof w);
+        uint64_t unprintable = w | (w + ones) | (w - ones * ' ');
+        if ((unprintable | ((w ^ ones * '"') - ones) | ((w ^ ones * '\\') - ones)) & ones * 0x80) {
+            break;
+        }
+    }
+    while (i < size && p[i] >= ' ' && p[i] <= '~' && p[i] != '"' && p[i] != '\\') {
+        i++;
+    }
+    return i;
+}

@@ -12,6 +12,9 @@ bool utf8_is_valid(const void *data, size_t size);
 /* Length of the well-formed sequence at p; 0 if there is none. `left` is at least 1. */
 size_t utf8_sequence(const uint8_t *p, size_t left);
 
+/* How many of the first bytes are printable ASCII, and no quote or backslash. */
+size_t utf8_count_plain(const uint8_t *p, size_t size);
+
 /* The character in a well-formed sequence. */
 uint32_t utf8_decode(const uint8_t *p, size_t size);
 

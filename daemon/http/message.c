@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/utf8.h"
 
 /* ---- Headers ---- */
 
@@ -206,7 +207,7 @@ static bool is_clean(const char *line, size_t size)
     bool has_control = false;
 
     size -= size > 1 && line[size - 2] == '\r' ? 2 : 1;
-    for (size_t i = 0; i < size; i++) {
+    for (size_t i = utf8_count_plain((const uint8_t *)line, size); i < size; i++) {
         has_control |= (uint8_t)line[i] < ' ' && line[i] != '\t';
     }
     return !has_control && line[0] != ' ' && line[0] != '\t';

@@ -50,9 +50,27 @@ static void an_invalid_text_appends_nothing(void **state)
     }
 }
 
+static void each_pair_of_digits_is_read_back(void **state)
+{
+    struct buf text = BUF_INIT, bytes = BUF_INIT;
+
+    (void)state;
+    for (uint32_t i = 0; i < 1 << 12; i++) {
+        const uint8_t three[] = {(uint8_t)(i >> 4), (uint8_t)(i << 4 | i >> 8), (uint8_t)i};
+
+        text.size = bytes.size = 0;
+        base64_encode(three, sizeof three, &text);
+        assert_true(base64_decode(buf_str(&text), text.size, &bytes));
+        assert_memory_equal(bytes.data, three, sizeof three);
+    }
+    buf_done(&text);
+    buf_done(&bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_pair_of_digits_is_read_back),
         cmocka_unit_test(the_examples_of_rfc_4648),
         cmocka_unit_test(other_forms_are_read),
         cmocka_unit_test(an_invalid_text_appends_nothing),

@@ -2,6 +2,7 @@
 
 #include "base/jw.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 
 static struct buf out;
 
@@ -113,9 +114,26 @@ static void bytes_are_text_or_base64(void **state)
     assert_bytes("foobar\xfb", 7, "{\"n\":1,\"v_base64\":\"Zm9vYmFy+w==\",\"m\":2}");
 }
 
+static void each_byte_that_is_not_plain_is_found(void **state)
+{
+    uint8_t text[19];
+
+    (void)state;
+    for (unsigned c = 0; c < 256; c++) {
+        bool is_plain = c >= ' ' && c <= '~' && c != '"' && c != '\\';
+
+        for (size_t at = 0; at < sizeof text; at++) {
+            memset(text, 'a', sizeof text);
+            text[at] = (uint8_t)c;
+            assert_int_equal(utf8_count_plain(text, sizeof text), is_plain ? sizeof text : at);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_byte_that_is_not_plain_is_found),
         cmocka_unit_test_setup(values_and_commas, begin),
         cmocka_unit_test_setup(nesting, begin),
         cmocka_unit_test_setup(escapes, begin),
