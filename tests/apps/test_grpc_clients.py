@@ -76,7 +76,7 @@ def test_applications(make_cluster, request, mode):
 
     program = go.build(HERE / "go_client")
     # On a slow machine, the jobs write so long that the default history would lose the start of the quiet watches.
-    cluster = make_cluster(3, api=True, options={"storage.history_bytes": "32M"}).formed()
+    cluster = make_cluster(3, api=True, options={"storage.history_bytes": "256M"}).formed()
     endpoints = ",".join(node.api for node in cluster)
     subprocess.run([program, "fill", endpoints], env=ENV, timeout=PATIENCE_S, check=True)
     applications = [Application(cluster, "go", program, mode, endpoints),

@@ -297,7 +297,7 @@ def main() -> int:
         return SKIPPED
     with new_network() if can_make_namespaces() else contextlib.nullcontext():
         # The history has to hold all writes, also the secrets: a quiet watch of a prefix resumes at its start.
-        cluster = Cluster(3, name="programs", api=True, options={"storage.history_bytes": "64M"})
+        cluster = Cluster(3, name="programs", api=True, options={"storage.history_bytes": "256M"})
         return run_campaign("etcd_programs", cluster, lambda: Rounds(cluster).run(directory, options.rounds))
 
 
