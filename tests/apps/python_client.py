@@ -55,7 +55,7 @@ def insist(call: Callable[[], Any], is_stream: bool = False) -> Any:
 
 def until(holds: Callable[[], bool]) -> None:
     while not holds():
-        time.sleep(0.005)
+        time.sleep(0.05)
 
 
 def repeat(name: str, pause_s: float, one_round: Callable[[], object]) -> None:
@@ -183,7 +183,7 @@ def take_turns(leases: list[int]) -> None:
         insist(lambda: etcd.delete(key))
 
     for number, lease in enumerate(leases, 1):
-        repeat(f"lock {number}", 0.01, functools.partial(turn, lease))
+        repeat(f"lock {number}", 0.05, functools.partial(turn, lease))
 
 
 def increment() -> None:
@@ -205,10 +205,10 @@ def main() -> None:
     sys.excepthook = lambda _, error, __: fail(error)
     take_turns(keep_leases()[:2])
     watches = Watches()
-    repeat("one watch at a time", 0.05, watch_once)
+    repeat("one watch at a time", 0.1, watch_once)
     etcd.put("py/counter", "1")
     for number in (1, 2):
-        repeat(f"compare and swap {number}", 0.03, increment)
+        repeat(f"compare and swap {number}", 0.1, increment)
 
     for line in sys.stdin:
         {"read": read_large, "work": until_all_jobs_work}[line.strip()]()

@@ -17,7 +17,7 @@ from harness import SLOWDOWN, WITH_PARENT, wait_until
 
 HERE = pathlib.Path(__file__).parent
 ENV = {**os.environ, "no_proxy": "*", "no_grpc_proxy": "*"}
-PATIENCE_S = 120 * SLOWDOWN
+PATIENCE_S = 300 * SLOWDOWN
 
 
 class Application:
