@@ -91,11 +91,17 @@ static void sweep_rpc(struct rpc *r)
     }
 }
 
+/* Clients spread their calls over all members that take connections. So a removed node takes none,
+ * and no further call. */
 static void sweep(struct session *s)
 {
     struct grpc *g = s->grpc;
     struct rpc *r;
 
+    if (g->is_removed && !s->farewell) {
+        s->farewell = NOTIFIED;
+        s->farewell_at = 0;
+    }
     if (g->calls->now >= s->farewell_at || (g->config.entrance->is_draining && !s->farewell)) {
         session_advance(s);
     }
@@ -109,7 +115,10 @@ static void sweep(struct session *s)
 
 void grpc_turn(struct grpc *g)
 {
-    if (g->calls->now < g->sweep_at) {
+    bool was_removed = g->is_removed;
+
+    g->is_removed = node_is_removed(g->calls->config.node);
+    if (g->calls->now < g->sweep_at && g->is_removed == was_removed) {
         return;
     }
     g->sweep_at = LIST_EMPTY(&g->sessions) ? UINT64_MAX : g->calls->now + SWEEP_MS;

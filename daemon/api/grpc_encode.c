@@ -168,6 +168,7 @@ struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, ui
     }
     p->walk = pool_alloc(parts, sizeof *p->walk);
     p->walk->pool = pool_take(parts);
+    p->walk->pool.spare = NULL; /* it may outlive the engine */
     p->walk->level = NULL;
     enter(p->walk, message);
     p->memory += p->walk->pool.size;

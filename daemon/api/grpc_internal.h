@@ -10,6 +10,7 @@
 
 #include "api/grpc.h"
 #include "api/grpc_encode.h"
+#include "net/log_limit.h"
 
 enum {
     RPC_MEMORY = 4 << 10,    /* what an rpc takes with its stream and its call */
@@ -37,7 +38,6 @@ struct rpc {
 
     const struct etcd_method *method; /* NULL: the path is unknown */
     nghttp2_rcbuf *token;             /* NULL: it has none */
-    size_t headers_size;
     bool is_post, is_grpc, wants_leader;
 
     struct fifo in;  /* bytes that are not a request yet */
@@ -61,7 +61,7 @@ struct session {
     struct http_conn *conn; /* NULL: it is closed, and so is `h2` */
     nghttp2_session *h2;
     struct fifo in;
-    bool is_broken; /* nghttp2 cannot even send a GOAWAY */
+    bool is_broken; /* it ends without a further frame */
     LIST_HEAD(, rpc) rpcs;
     size_t memory[FLOWS];
     enum farewell farewell;
@@ -80,6 +80,8 @@ struct grpc {
     struct rpcs ready[LANES];
     size_t memory[FLOWS];
     mono_ms sweep_at;
+    bool is_removed; /* this node, from its cluster */
+    struct log_limit log_limit;
 };
 
 /* grpc_rpc.c: life and memory. */

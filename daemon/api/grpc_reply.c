@@ -6,6 +6,7 @@
 #include "api/exchange.h"
 #include "api/grpc_internal.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "call/calls.h"
 
 enum { TEXT_MAX = NODE_MESSAGE_SIZE + 16, LASTING = NGHTTP2_NV_FLAG_NO_COPY_VALUE };
@@ -201,20 +202,37 @@ void rpc_reset(struct rpc *r)
 
 /* ---- The sink ---- */
 
+/* At a refusal, a client would give up its watches, although another member may have room. */
+static void send_elsewhere(struct rpc *r, const struct call_error *error)
+{
+    struct grpc *g = r->session->grpc;
+    uint32_t suppressed;
+
+    if (log_limit_allows(&g->log_limit, 1, g->calls->now, &suppressed)) {
+        log_warning("api", "sent a client of gRPC to another member", LOG_STR("why", error->why),
+                    LOG_U64("suppressed", suppressed));
+    }
+    finish_cut(r, error->why, false);
+}
+
 static void end(void *rpc, const void *answer, const struct call_error *error)
 {
     struct rpc *r = rpc;
     const struct call *call = r->call;
 
     r->call = NULL;
+    if (answer) {
+        send_message(r, answer);
+    }
     if (error) {
         exchange_count(r->session->grpc->config.stats, error);
-        finish(r, etcd_status_of(r->method, call, error), call->kind == CALL_WRITE);
-    } else {
-        if (answer) {
-            send_message(r, answer);
-        }
+    }
+    if (!error) {
         finish(r, (struct etcd_status){0}, false);
+    } else if (error->code == -RD_ETOO_MANY && error->why && call->method->flags & METHOD_HELD) {
+        send_elsewhere(r, error);
+    } else {
+        finish(r, etcd_status_of(r->method, call, error), call->kind == CALL_WRITE);
     }
     rpc_release(r);
 }

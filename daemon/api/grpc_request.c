@@ -34,6 +34,7 @@ void rpc_header(struct rpc *r, nghttp2_rcbuf *name, nghttp2_rcbuf *value)
     } else if (IS(n, "hasleader")) {
         r->wants_leader = IS(v, "true");
     } else if (IS(n, "token") || (IS(n, "authorization") && !r->token)) {
+        rpc_refund(r, FLOW_IN, r->token ? nghttp2_rcbuf_get_buf(r->token).len : 0);
         nghttp2_rcbuf_decref(r->token);
         nghttp2_rcbuf_incref(value);
         r->token = value;

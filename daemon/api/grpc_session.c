@@ -49,7 +49,7 @@ static int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, voi
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
-/* One byte can stand for a long header that was sent before. */
+/* nghttp2 limits the size of headers, and an rpc keeps only its token. */
 static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, nghttp2_rcbuf *name,
                      nghttp2_rcbuf *value, uint8_t flags, void *session)
 {
@@ -57,14 +57,10 @@ static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, nghttp2_rc
 
     (void)flags;
     (void)session;
-    if (!r) {
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    }
-    r->headers_size += nghttp2_rcbuf_get_buf(name).len + nghttp2_rcbuf_get_buf(value).len;
-    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+    if (r && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
         rpc_header(r, name, value);
     }
-    return r->headers_size > HTTP_HEADERS_MAX ? NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE : 0;
+    return 0;
 }
 
 /* Only the window of a stream is ever withheld, so that one call does not block the others. */
@@ -234,10 +230,10 @@ static void *on_open(void *grpc, struct http_conn *conn)
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, g->streams_max},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, GRPC_WINDOW},
-        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP_HEADERS_MAX},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}};
 
-    *s = (struct session){.grpc = g, .conn = conn, .farewell_at = UINT64_MAX};
+    *s = (struct session){
+        .grpc = g, .conn = conn, .is_broken = g->is_removed, .farewell_at = UINT64_MAX};
     LIST_INSERT_HEAD(&g->sessions, s, link);
     rd_assert(nghttp2_session_server_new3(&s->h2, g->callbacks, s, g->option, &memory) == 0);
     rd_assert(nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, settings,

@@ -160,9 +160,14 @@ static void take_step(struct call *call, call_step *step)
     }
 }
 
+/* Not at once, because Patroni and Go ask again without a pause. */
 static void refuse_held(struct call *call)
 {
-    call_fail(call, -RD_ETOO_MANY, call->entrance->too_many);
+    if (call->calls->now < call->began + CALL_RETRY_MS) {
+        call_sleep(call, call->began + CALL_RETRY_MS, refuse_held);
+    } else {
+        call_fail(call, -RD_ETOO_MANY, call->entrance->too_many);
+    }
 }
 
 static void raised(struct call *call)
@@ -184,8 +189,8 @@ static void begin(struct call *call)
             call_fail(call, -RD_EREMOVED, node_removed_text);
             return;
         }
-        if (e->held >= e->held_max) { /* not at once, because Patroni asks again without a pause */
-            call_sleep(call, call->calls->now + CALL_RETRY_MS, refuse_held);
+        if (e->held >= e->held_max) {
+            refuse_held(call);
             return;
         }
         call->is_held = true;

@@ -2,6 +2,7 @@
  *
  * Go resumes all watches of a stream after the revision of a progress answer. So no event up to that
  * revision may follow the answer, no later event may precede it, and no watch may start later. */
+#include "base/err.h"
 #include "call/calls.h"
 #include "etcd/compile.h"
 #include "etcd/events.h"
@@ -18,7 +19,9 @@ struct stream { /* the `own` of the call */
      * reached it are parked. So steady writes do not delay the answer. */
     uint64_t ceiling;
     struct watcher_queue parked;
-    bool has_obeyed; /* in its last step */
+    bool has_obeyed;    /* in its last step */
+    bool has_new_watch; /* one without a start revision, so the client is not resuming */
+    mono_ms leaves_at;
     mono_ms notices_at;
 };
 
@@ -149,6 +152,7 @@ static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRe
         *(is_no_put ? &wish.no_puts : &wish.no_deletes) = true;
     }
     wish.start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
+    s->has_new_watch |= wish.start == 0;
     struct watcher *w = watchers_open(&s->all, call, request->watch_id, wish);
     if (!w) {
         return ETCD_TOO_MANY;
@@ -205,11 +209,35 @@ static enum etcd_failure obey(struct call *call, const Etcd__WatchRequest *reque
 
 static void serve(struct call *call);
 
+static void leave(struct call *call)
+{
+    const struct stream *s = call->own;
+
+    if (call->calls->now < s->leaves_at) {
+        call_sleep(call, s->leaves_at, leave);
+    } else {
+        call_fail(call, -RD_ETOO_MANY, call_too_many_watches);
+    }
+}
+
+/* In a rolling restart, the watches of three members move to two. Go never asks again for one that
+ * was refused, but it takes a whole stream to the next member. It does not pause before that. */
+static bool may_fit_elsewhere(const struct call *call, const struct stream *s)
+{
+    return call->is_duplex && !s->has_new_watch && s->all.count < WATCHES_MAX;
+}
+
 /* Over gRPC, the other watches of the stream belong to other parts of the application. */
 static void take_request(struct call *call)
 {
     const struct call_error error = etcd_error(obey(call, call_request(call)));
+    struct stream *s = call->own;
 
+    if (error.detail == ETCD_TOO_MANY && may_fit_elsewhere(call, s)) {
+        s->leaves_at = call->calls->now + CALL_RETRY_MS;
+        leave(call);
+        return;
+    }
     if (error.detail && !call->is_duplex) {
         call_end(call, &error);
         return;

@@ -91,6 +91,7 @@ struct watcher *watchers_open(struct watchers *all, const struct call *call, int
     }
     struct watcher *w = mem_alloc(sizeof *w);
     *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .place = place};
+    all->count++;
     RB_INSERT(watcher_ids, &all->ids, w);
     RB_INSERT(watcher_places, &all->places, w);
     if (wish.start > state_revision(call_state(call)) + 1) {
@@ -106,6 +107,7 @@ void watchers_close(struct watchers *all, struct watcher *w)
         TAILQ_REMOVE(&all->early, w, early_link);
     }
     watcher_enqueue(w, NULL);
+    all->count--;
     RB_REMOVE(watcher_ids, &all->ids, w);
     RB_REMOVE(watcher_places, &all->places, w);
     watcher_free(w);

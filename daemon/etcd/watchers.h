@@ -25,7 +25,7 @@ struct watchers {
     RB_HEAD(watcher_places, watcher) places;
     struct watcher_queue early; /* those with `waits_for` */
     int64_t next_id;
-    uint32_t next_place;
+    uint32_t next_place, count;
 };
 
 void watchers_init(struct watchers *all);

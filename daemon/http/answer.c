@@ -24,7 +24,7 @@ static void put_number(struct http_conn *c, uint64_t number)
 
 static const char *date_line(struct http_server *h)
 {
-    time_t now = time(NULL);
+    time_t now = (time_t)(mono_wall_ms() / 1000);
     struct tm parts;
 
     if (now != h->date_at && gmtime_r(&now, &parts)) {

@@ -85,7 +85,8 @@ struct http_server {
     struct unix_socket_file files[HTTP_LISTEN_MAX];
     struct evconnlistener *listeners[HTTP_LISTEN_MAX * (LISTENER_SOCKETS_MAX + 1)];
     uint32_t listeners_count;
-    uint32_t accepted; /* connections since the last turn */
+    uint32_t own_listeners; /* the first ones; the others are inherited */
+    uint32_t accepted;      /* connections since the last turn */
     /* Index of the listener that is enabled first, modulo their number. */
     uint32_t first_listener;
     struct tunnels *tunnels; /* NULL: no HTTPS */
@@ -104,7 +105,7 @@ struct http_server {
     size_t spare_bytes; /* of spare_bufs */
     time_t date_at;
     char date[48]; /* the header's line */
-    struct log_limit secrets_limit, protocols_limit;
+    struct log_limit secrets_limit, protocols_limit, room_limit;
     uint64_t requests, refused, cut_off;
     uint8_t piece[HTTP_READ_MAX]; /* all connections are read into it */
 };

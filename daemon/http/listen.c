@@ -126,6 +126,7 @@ int listen_open(struct http_server *h, const struct http_listen *listen)
     for (uint32_t i = 0; i < listen->count && code == 0; i++) {
         code = listen_on(h, listen->addresses[i], i);
     }
+    h->own_listeners = h->listeners_count;
     for (uint32_t i = 0; i < listen->fds_count && code == 0; i++) {
         (void)evutil_make_socket_nonblocking(listen->fds[i]);
         (void)socket_tune(listen->fds[i], USER_TIMEOUT_MS); /* fails for a Unix socket */
@@ -134,11 +135,30 @@ int listen_open(struct http_server *h, const struct http_listen *listen)
     return code;
 }
 
-/* New connections wait: for the next process if systemd holds the socket, else for the exit. */
+/* A client whose connection is refused asks another member. One whose connection is reset does not
+ * know what became of its request, so those that wait already are served. */
+static void refuse_more(struct http_server *h, int listener)
+{
+    struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
+    socklen_t size = sizeof from;
+
+    for (int i = 0, fd = 0; i <= BACKLOG && fd >= 0; i++, size = sizeof from) {
+        fd = accept4(listener, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd >= 0) {
+            traffic_open(h, fd, from.ss_family != AF_UNIX);
+        }
+    }
+    (void)shutdown(listener, SHUT_RD);
+}
+
+/* On a socket of systemd, new connections wait for the next process. */
 void listen_stop(struct http_server *h)
 {
     for (uint32_t i = 0; i < h->listeners_count; i++) {
         (void)evconnlistener_disable(h->listeners[i]);
+        if (i < h->own_listeners) {
+            refuse_more(h, evconnlistener_get_fd(h->listeners[i]));
+        }
     }
 }
 

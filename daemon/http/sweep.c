@@ -1,5 +1,6 @@
 /* Closes connections that are too slow or too many. A limit for silence would not do: one byte from
  * time to time defeats it. */
+#include "base/log.h"
 #include "http/internal.h"
 
 /* At once, because its memory or its place is needed. A client within a request learns why, unless
@@ -65,6 +66,18 @@ static struct http_conn *slowest(struct http_server *h)
     return found;
 }
 
+/* A client of gRPC connects again at once, and tells nobody. */
+static void log_no_room(struct http_server *h)
+{
+    uint32_t suppressed;
+
+    if (h->config.http2 && log_limit_allows(&h->room_limit, 1, h->now, &suppressed)) {
+        log_warning("api", "too many connections are open, so idle ones are closed",
+                    LOG_U64("limit", h->config.connections_max),
+                    LOG_STR("do", "raise [api] max_streams"), LOG_U64("suppressed", suppressed));
+    }
+}
+
 void sweep_run(struct http_server *h)
 {
     struct http_conn *c, *next;
@@ -78,6 +91,7 @@ void sweep_run(struct http_server *h)
         }
     }
     while (h->conns_count > h->config.connections_max && (c = slowest(h)) != NULL) {
+        log_no_room(h);
         turn_away(c, HTTP_NO_ROOM);
     }
     h->sweep_at = h->conns_count ? h->now + HTTP_SWEEP_MS : UINT64_MAX;

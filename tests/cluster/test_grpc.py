@@ -3,14 +3,15 @@
 tests/unit/api/test_grpc.c has the frames of each case, and tests/apps the real clients."""
 import concurrent.futures
 import contextlib
+import signal
 import struct
 import time
 
 import pytest
 from cost import MIB, Cost, anonymous_bytes
 from gateway import b64
-from grpc_client import (CONTINUATION, END_STREAM, HEADERS, PING, PRIORITY, RST_STREAM, SETTINGS,
-                         Connection, Status, begin, data, field, fields, frame, prefixed)
+from grpc_client import (CONTINUATION, END_STREAM, GOAWAY, HEADERS, PING, PRIORITY, RST_STREAM, SETTINGS, Connection,
+                         Status, begin, data, field, fields, frame, prefixed)
 from harness import CALM, wait_until
 from test_api_access import line
 
@@ -41,6 +42,19 @@ def test_users(make_cluster, tmp_path):
         node.ok("reload")
         assert c.next(watch) == Status(14, "raftd: the line of this user in [api] users has changed")
         assert c.call("KV/Put", PUT, token=token).code == 16
+
+
+def test_a_stopping_node_refuses_connections(api_node):
+    """nginx sends a call without waiting for SETTINGS. After a reset, it would not ask another member."""
+    with Connection(api_node.api, window=0) as slow:
+        slow.open("Maintenance/Status", b"", END_STREAM)
+        slow.call("KV/Range")
+        api_node.signal(signal.SIGTERM)
+        while slow.read_frame() != GOAWAY:
+            pass
+        with pytest.raises(ConnectionRefusedError):
+            Connection(api_node.api)
+    api_node.wait_exit(expect=0)
 
 
 # ---- Floods. Each function returns the frames for one new stream ----

@@ -106,7 +106,8 @@ class Connection:
         self.last += 2
         return self.last
 
-    def read_frame(self) -> None:
+    def read_frame(self) -> int:
+        """Returns its type."""
         head = self.reader.read(9)
         if len(head) < 9:
             raise ConnectionError("the server has closed the connection")
@@ -120,6 +121,7 @@ class Connection:
             self.ends.setdefault(stream, Status(-1, str(int.from_bytes(body))))
         elif kind in (SETTINGS, PING) and not flags & ACK:
             self.send(frame(kind, ACK, 0, body if kind == PING else b""))
+        return int(kind)
 
     def open(self, method: str, request: bytes, flags: int = 0, **metadata: str) -> int:
         stream = self.new_stream()

@@ -173,8 +173,9 @@ static void other_protocols_get_a_status_of_http(void **state)
     send_headers(3, ":method GET\n:scheme http\n:path " PUT "\n:authority x\n"
                     "content-type application/grpc+proto\n");
     frames_expect("3 405 end 3 raftd: a call of gRPC needs the method POST; 3 reset 0; ");
-    send_begin(5, RANGE, repeated(&text, "x <y>\n", HTTP_HEADERS_MAX));
-    frames_expect("5 reset 2; ");
+    put_prefix(0, 0);
+    send_bytes(5, HEALTH, repeated(&text, "x <y>\n", 16000), true);
+    frames_expect("5 200; 5 end 0; ");
 }
 
 static void a_stream_takes_several_requests_in_one_frame(void **state)
@@ -348,6 +349,36 @@ static void unread_answers_have_a_limit(void **state)
     assert_has(buf_str(&peer.log), " 3 reset 2; ");
 }
 
+static void a_stream_too_many_is_sent_elsewhere(void **state)
+{
+    open_alone(state, WIDE);
+    for (uint32_t id = 1; id <= 2 * DESK_HELD_MAX + 1; id += 2) {
+        open_stream(id, WATCH, WATCH_K, "");
+    }
+    frames_run(10);
+    frames_expect("1 200; 3 200; 5 200; 7 200; ");
+    frames_expect_silence(CALL_RETRY_MS - 20);
+    frames_expect("9 200 end 14 raftd: too many streams are open: try again, or raise [api] "
+                  "max_streams; ");
+}
+
+static void a_watch_too_many_is_sent_elsewhere_if_it_resumes(void **state)
+{
+    open_alone(state, WIDE);
+    for (int i = 0; i < WATCHES_MAX; i++) {
+        put_request(WATCH, WATCH_K);
+    }
+    send_bytes(1, WATCH, "", false);
+    frames_expect("1 200; ");
+    frames_expect_silence(500);
+    open_stream(3, WATCH, WATCH_K, "");
+    frames_expect("3 200; ");
+    assert_has(take_message(3, TYPE(watch_response)), "too many requests");
+    open_stream(5, WATCH, "{'create_request':{'key':'aw==','start_revision':1}}", "");
+    frames_expect_silence(CALL_RETRY_MS - 10);
+    frames_expect("5 200 end 14 raftd: 10000 watches of keys are open on this node");
+}
+
 /* ---- Without a leader ---- */
 
 static void open_cut_off(void **state)
@@ -387,6 +418,19 @@ static void only_those_get_no_leader_that_ask_for_one(void **state)
     frames_expect("5 200 end 14 etcdserver: no leader; 5 reset 0; ");
     frames_expect_silence(timeouts(3) - 20);
     frames_expect("3 end 14 " ISOLATED "3 reset 0; ");
+}
+
+static void a_removed_node_takes_no_calls(void **state)
+{
+    open_cut_off(state);
+    ask(1, HEALTH, "{}");
+    frames_expect("1 200; 1 end 0; ");
+    assert_int_equal(remove_server(desk.rig, 1, 2, false)->code, 0);
+    frames_expect("goaway 1; closed; ");
+    frames_close();
+    frames_open(WIDE);
+    frames_expect("closed; ");
+    assert_int_equal(peer.settings[NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS], 0);
 }
 
 /* ---- A planned stop ---- */
@@ -443,8 +487,11 @@ int main(void)
         grpc_test(thousands_of_resets_are_allowed),
         grpc_test(open_requests_have_a_limit),
         grpc_test(unread_answers_have_a_limit),
+        grpc_test(a_stream_too_many_is_sent_elsewhere),
+        grpc_test(a_watch_too_many_is_sent_elsewhere_if_it_resumes),
         grpc_test(a_write_of_unknown_outcome_gets_headers),
         grpc_test(only_those_get_no_leader_that_ask_for_one),
+        grpc_test(a_removed_node_takes_no_calls),
         grpc_test(a_stop_answers_the_calls_that_cross_its_notice),
         grpc_test(a_stop_does_not_wait_for_a_silent_client),
     };
