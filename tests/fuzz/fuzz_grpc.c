@@ -86,7 +86,7 @@ static void put_large(uint32_t id, struct cursor c)
 static void pass_time(uint32_t id, struct cursor c)
 {
     (void)id;
-    desk.rig->now += 64U * cursor_u8(&c);
+    desk.rig->now += (mono_ms)64 * cursor_u8(&c);
     frames_run(4);
 }
 
