@@ -3,6 +3,7 @@
 #include "raftd/internal.h"
 
 enum { SAVED_BYTES_MAX = 256 << 20 }; /* it bounds the time and the memory of a stop and a start */
+enum { FILE_BYTES_MAX = SAVED_BYTES_MAX + (1 << 20) }; /* with room for the summary */
 
 static size_t size_max(const struct server *s)
 {
@@ -14,7 +15,7 @@ void raftd_key_history_load(struct server *s)
 {
     struct buf saved = BUF_INIT;
 
-    if (!store_read_history(s->store, size_max(s), &saved)) {
+    if (!store_read_history(s->store, FILE_BYTES_MAX, &saved)) {
         return;
     }
     const char *why = node_restore_history(s->node, saved.data, saved.size);

@@ -10,6 +10,13 @@ const struct kv_item *change_key(const struct change *change)
     return change->after ? change->after : change->before;
 }
 
+void change_summarize(const struct change *change, struct summary *summary)
+{
+    const struct kv_item *item = change_key(change);
+
+    summary_note(summary, item->key, item->key_size, change->revision);
+}
+
 void change_done(const struct change *change)
 {
     kv_unref(change->before);
@@ -48,7 +55,8 @@ void history_reset(struct history *h, uint64_t revision)
         drop_first(h);
     }
     mem_free(h->ring);
-    *h = (struct history){.oldest = revision, .newest = revision};
+    summary_done(&h->dropped);
+    *h = (struct history){.oldest = revision, .newest = revision, .dropped.since = revision};
 }
 
 static void grow(struct history *h)
@@ -79,6 +87,7 @@ void history_drop_before(struct history *h, uint64_t revision)
     rd_assert(revision <= h->newest);
     h->oldest = revision > h->oldest ? revision : h->oldest;
     while (h->first < h->end && history_at(h, h->first)->revision < h->oldest) {
+        change_summarize(history_at(h, h->first), &h->dropped);
         drop_first(h);
     }
 }

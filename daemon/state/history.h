@@ -9,6 +9,7 @@
 #define RAFTD_STATE_HISTORY_H
 
 #include "state/kv.h"
+#include "state/summary.h"
 
 /* In the first revision after a crash or a snapshot, the earlier versions are not known. Then a
  * put has no `before`, and a delete has one with only the key (version 0). */
@@ -25,6 +26,7 @@ struct history {
     uint64_t oldest, newest; /* revisions; 0: the state is at level 1 */
     uint64_t compacted;      /* a client has asked to forget the revisions before this one */
     uint64_t bytes;
+    struct summary dropped; /* the changes before `oldest` */
 };
 
 /* Empties it and frees its memory. It then begins with this revision. */
@@ -38,6 +40,7 @@ const struct change *history_at(const struct history *h, uint64_t number);
 uint64_t history_seek(const struct history *h, uint64_t revision);
 
 const struct kv_item *change_key(const struct change *change); /* an item with its key */
+void change_summarize(const struct change *change, struct summary *summary);
 void change_done(const struct change *change);
 
 #endif

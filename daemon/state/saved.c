@@ -7,6 +7,8 @@
 
 enum { FORMAT = 1, HAS_BEFORE = 1, HAS_AFTER = 2 };
 
+static const uint32_t SUMMARY_MARK = UINT32_MAX; /* in the place of a number of changes */
+
 /* ---- Writing ---- */
 
 struct writer {
@@ -62,6 +64,20 @@ static bool put_revision(struct writer *w, const struct history *h, uint64_t rev
     return true;
 }
 
+/* Of all changes before this revision. */
+static void put_summary(struct writer *w, const struct history *h, uint64_t oldest)
+{
+    struct summary summary = summary_copy(&h->dropped);
+
+    for (uint64_t i = h->first, end = history_seek(h, oldest); i < end; i++) {
+        change_summarize(history_at(h, i), &summary);
+    }
+    buf_put_u32(w->out, SUMMARY_MARK);
+    summary_encode(&summary, w->out);
+    seal(w);
+    summary_done(&summary);
+}
+
 void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
                   struct buf *out)
 {
@@ -82,6 +98,9 @@ void saved_encode(const struct state *s, const struct saved_owner *owner, size_t
         revision--;
     }
     out->size = revision < h->newest ? w.sealed : 0;
+    if (out->size > 0) {
+        put_summary(&w, h, revision + 1);
+    }
 }
 
 /* ---- Reading ---- */
@@ -96,6 +115,7 @@ struct reader {
     struct kv_map replaced; /* the earliest version of each key that was read so far */
     struct change *changes; /* from the newest one back */
     uint32_t count, capacity;
+    struct summary summary; /* since 0: none was read */
 };
 
 static bool is_sealed(struct reader *r)
@@ -160,12 +180,24 @@ static void take_change(struct reader *r)
     }
 }
 
-/* False: it is not whole, and none of its changes is kept. */
+static void take_summary(struct reader *r)
+{
+    r->summary = summary_decode(&r->in);
+    if (!is_sealed(r)) {
+        summary_done(&r->summary);
+    }
+}
+
+/* False: it is not whole, and none of its changes is kept. Or the summary is in its place. */
 static bool take_revision(struct reader *r)
 {
-    uint32_t kept = r->count;
+    uint32_t kept = r->count, left = cursor_u32(&r->in);
 
-    for (uint32_t left = cursor_u32(&r->in); left > 0 && !r->in.bad; left--) {
+    if (left == SUMMARY_MARK) {
+        take_summary(r);
+        return false;
+    }
+    for (; left > 0 && !r->in.bad; left--) {
         take_change(r);
     }
     if (is_sealed(r)) {
@@ -219,6 +251,11 @@ const char *saved_load(struct state *s, const struct saved_owner *owner, const v
     if (!why) {
         history_reset(s->history, r.revision + 1);
         s->history->compacted = compacted;
+    }
+    if (!why && r.summary.since > 0) {
+        s->history->dropped = r.summary;
+    } else {
+        summary_done(&r.summary);
     }
     while (r.count-- > 0) {
         if (why) {

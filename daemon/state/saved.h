@@ -9,9 +9,11 @@
  *   change    u8 flags (1: it replaced a version, 2: it made one), u16 key size, key.
  *             With flag 2: u64 hash of the new version. With flag 1: u64 create revision,
  *             u64 mod revision, u64 version, u64 lease, u32 value size, value
+ *   summary   u32 0xffffffff, all that is known of earlier revisions (summary.h), u32 crc
  *
  * Numbers are little-endian. Each crc is the CRC32C of all bytes before it, except the other crcs.
  * So if the end is missing or damaged, the revisions before it are a shorter history.
+ * The summary comes last, so it is only read if it joins the revisions.
  *
  * Threads: that of the state. */
 #ifndef RAFTD_STATE_SAVED_H
@@ -24,7 +26,10 @@ struct saved_owner {
     struct uuid cluster, store;
 };
 
-/* Fills an empty buffer with as many revisions as fit into `size_max`. It stays empty if none does. */
+enum { SAVED_SUMMARY_MAX = 64 << 10 }; /* bytes */
+
+/* Fills an empty buffer with as many revisions as fit into `size_max`. It stays empty if none does.
+ * The summary comes on top of that size. */
 void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
                   struct buf *out);
 

@@ -221,14 +221,13 @@ static bool is_before_loss(const struct state *s, uint64_t revision)
 
 static bool may_pass_gap(const struct watch *w)
 {
-    return w->group->span.end_size == 0 && !w->group->is_line &&
-           w->next >= w->set->history->compacted && !is_before_loss(w->set->state, w->next - 1);
+    return !w->group->is_line && w->next >= w->set->history->compacted &&
+           !is_before_loss(w->set->state, w->next - 1);
 }
 
-/* The history lacks revisions that the watch needs. The version that its key had where the history
- * begins decides: that of the state, or the one that the first change of the key replaced. Each call
- * examines one change. False: the watch may have missed an event. */
-static bool pass_gap(struct watch *w)
+/* The version that the one key of the watch had where the history begins decides: that of the state,
+ * or the one that the first change of the key replaced. Each call examines one change. */
+static bool pass_by_version(struct watch *w)
 {
     const struct history *h = w->set->history;
     const struct span *span = &w->group->span;
@@ -236,9 +235,6 @@ static bool pass_gap(struct watch *w)
     if (w->at <= h->first) {
         const struct kv_item *now = kv_find(&w->set->state->map, span->key, span->key_size);
 
-        if (!may_pass_gap(w)) {
-            return false;
-        }
         if (is_old_news(w, now)) {
             enqueue(w, &w->group->idle);
             return true;
@@ -259,6 +255,28 @@ static bool pass_gap(struct watch *w)
         w->next = change->revision;
     } else {
         return false;
+    }
+    return true;
+}
+
+/* The history lacks revisions that the watch needs. False: it may have missed an event. */
+static bool pass_gap(struct watch *w)
+{
+    const struct history *h = w->set->history;
+
+    if (w->at > h->first) {
+        return pass_by_version(w); /* its search has begun */
+    }
+    if (!may_pass_gap(w)) {
+        return false;
+    }
+    if (!summary_is_quiet(&h->dropped, &w->group->span, w->next)) {
+        return w->group->span.end_size == 0 && pass_by_version(w);
+    }
+    w->next = h->oldest;
+    w->at = h->first;
+    if (w->at >= w->group->quiet) {
+        enqueue(w, &w->group->idle);
     }
     return true;
 }

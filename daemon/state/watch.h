@@ -6,7 +6,8 @@
  *   ready   it may have something to read. watch_take_ready() returns it once
  *   taken   its owner calls watch_read() at its own pace, until the watch is idle again
  *
- * A watch of one key passes revisions that the history lacks, if the key did not change in them.
+ * A watch passes revisions that the history lacks, if its keys are known not to have changed in them:
+ * from the summary (summary.h), or from the version of its one key.
  *
  * Watches belong to one node, and are not replicated. They need level 2.
  * Threads: that of the state. Ownership: the set owns its watches. */

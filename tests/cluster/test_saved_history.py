@@ -52,6 +52,23 @@ def test_a_rolling_restart_cancels_no_quiet_watch(api_trio):
         assert events(blocks(node, "changes?prefix=q/", str(before)), 1)[0]["id"] == str(last)
 
 
+def test_quiet_watches_resume_after_an_overflow_and_restarts(make_cluster):
+    cluster = make_cluster(3, api=True, options={"storage.history_bytes": "4K"}).formed()
+    cluster.linked()
+    start = cluster[1].ok("put", "q/a", "old")["revision"] + 1
+    put_all(cluster[1], ["lost/a", *"xxxxx"], bytes(1500))
+    for node in cluster:
+        node.restart()
+        cluster.linked()
+    last = put_all(cluster[1], ["q/a", "absent"])
+    for node in cluster:
+        for key, end, revision in (("q/", "q0", last[0]), ("absent", "", last[1])):
+            with watching(Client(node.api), key, range_end=b64(end), start_revision=start) as stream:
+                assert stream.next()["result"]["events"][0]["kv"]["mod_revision"] == str(revision)
+        with watching(Client(node.api), "lost/", range_end=b64("lost0"), start_revision=start) as stream:
+            assert int(stream.next()["result"]["compact_revision"]) > start
+
+
 def test_a_crash_and_a_stale_file(single):
     node, file = single[1], single[1].data / FILE
     quiet, first, _ = put_all(node, "kxx")
@@ -73,11 +90,14 @@ def test_a_crash_and_a_stale_file(single):
 
 def test_a_smaller_limit_keeps_the_newest_revisions(single):
     node = single[1]
+    quiet, = put_all(node, "q")
     revisions = put_all(node, "k" * 6, bytes(1500))
     node.stop()
     node.options["storage.history_bytes"] = "4K"
     node.start()
     assert [first_event(node, r - 1, "k") for r in revisions[3:]] == ["compacted", *revisions[4:]]
+    last, = put_all(node, "q")
+    assert first_event(node, quiet, "--prefix", "q") == last
 
 
 @pytest.mark.parametrize("small_disks", ["tmpfs"], indirect=True)

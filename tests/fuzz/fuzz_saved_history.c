@@ -3,7 +3,7 @@
  *   - a refusal leaves the history as it was
  *   - a loaded history ends at the state's revision, takes memory in proportion to the bytes, and
  *     can be watched, saved and loaded again
- *   - without corrected checksums, each event is one that has happened. */
+ *   - without corrected checksums, each event is one that has happened, and no watch passes one. */
 #include <endian.h>
 #include <string.h>
 
@@ -14,6 +14,7 @@
 #include "target.h"
 
 enum { ENTRIES = 12, HEAD_SIZE = 57, VERSION_SIZE = 32, KEEP_SUMS = 0x80, COST_FACTOR = 8 };
+enum { OVERFLOWS = 0x40, SHORT_HISTORY = 1000, PART_REVISION_SIZE = 8 };
 enum { SET, INSERT, REMOVE, CUT, STEP_KINDS, STEP_SIZE = 4 };
 
 static const struct saved_owner owner = {.cluster.bytes = {1}, .store.bytes = {2}};
@@ -76,9 +77,23 @@ static void change_bytes(struct cursor *c, struct buf *file)
     }
 }
 
+static void skip_summary(struct cursor *c)
+{
+    (void)cursor_u64(c);
+    for (uint16_t left = cursor_u16(c); left > 0 && !c->bad; left--) {
+        (void)cursor_bytes(c, (size_t)cursor_u8(c) + PART_REVISION_SIZE);
+    }
+}
+
 static void skip_revision(struct cursor *c)
 {
-    for (uint32_t left = cursor_u32(c); left > 0 && !c->bad; left--) {
+    uint32_t left = cursor_u32(c);
+
+    if (left == UINT32_MAX) {
+        skip_summary(c);
+        return;
+    }
+    for (; left > 0 && !c->bad; left--) {
         uint8_t flags = cursor_u8(c);
 
         (void)cursor_bytes(c, cursor_u16(c) + (flags & 2 ? sizeof(uint64_t) : 0));
@@ -130,6 +145,31 @@ static uint64_t events_from(const struct state *s, uint64_t revision)
     return hash;
 }
 
+/* The revision of the first event. 0: there is none; UINT64_MAX: the watch is cancelled. */
+static uint64_t first_event(const struct state *s, uint8_t letter, uint64_t start)
+{
+    const struct span span = {&letter, &(uint8_t){(uint8_t)(letter + 1)}, 1, 1};
+    struct watch *w =
+        watch_open(state_watches(s), &(struct watch_wish){.span = span, .start = start});
+    struct watch_event e;
+    enum watch_found found = watch_read(w, &(uint64_t){UINT64_MAX}, &e);
+
+    watch_close(w);
+    return found == WATCH_EVENT ? e.kv.mod_revision : found == WATCH_IDLE ? 0 : UINT64_MAX;
+}
+
+static void check_gaps(const struct state *s, const struct state *twin, bool is_true)
+{
+    for (const uint8_t *letter = (const uint8_t *)"abclm"; *letter; letter++) {
+        for (uint64_t start = 1; start < state_history(s).oldest; start++) {
+            uint64_t found = first_event(s, *letter, start);
+
+            rd_assert(!is_true || found == UINT64_MAX ||
+                      found == first_event(twin, *letter, start));
+        }
+    }
+}
+
 static void check_loaded(struct state *s, const struct state *twin, struct buf *file, bool is_true)
 {
     const struct state_history h = state_history(s);
@@ -138,6 +178,7 @@ static void check_loaded(struct state *s, const struct state *twin, struct buf *
     rd_assert(h.oldest > 0 && h.oldest <= state_revision(s));
     rd_assert(h.bytes <= COST_FACTOR * file->size);
     rd_assert(!is_true || events == events_from(twin, h.oldest));
+    check_gaps(s, twin, is_true);
     file->size = 0;
     saved_encode(s, &owner, SIZE_MAX, file);
     rd_assert(!saved_load(s, &owner, file->data, file->size));
@@ -152,6 +193,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct state *s = state_after(1 + first % (ENTRIES + 2U)), *twin = state_after(state_index(s));
     struct buf file = BUF_INIT;
 
+    state_set_history_bytes(writer, first & OVERFLOWS ? SHORT_HISTORY : UINT64_MAX);
     saved_encode(writer, &owner, SIZE_MAX, &file);
     while (c.left >= STEP_SIZE && file.size > 0) {
         change_bytes(&c, &file);

@@ -563,6 +563,7 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->cancellations += from->cancellations;
     to->histories += from->histories;
     to->gaps += from->gaps;
+    to->range_gaps += from->range_gaps;
     to->wins += from->wins;
     to->evictions += from->evictions;
     to->recoveries += from->recoveries;

@@ -425,8 +425,8 @@ struct sim_stats {
     uint64_t events, turns, messages, crashes, elections, entries, ops_done, reads_done;
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
-    uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, wins, evictions,
-        recoveries;
+    uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
+        wins, evictions, recoveries;
 };
 
 struct sim_options {

@@ -216,6 +216,19 @@ static bool could_pass(const struct sim *s, const struct sim_watcher *w, uint64_
     return exists;
 }
 
+/* Has the host seen all revisions from `needed` to `oldest`, and no key of the watch in them? The
+ * model has so few keys that a summary is exact. */
+static bool was_quiet(const struct sim *s, const struct sim_watcher *w, uint64_t needed,
+                      uint64_t oldest)
+{
+    for (uint32_t at = edit_from(s, needed), end = edit_from(s, oldest); at < end; at++) {
+        if (strncmp(model_keys[s->edits[at].key], w->prefix, strlen(w->prefix)) == 0) {
+            return false;
+        }
+    }
+    return *w->prefix && needed >= w->host->history.base && needed >= s->level_revision;
+}
+
 /* A watch that lags does not know whether the dropped changes concerned it. An idle one does. The
  * client then tries another host, or gives up the lost revisions. */
 static void cancelled(struct sim *s, struct sim_watcher *w)
@@ -223,7 +236,8 @@ static void cancelled(struct sim *s, struct sim_watcher *w)
     uint64_t oldest = state_history(node_state(w->host->node)).oldest;
     uint64_t needed = w->was_idle ? next_wanted(s, w) : w->resume;
 
-    if (needed >= oldest || could_pass(s, w, needed, oldest)) {
+    if (needed >= oldest || could_pass(s, w, needed, oldest) ||
+        was_quiet(s, w, watch_revision(w->watch) + 1, oldest)) {
         sim_breaks(s, w->host, 22,
                    "the watch of \"%s\" is cancelled, and needs no revision before %llu", w->prefix,
                    (ull)oldest);
@@ -265,6 +279,7 @@ static void read_some(struct sim *s, struct sim_watcher *w, uint64_t budget)
             check_event(s, w, &event);
         }
         s->stats.gaps += has_gap && found != WATCH_LATER;
+        s->stats.range_gaps += has_gap && found != WATCH_LATER && strlen(w->prefix) < 2;
         w->is_taken = found == WATCH_EVENT;
         w->was_idle = w->was_idle || found == WATCH_IDLE;
     }

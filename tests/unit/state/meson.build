@@ -1,6 +1,6 @@
 # unit tests of state
 state_test_sources = {'model': files('draw.c', 'model.c')}
-foreach file : ['command', 'history', 'kv', 'level_2', 'model', 'rows', 'state', 'stream', 'window']
+foreach file : ['command', 'history', 'kv', 'level_2', 'model', 'rows', 'state', 'stream', 'summary', 'window']
   test('state/' + file,
     executable('test_state_' + file, 'test_' + file + '.c', state_test_sources.get(file, []),
       dependencies: [state, cmocka], include_directories: inc, c_args: warnings),

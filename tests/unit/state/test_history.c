@@ -1,4 +1,4 @@
-/* The history over a stop (saved.h), and watches of one key that pass a gap in it (watch.h). */
+/* The history over a stop (saved.h), and watches that pass a gap in it (watch.h). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,6 +13,8 @@
 #include "state/watch.h"
 
 static const struct saved_owner OWNER = {.cluster.bytes = {1}, .store.bytes = {2}};
+
+enum { EMPTY_SUMMARY_SIZE = 18 };
 
 static struct world world;
 static struct buf file;
@@ -103,7 +105,7 @@ static void save(size_t size_max)
 {
     buf_done(&file);
     saved_encode(world.state, &OWNER, size_max, &file);
-    assert_true(file.size <= size_max);
+    assert_true(file.size <= size_max || file.size - size_max <= SAVED_SUMMARY_MAX);
 }
 
 static bool load(void)
@@ -282,7 +284,7 @@ static void a_cut_or_damaged_file_gives_a_shorter_history(void **unused)
     (void)unused;
     tell_story();
     save(SIZE_MAX);
-    const size_t size = file.size;
+    const size_t size = file.size - EMPTY_SUMMARY_SIZE;
     uint64_t last = UINT64_MAX;
     for (size_t at = 0; at < size; at++) {
         file.size = at;
@@ -405,6 +407,65 @@ static void the_history_overflows_during_the_search(void **unused)
     assert_string_equal(read_all(b), "b=2<1 ");
 }
 
+/* The keys with capital letters are outside the range "". */
+static void a_quiet_range_needs_no_history(void **unused)
+{
+    (void)unused;
+    uint64_t start = change("a=1") + 1;
+    change("X=1");
+    struct watch *open = watch_from("", start, false);
+    change("X=2");
+    change("X=3");
+    state_set_history_bytes(world.state, 0);
+    assert_string_equal(read_all(open), "");
+    watch_close(open);
+    state_set_history_bytes(world.state, 1 << 20);
+    change("b=1");
+    for (unsigned i = 0; i < 3; i++) {
+        expect("", start, "b=1 ");
+        expect("absent", 1, "");
+        expect("", start - 1, "compacted");
+        restart();
+    }
+    state_set_history_bytes(world.state, 0);
+    change("-b");
+    change("X=4");
+    expect("", revision() - 1, "compacted");
+    expect("b", start, "compacted");
+    crash();
+    expect("absent", start, "compacted");
+}
+
+static void the_summary_joins_the_file_or_is_dropped(void **unused)
+{
+    (void)unused;
+    change("a=1");
+    state_set_history_bytes(world.state, 0);
+    change("b=1");
+    state_set_history_bytes(world.state, 1 << 20);
+    change("-a -b");
+    uint64_t start = change("c=1") + 1;
+    change("X=1");
+    change("X=2");
+    struct state *behind = from_rows();
+    change("d=1");
+    save(150); /* the last two revisions */
+    replace(behind);
+    assert_true(load());
+    assert_int_equal(state_history(world.state).oldest, revision());
+    expect("", start, "");
+    expect("", start - 1, "compacted");
+    expect("a", 1, "compacted");
+    expect("d", 1, "");
+    for (size_t at = 0; at < file.size; at++) {
+        file.data[at] ^= 1;
+        crash();
+        (void)load();
+        expect("", start, "compacted");
+        file.data[at] ^= 1;
+    }
+}
+
 static void no_watch_starts_below_a_compaction(void **unused)
 {
     (void)unused;
@@ -468,6 +529,8 @@ int main(void)
         TEST(without_puts_only_a_deletion_counts),
         TEST(an_open_watch_passes_a_snapshot),
         TEST(the_history_overflows_during_the_search),
+        TEST(a_quiet_range_needs_no_history),
+        TEST(the_summary_joins_the_file_or_is_dropped),
         TEST(no_watch_starts_below_a_compaction),
         TEST(no_watch_passes_a_loss_of_entries),
         cmocka_unit_test_setup_teardown(no_watch_passes_a_loss_at_level_1, setup_level_1, teardown),
