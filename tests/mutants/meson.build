@@ -25,8 +25,9 @@ executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
 unit_mutants = []
 foreach name : ['node/changes', 'node/contest', 'node/handover', 'node/lag', 'node/leases', 'node/repeats', 'node/transactions',
-    'state/history', 'state/level_2', 'state/summary']
+    'state/history', 'state/level_2', 'state/model', 'state/summary']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
+    name == 'state/model' ? state_test_sources['model'] : [],
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
     dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc, build_by_default: false)
 endforeach
