@@ -27,7 +27,9 @@ STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
 
 def simulate(build, number, options):
     """Run the simulator with one mutant: (the seed that found it or None, the message)."""
-    sim = [f"{build}/tests/mutants/sim-mutants", "--seeds", f"1..{options.seeds if number else 100}"]
+    seeds = options.seeds if number else 100
+    limit = ["timeout", str(100 + seeds // 4)]  # a mutant that loops for ever counts as not found
+    sim = [*limit, f"{build}/tests/mutants/sim-mutants", "--seeds", f"1..{seeds}"]
     done = subprocess.run([*sim, "--failures", "1", "--jobs", str(options.jobs)], check=False,
                           env={**os.environ, "RAFT_MUTANT": str(number)}, capture_output=True, text=True)
     found = FOUND.search(done.stderr)
