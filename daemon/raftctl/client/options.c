@@ -397,7 +397,7 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
     struct parser p = {
         .commands = commands, .count = count, .words = words, .inv = out, .error = e};
 
-    *out = (struct invocation){0};
+    *out = (struct invocation){.rest = words + count};
     e->code = 0;
     while (p.at < count) {
         char *word = words[p.at++];

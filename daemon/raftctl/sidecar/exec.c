@@ -17,6 +17,7 @@
 #include "raftctl/client/error.h"
 #include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
+#include "raftctl/sidecar/addon.h"
 #include "raftctl/sidecar/holder.h"
 #include "raftctl/sidecar/job.h"
 #include "raftctl/sidecar/relay.h"
@@ -38,6 +39,8 @@ struct exec {
     /* Copies, because the keeper and the guardian overwrite their command lines. */
     char program[PATH_MAX], socket[PATH_MAX];
     struct holder holder;
+    struct addon *addons;
+    struct addon *unprepared; /* the first one whose `won` has not succeeded; NULL: none */
     struct relay relay;
     struct job job;
     struct guard stand_in; /* the guardian while the program has to wait */
@@ -55,8 +58,10 @@ struct exec {
     char missing[CTL_MESSAGE_SIZE]; /* why raftd does not answer; "": it does */
 
     uint64_t look_at, look_ms;
-    uint64_t lost_at; /* 0: the program may run */
-    char why_lost[CTL_MESSAGE_SIZE];
+    bool is_lost;        /* nothing is renewed any more */
+    uint64_t stopped_at; /* 0: the program may run */
+    const char *fate;    /* of the lock or leadership, as part of a sentence */
+    struct ctl_error why_stopped;
 };
 
 /* Wait until a descriptor is readable, or until `until`. */
@@ -64,11 +69,15 @@ static void doze(const struct exec *x, int job_fd, uint64_t until)
 {
     uint64_t now = mono_now_ms();
     uint64_t left = until > now ? until - now : 0;
-    struct pollfd p[] = {{.fd = x->relay.fd, .events = POLLIN},
-                         {.fd = client_fd(x->ctl->client), .events = POLLIN},
-                         {.fd = job_fd, .events = POLLIN}};
+    struct pollfd p[3 + ADDONS_MAX] = {{.fd = x->relay.fd, .events = POLLIN},
+                                       {.fd = client_fd(x->ctl->client), .events = POLLIN},
+                                       {.fd = job_fd, .events = POLLIN}};
+    nfds_t count = 3;
 
-    (void)poll(p, sizeof p / sizeof p[0], left < POLL_MS_MAX ? (int)left : POLL_MS_MAX);
+    for (const struct addon *a = x->addons; a != x->unprepared; a = a->next) {
+        p[count++] = (struct pollfd){.fd = a->fd, .events = POLLIN};
+    }
+    (void)poll(p, count, left < POLL_MS_MAX ? (int)left : POLL_MS_MAX);
 }
 
 /* ---- Talking to raftd ---- */
@@ -102,10 +111,24 @@ static uint64_t converse_due(const struct exec *x)
 
 /* ---- Until the program may start ---- */
 
+/* In a guardian. The one that was started before the lock was acquired has no fence. */
+static void orphaned(void *exec)
+{
+    struct exec *x = exec;
+    bool may_release = true;
+
+    for (struct addon *a = x->addons; a && x->holder.deadline.fence; a = a->next) {
+        may_release = (!a->kind->orphaned || a->kind->orphaned(a, &x->holder)) && may_release;
+    }
+    if (may_release) {
+        x->holder.kind->orphaned(&x->holder);
+    }
+}
+
 /* Without a program. The arguments of raftctl are one after the other in memory. */
 static struct spawn spawn_of(struct exec *x)
 {
-    char *const *last = x->inv->rest;
+    char *const *last = x->inv->rest - 1;
 
     while (last[1]) {
         last++;
@@ -113,8 +136,8 @@ static struct spawn spawn_of(struct exec *x)
     return (struct spawn){.mask = x->relay.mask,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
-                          .orphaned = x->holder.kind->orphaned,
-                          .arg = &x->holder};
+                          .orphaned = x->holder.kind->orphaned ? orphaned : NULL,
+                          .arg = x};
 }
 
 /* A dead contestant would block the line when its turn comes. So each place in the line has a
@@ -236,6 +259,28 @@ static bool set_environment(const struct holder *h)
            !set_number("RAFTD_NODE_ID", h->node) && !set_text("RAFTD_CLUSTER_ID", h->cluster_id);
 }
 
+/* The guardian of the place in the line is replaced by one that cleans up after the add-ons. */
+static int prepare(struct exec *x, struct ctl_error *e)
+{
+    const struct spawn how = spawn_of(x);
+
+    if (!set_environment(&x->holder)) {
+        return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s", x->program,
+                        err_text(-errno));
+    }
+    if (x->addons) {
+        x->stands_for = 0;
+        guard_place(x);
+    }
+    for (struct addon *a = x->addons; a; a = x->unprepared = a->next) {
+        int code = a->kind->won ? a->kind->won(a, &x->holder, &how, e) : 0;
+        if (code) {
+            return code;
+        }
+    }
+    return 0;
+}
+
 static int start(struct exec *x, struct ctl_error *e)
 {
     const struct holder *h = &x->holder;
@@ -247,18 +292,15 @@ static int start(struct exec *x, struct ctl_error *e)
     x->was_in_foreground = tcgetpgrp(x->terminal) == getpgrp();
     command.terminal = x->terminal >= 0;
     relay_widen(&x->relay);
-    if (!set_environment(h)) {
-        return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s", command.argv[0],
-                        err_text(-errno));
-    }
     if (x->told) {
-        ctl_note(x->ctl, "raftctl: %s: %s with fence %" PRIu64 ": running %s", x->name,
-                 h->kind->holds, h->deadline.fence, x->program);
+        ctl_note(x->ctl, "raftctl: %s: %s with fence %" PRIu64 "%s%s", x->name, h->kind->holds,
+                 h->deadline.fence, command.argv[0] ? ": running " : "",
+                 command.argv[0] ? x->program : "");
     }
     int code = command.terminal ? relay_split(&x->relay, client_fd(x->ctl->client)) : 0;
     code = code ? code : job_start(&x->job, &command, &h->deadline);
     if (code) {
-        return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s", command.argv[0],
+        return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s", x->program,
                         err_text(code));
     }
     if (command.terminal) {
@@ -267,15 +309,24 @@ static int start(struct exec *x, struct ctl_error *e)
     return 0;
 }
 
-static void lose(struct exec *x, const char *why)
+/* The renewals continue, so the program has its whole grace. The first reason counts. */
+static void stop(struct exec *x, const char *fate, const char *why, int status)
 {
-    if (x->lost_at) {
+    if (x->stopped_at) {
         return;
     }
-    x->lost_at = mono_now_ms();
-    (void)snprintf(x->why_lost, sizeof x->why_lost, "%s", why);
+    x->stopped_at = mono_now_ms();
+    x->fate = fate;
+    (void)ctl_fail(&x->why_stopped, x->holder.kind->lost_code, "%s", why);
+    x->why_stopped.status = status;
+    job_stop(&x->job, &x->holder.deadline, x->stopped_at);
+}
+
+static void lose(struct exec *x, const char *why)
+{
+    x->is_lost = true;
     deadline_lose(&x->holder.deadline);
-    job_stop(&x->job, &x->holder.deadline, x->lost_at);
+    stop(x, "is lost", why, EXEC_LOST);
 }
 
 static void lose_silently(struct exec *x)
@@ -300,7 +351,7 @@ static void talk(struct exec *x)
     enum deadline_verdict verdict;
     struct ctl_error e;
 
-    if (x->lost_at && !x->ctl->client) {
+    if (x->is_lost && !x->ctl->client) {
         x->retry_at = UINT64_MAX;
         return;
     }
@@ -308,7 +359,7 @@ static void talk(struct exec *x)
     if (code && !(x->holder.kind->outlasts_connection && holder_may_pass(code))) {
         lose(x, e.message);
     } else if (verdict == DEADLINE_LOST) {
-        if (x->holder.deadline.ends_at < ends_at && !x->lost_at) {
+        if (x->holder.deadline.ends_at < ends_at && !x->is_lost) {
             job_renew(&x->job, &x->holder.deadline);
         }
         lose(x, x->holder.where);
@@ -322,7 +373,7 @@ static void pass_signals(struct exec *x)
     int number;
 
     while ((number = relay_next(&x->relay)) != 0) {
-        guard_signal(&x->job.guard, number, x->terminal >= 0 && relay_take(number));
+        job_signal(&x->job, number, x->terminal >= 0 && relay_take(number));
     }
 }
 
@@ -355,6 +406,22 @@ static void look_at_cgroups(struct exec *x)
     x->look_at = cgroup[0] ? ctl_deadline(x->look_ms) : UINT64_MAX;
 }
 
+/* Returns when the next one is due. */
+static uint64_t turn_addons(struct exec *x)
+{
+    uint64_t due = UINT64_MAX;
+
+    for (struct addon *a = x->addons; a; a = a->next) {
+        struct ctl_error e = {0};
+
+        if (a->kind->turn && a->kind->turn(a, &x->holder, &x->job, &e)) {
+            stop(x, "is given up", e.message, e.status ? e.status : EXEC_LOST);
+        }
+        due = a->due ? mono_earlier(due, a->due) : due;
+    }
+    return due;
+}
+
 static void follow(struct exec *x)
 {
     x->look_ms = LOOK_MS_MIN;
@@ -372,21 +439,22 @@ static void follow(struct exec *x)
         }
         look_at_cgroups(x);
         talk(x);
-        uint64_t due = mono_earlier(converse_due(x), job_due(&x->job, mono_now_ms()));
+        uint64_t due = turn_addons(x);
+        due = mono_earlier(due, mono_earlier(converse_due(x), job_due(&x->job, mono_now_ms())));
         doze(x, job_fd(&x->job), mono_earlier(due, x->look_at));
     }
 }
 
 /* ---- What became of it ---- */
 
-static int lost(const struct exec *x, struct ctl_error *e)
+static int stopped(const struct exec *x, struct ctl_error *e)
 {
     (void)ctl_fail(e, x->holder.kind->lost_code,
-                   "%s with fence %" PRIu64 " is lost: %s. %s was %s within %s",
-                   x->holder.kind->what, x->holder.deadline.fence, x->why_lost, x->program,
+                   "%s with fence %" PRIu64 " %s: %s. %s was %s within %s", x->holder.kind->what,
+                   x->holder.deadline.fence, x->fate, x->why_stopped.message, x->program,
                    x->job.killing || x->job.forsaken ? "killed" : "stopped",
-                   human_duration_text(mono_now_ms() - x->lost_at).text);
-    e->status = EXEC_LOST;
+                   human_duration_text(mono_now_ms() - x->stopped_at).text);
+    e->status = x->why_stopped.status;
     e->leader = x->holder.leader;
     return e->code;
 }
@@ -407,8 +475,8 @@ static int judge(const struct exec *x, struct ctl_error *e)
     const char *name = x->program;
     const struct job *j = &x->job;
 
-    if (x->lost_at) {
-        return lost(x, e);
+    if (x->stopped_at) {
+        return stopped(x, e);
     }
     if (j->failure) {
         return ctl_fail(e, -RD_EINVALID, "the guardian of %s cannot work: %s", name,
@@ -421,14 +489,32 @@ static int judge(const struct exec *x, struct ctl_error *e)
     return j->not_run ? not_run(name, j->not_run, e) : j->status;
 }
 
+/* From the first claim until the release. */
+static int hold(struct exec *x, struct ctl_error *e)
+{
+    int code = prepare(x, e);
+
+    if (code == ADDON_SKIP) {
+        code = 0;
+    } else if (code == 0 && (code = start(x, e)) == 0) {
+        follow(x);
+        /* Before the release, whose time must not count as the time to stop the program. */
+        code = judge(x, e);
+    }
+    for (struct addon *a = x->addons; a != x->unprepared; a = a->next) {
+        code = a->kind->ended ? a->kind->ended(a, &x->holder, &x->job, code, e) : code;
+    }
+    return code;
+}
+
 static int run(struct exec *x, struct ctl_error *e)
 {
-    const char *name = x->inv->rest[0];
+    const char *name = x->inv->rest[0] ? x->inv->rest[0] : "The holder";
 
     (void)snprintf(x->program, sizeof x->program, "%s", name);
     (void)snprintf(x->socket, sizeof x->socket, "%s", x->ctl->socket);
     x->ctl->socket = x->socket;
-    x->absent = spawn_look(name);
+    x->absent = x->inv->rest[0] ? spawn_look(name) : 0;
     if (x->absent && (!name[0] || x->absent == ENAMETOOLONG)) { /* no file can have this name */
         return not_run(name, x->absent, e);
     }
@@ -437,14 +523,7 @@ static int run(struct exec *x, struct ctl_error *e)
         return ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code));
     }
     code = wait_to_start(x, e);
-    if (code == 0) {
-        code = start(x, e);
-    }
-    if (code == 0) {
-        follow(x);
-        /* Before the release, whose time must not count as the time to stop the program. */
-        code = judge(x, e);
-    }
+    code = code ? code : hold(x, e);
     holder_release(&x->holder);
     guard_end(&x->stand_in);
     if (x->job.gone) {
@@ -455,7 +534,7 @@ static int run(struct exec *x, struct ctl_error *e)
     return code;
 }
 
-static int run_as(const struct holder *holder, struct ctl_error *e)
+static int run_as(const struct holder *holder, struct addon *addons, struct ctl_error *e)
 {
     static struct exec x; /* large */
     const struct invocation *inv = holder->inv;
@@ -464,6 +543,8 @@ static int run_as(const struct holder *holder, struct ctl_error *e)
                       .inv = inv,
                       .name = inv->command->name,
                       .holder = *holder,
+                      .addons = addons,
+                      .unprepared = addons,
                       .began = mono_now_ms(),
                       .give_up_at = UINT64_MAX,
                       .retry_ms = RETRY_MS_MIN};
@@ -493,10 +574,11 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const struct holder holder = {.kind = &holder_of_leadership, .ctl = ctl, .inv = inv};
 
-    return result_of(run_as(&holder, e), e);
+    return result_of(run_as(&holder, NULL, e), e);
 }
 
-int lock_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+int lock_run_with(struct ctl *ctl, const struct invocation *inv, struct addon *addons,
+                  struct ctl_error *e)
 {
     struct holder holder = {.kind = &holder_of_lock, .ctl = ctl, .inv = inv};
     char host[HOST_NAME_MAX + 1] = "";
@@ -506,8 +588,13 @@ int lock_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     holder.lock.value = blob_copy(value, strlen(value));
     holder.lock.ttl_ms = inv->set[OPT_TTL] ? inv->number[OPT_TTL] : TTL_MS_DEFAULT;
     int code = lock_name_read(inv->args[0], &holder.lock.name, e);
-    code = code ? code : run_as(&holder, e);
+    code = code ? code : run_as(&holder, addons, e);
     blob_unref(holder.lock.name);
     blob_unref(holder.lock.value);
     return result_of(code, e);
+}
+
+int lock_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    return lock_run_with(ctl, inv, NULL, e);
 }

@@ -13,4 +13,11 @@ enum { /* exit statuses, see raftctl(1); spawn_status() gives 126 and 127 */
 
 run_fn exec_run, lock_run;
 
+struct addon;
+
+/* As lock_run(), with a list of add-ons (addon.h). The lock is inv->args[0]. If inv->rest is empty, it
+ * is held until a signal ends raftctl. */
+int lock_run_with(struct ctl *ctl, const struct invocation *inv, struct addon *addons,
+                  struct ctl_error *e);
+
 #endif

@@ -206,6 +206,7 @@ static void look_at_command(struct guardian *g)
         i.si_pid) {
         g->ended = true;
         g->status = i.si_code == CLD_EXITED ? i.si_status : 128 + i.si_status;
+        report(g, GUARD_ENDED, i.si_code == CLD_EXITED ? 0 : i.si_status);
     }
 }
 

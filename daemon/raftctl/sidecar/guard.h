@@ -42,6 +42,7 @@ enum guard_news {
     GUARD_NOT_RUN, /* value: errno of the exec */
     GUARD_SILENCE, /* term_at passed, and the guardian ends the program */
     GUARD_KILLING, /* SIGKILL was sent */
+    GUARD_ENDED,   /* the program itself has ended. value: by this signal, or 0 */
     GUARD_GONE,    /* value: exit status, or 128 + signal. No process of the program is left */
 };
 

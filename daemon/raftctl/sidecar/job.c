@@ -3,6 +3,8 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/mono.h"
+
 enum { SWEEP_MS = 5 };
 
 /* Half of the margin before the end of the claim. If the guardian has not used SIGKILL by then,
@@ -34,16 +36,22 @@ void job_renew(struct job *j, const struct deadline *d)
 {
     struct guard_times times = times_of(d);
 
-    j->kill_by = backstop(d, times.kill_at);
+    j->kill_by = mono_earlier(backstop(d, times.kill_at), j->stop_by ? j->stop_by : UINT64_MAX);
     guard_renew(&j->guard, &times);
 }
 
 void job_stop(struct job *j, const struct deadline *d, uint64_t now)
 {
-    uint64_t by = backstop(d, now + d->grace_ms);
-
-    j->kill_by = by < j->kill_by ? by : j->kill_by;
+    j->is_ending = true;
+    j->stop_by = backstop(d, now + d->grace_ms);
+    j->kill_by = mono_earlier(j->kill_by, j->stop_by);
     guard_stop(&j->guard);
+}
+
+void job_signal(struct job *j, int number, bool to_group)
+{
+    j->is_ending = j->is_ending || number == SIGTERM;
+    guard_signal(&j->guard, number, to_group);
 }
 
 static void take_report(struct job *j, const struct guard_report *r)
@@ -67,6 +75,10 @@ static void take_report(struct job *j, const struct guard_report *r)
         break;
     case GUARD_KILLING:
         j->killing = true;
+        break;
+    case GUARD_ENDED:
+        j->signal = r->value;
+        j->is_ending = true;
         break;
     case GUARD_GONE:
         j->status = r->value;

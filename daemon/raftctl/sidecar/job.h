@@ -14,11 +14,14 @@ struct job {
     struct family family; /* the processes that raftctl inherits when the guardian dies */
     pid_t group;          /* the program, and its group if it has one; 0: not known yet */
     uint64_t kill_by;     /* a working guardian has sent SIGKILL by then */
+    uint64_t stop_by;     /* the same after job_stop(), whatever is renewed; 0: not stopped */
+    bool is_ending;       /* the program was told to end, or has ended */
     bool killing;         /* SIGKILL was sent */
     bool forsaken;        /* the guardian died before it had finished, or was killed */
 
     bool gone; /* no process of the program is left. The fields below say how it ended */
     int status;
+    int signal;  /* that ended the program; 0: none */
     int failure; /* errno: the program could not be started; 0: none */
     int not_run; /* errno: the program could not be executed; 0: none */
     bool late;   /* the program was not executed, because its time was over */
@@ -30,8 +33,10 @@ int job_start(struct job *j, const struct spawn *command, const struct deadline 
 
 /* Give the guardian the new deadline. */
 void job_renew(struct job *j, const struct deadline *d);
-/* End the program. */
+/* End the program. It gets its whole grace if job_renew() extends the deadline that far. */
 void job_stop(struct job *j, const struct deadline *d, uint64_t now);
+/* As guard_signal(). */
+void job_signal(struct job *j, int number, bool to_group);
 
 /* Take the guardian's reports, or do its work if it has died. */
 void job_turn(struct job *j, uint64_t now);

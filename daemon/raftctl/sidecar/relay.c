@@ -54,9 +54,14 @@ static sigset_t those_of(size_t count)
     return set;
 }
 
+sigset_t relay_ending(void)
+{
+    return those_of(RULES_ENDING);
+}
+
 int relay_open(struct relay *r)
 {
-    sigset_t ends = those_of(RULES_ENDING);
+    sigset_t ends = relay_ending();
 
     (void)pthread_sigmask(SIG_BLOCK, &ends, &r->mask);
     for (size_t i = 0; i < RULES_ENDING; i++) {
@@ -197,12 +202,16 @@ _Noreturn void relay_end_by(int number)
     _exit(128 + number); /* the signal does not end the first process of a container */
 }
 
+bool relay_has_got(const struct relay *r, int number)
+{
+    return sigismember(&r->seen, number) == 1 || is_pending(number);
+}
+
 void relay_end_if_interrupted(const struct relay *r, int status)
 {
     int number = status - 128;
 
-    if ((number == SIGINT || number == SIGQUIT) &&
-        (sigismember(&r->seen, number) || is_pending(number))) {
+    if ((number == SIGINT || number == SIGQUIT) && relay_has_got(r, number)) {
         relay_end_by(number);
     }
 }

@@ -25,7 +25,9 @@ struct relay {
     sigset_t seen; /* relay_next() has returned these */
 };
 
-/* Catch the signals that end raftctl (HUP, INT, QUIT, TERM). 0, or -errno. */
+/* The signals that end raftctl: HUP, INT, QUIT and TERM, unless they are ignored. */
+sigset_t relay_ending(void);
+/* Catch them. 0, or -errno. */
 int relay_open(struct relay *r);
 /* Catch the others, too, because now a program runs that they can be passed on to. */
 void relay_widen(struct relay *r);
@@ -44,6 +46,9 @@ int relay_next(struct relay *r);
 /* Remove this blocked signal. False: it is not pending. In the keeper, true means that the signal of
  * relay_next() was sent to both processes. */
 bool relay_take(int number);
+
+/* Has raftctl got this signal? It may still be pending. */
+bool relay_has_got(const struct relay *r, int number);
 
 /* When raftctl gets the signal `number`, the program gets `first` and, unless it is 0, `then`. */
 struct relay_rule {

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/mono.h"
+#include "raftctl/sidecar/relay.h"
 
 void spawn_rename(const struct spawn *s, const char *name)
 {
@@ -21,11 +22,26 @@ void spawn_rename(const struct spawn *s, const char *name)
     }
 }
 
+/* The signals are still blocked. One that is ignored, as under nohup, must not end the wait. */
+static _Noreturn void idle(const struct spawn *s)
+{
+    const sigset_t ending = relay_ending();
+
+    spawn_rename(s, "exec-idle");
+    (void)close_range(0, ~0U, 0);
+    while (sigwaitinfo(&ending, NULL) < 0) {
+    }
+    _exit(0);
+}
+
 int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline)
 {
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     if (getppid() != parent) { /* it ended before prctl(), which then sends no signal */
         _exit(spawn_status(ESRCH));
+    }
+    if (!s->argv[0]) {
+        idle(s);
     }
     (void)pthread_sigmask(SIG_SETMASK, &s->mask, NULL);
     if (mono_now_ms() >= deadline) {

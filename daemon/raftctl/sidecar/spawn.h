@@ -10,7 +10,9 @@
 #include <sys/types.h>
 
 struct spawn {
-    char *const *argv; /* borrowed; ends with NULL. NULL: a guardian without a program (guard.h) */
+    /* Borrowed; ends with NULL. Empty: the program only waits for a signal that ends it. NULL: a guardian
+     * without a program (guard.h). */
+    char *const *argv;
     /* The mask that raftctl started with: signals that nohup or a shell's & blocked or ignored are
      * meant for the program. */
     sigset_t mask;

@@ -60,7 +60,7 @@ static int until(enum guard_news wanted)
         if (code == 1 && r.news == wanted) {
             return r.value;
         }
-        assert_true(code == 0 || (code == 1 && r.news == GUARD_STARTED));
+        assert_true(code == 0 || (code == 1 && (r.news == GUARD_STARTED || r.news == GUARD_ENDED)));
         assert_true(mono_now_ms() < deadline);
         (void)poll(&(struct pollfd){.fd = guard.fd, .events = POLLIN}, 1, 100);
     }
