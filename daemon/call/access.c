@@ -202,7 +202,7 @@ void call_check_leases(struct call *call, call_step *next)
     }
 }
 
-void call_revoke(struct call *call, bool only_known, call_step *next)
+void call_revoke(struct call *call, bool only_known, enum lock_end reason, call_step *next)
 {
     struct state_op revoke = {
         .type = STATE_OP_REVOKE, .flags = STATE_IN_PARTS, .lease = call->lease};
@@ -211,6 +211,6 @@ void call_revoke(struct call *call, bool only_known, call_step *next)
         revoke.granted_by = state_index(call_state(call)); /* not a later lease with this id */
     }
     if (call_may_use_lease(call)) {
-        call_write(call, state_txn_of(NULL, &revoke), next);
+        call_write(call, lock_end_txn(&revoke, reason), next);
     }
 }

@@ -3,6 +3,7 @@
 #define RAFTD_CALL_ACCESS_H
 
 #include "call/call.h"
+#include "node/lock_end.h"
 
 bool user_is_confined(const struct user *user); /* to a prefix */
 bool user_may_use(const struct user *user, const struct span *keys);
@@ -23,6 +24,6 @@ void call_check_leases(struct call *call, call_step *next);
 
 /* Revokes the call's lease, if its user may. `only_known`: not if its id is granted again after this
  * node's state. */
-void call_revoke(struct call *call, bool only_known, call_step *next);
+void call_revoke(struct call *call, bool only_known, enum lock_end reason, call_step *next);
 
 #endif

@@ -253,6 +253,11 @@ const struct state *call_state(const struct call *call)
     return node_state(call->calls->config.node);
 }
 
+raft_id call_member_mark(const struct call *call)
+{
+    return node_hides_own_keys(call->calls->config.node) ? call->calls->config.id : 0;
+}
+
 void call_note_renewal(struct call *call)
 {
     ties_renew(&call->calls->ties, call_state(call), call->lease, call->owner);

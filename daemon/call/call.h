@@ -239,6 +239,8 @@ void *call_request(const struct call *call);             /* the oldest one; NULL
 struct pool *call_request_pool(const struct call *call); /* is freed with that request */
 void call_drop_request(struct call *call);
 const struct state *call_state(const struct call *call);
+/* This node's id, for the mark of a contestant (state/own.h). 0: a member would show the mark. */
+raft_id call_member_mark(const struct call *call);
 /* Its client means to renew its `lease`. ASK_RENEW notes this, too, but a read before it may fail. */
 void call_note_renewal(struct call *call);
 bool call_lacks_level(const struct call *call); /* it needs level 2, and this node is at level 1 */

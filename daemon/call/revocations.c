@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "call/calls.h"
+#include "node/lock_end.h"
 #include "state/own.h"
 
 enum { AGAIN_MS = 50 };
@@ -72,7 +73,7 @@ static void attempt(struct call *call)
     tie->is_revoked = true;
     w->keys = 0;
     state_each_leased(call_state(call), call->lease, note_contestant, call);
-    call_write(call, state_txn_of(NULL, &revoke), answered);
+    call_write(call, lock_end_txn(&revoke, LOCK_END_DIED), answered);
 }
 
 static void done(struct call *call)

@@ -383,6 +383,23 @@ static enum etcd_failure add_op(struct compiler *c, const Etcd__RequestOp *op, s
     return failure ? failure : cut_delete(c, op, ops, count);
 }
 
+/* etcd's libraries enter a lock or an election with "if the key does not exist, put it". Then its
+ * lease gets the mark that contest_enter() gives. */
+static void mark_member(struct compiler *c, struct state_txn *txn, struct own_key *mark)
+{
+    const struct state_op *put = txn->ops;
+
+    c->out->marks_member =
+        c->in->member && c->txns_count == 1 && txn->compares_count == 1 &&
+        txn->compares[0].type == STATE_COMPARE_CREATE_REVISION && txn->ops_count > 0 &&
+        txn->ops_count < STATE_OPS_MAX && put->type == STATE_OP_PUT &&
+        state_contestant_prefix(
+            &(struct state_kv){.key = put->key, .key_size = put->key_size, .lease = put->lease});
+    if (c->out->marks_member) {
+        txn->ops[txn->ops_count++] = own_member_put(put->lease, c->in->member, false, mark);
+    }
+}
+
 /* The outermost one is the last, and stays in the buffer. */
 static enum etcd_failure store(struct compiler *c, const struct state_txn *txn, struct nested *to)
 {
@@ -404,6 +421,7 @@ static enum etcd_failure encode(struct compiler *c, uint32_t position)
     const Etcd__TxnRequest *r = c->txns[position].request;
     enum etcd_failure failure = ETCD_OK;
     struct state_txn txn;
+    struct own_key mark;
 
     state_txn_init(&txn);
     for (size_t i = 0; !failure && i < r->n_compare; i++) {
@@ -414,7 +432,11 @@ static enum etcd_failure encode(struct compiler *c, uint32_t position)
         failure = c->at.is_else ? add_op(c, op_at(r, i), txn.else_ops, &txn.else_count)
                                 : add_op(c, op_at(r, i), txn.ops, &txn.ops_count);
     }
-    return failure ? failure : store(c, &txn, &c->txns[position]);
+    if (failure) {
+        return failure;
+    }
+    mark_member(c, &txn, &mark);
+    return store(c, &txn, &c->txns[position]);
 }
 
 /* ---- Keys that are written twice ---- */

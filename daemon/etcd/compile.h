@@ -12,12 +12,14 @@ struct compiled {
     bool writes;
     bool is_serializable; /* all of its ranges accept this node's own state */
     bool needs_contest;   /* it compares the lease of a contestant's key */
+    bool marks_member;    /* if its compares hold, its last step is not the client's */
     bool used_state;      /* it is right only if the state was current */
 };
 
 struct compile_setting {
     const struct user *user;
     const struct state *state;
+    raft_id member;    /* call_member_mark() */
     bool in_parts;     /* the only operation may be a delete of any number of keys */
     struct pool *pool; /* for memory that is needed only meanwhile */
     struct buf *txn;   /* its bytes are replaced by the encoded transaction */

@@ -16,6 +16,7 @@ enum { PART_BYTES = 80 }; /* at most, as protobuf, for the numbers of a key or o
 struct kv_call {
     Etcd__RequestOp op;
     bool has_read;       /* the state has all that was committed before the call */
+    bool marks_member;   /* as in struct compiled */
     const uint8_t *read; /* the encoded transaction, if it only reads */
     size_t read_size;
     struct state_answer *below; /* what the first of two deletes has found */
@@ -282,9 +283,12 @@ static void written(struct call *call)
     if (call->code == -RD_ETOO_LARGE &&
         compile_cut_delete(op_of(call), &call->calls->scratch, parts) == 2) {
         delete_part(call, 0, deleted_below);
-    } else {
-        reply(call, call->found);
+        return;
     }
+    if (call->code == 0 && call->result.succeeded && ((struct kv_call *)call->own)->marks_member) {
+        answer_keep_steps(call->found, call->found->steps_count - 1);
+    }
+    reply(call, call->found);
 }
 
 static void write_now(struct call *call)
@@ -330,6 +334,7 @@ static void compile_and_run(struct call *call)
     Etcd__TxnRequest single = ETCD__TXN_REQUEST__INIT;
     const struct compile_setting in = {.user = call->user,
                                        .state = call_state(call),
+                                       .member = is_txn(call) ? call_member_mark(call) : 0,
                                        .in_parts = !is_txn(call),
                                        .pool = &call->calls->scratch,
                                        .txn = call_text(call)};
@@ -343,6 +348,7 @@ static void compile_and_run(struct call *call)
     enum etcd_failure failure =
         compile_txn(is_txn(call) ? op->request_txn : &single, &in, &compiled);
     call->kind = failure || compiled.writes ? call->kind : CALL_READ;
+    own->marks_member = compiled.marks_member;
     if (failure) {
         etcd_fail(call, failure);
     } else if (compiled.used_state && !own->has_read &&

@@ -45,7 +45,7 @@ void etcd_grant(struct call *call)
 static void revoke_now(struct call *call)
 {
     if (!etcd_failed(call)) {
-        call_revoke(call, false, etcd_reply_header);
+        call_revoke(call, false, LOCK_END_RELEASED, etcd_reply_header);
     }
 }
 

@@ -14,7 +14,7 @@ struct native { /* the `own` of each call */
     call_step *write;
     uint64_t previous_lease; /* that a put takes from its key, as far as this node knows */
     struct blob *released;   /* the name of the lock whose holder the write removes */
-    bool is_evicted;         /* the lease that is revoked: one of its keys is raftd's own */
+    uint32_t marks;          /* of the lease that is revoked (state/own.h) */
     uint64_t *page;          /* the ids of a list of leases */
     uint64_t told;   /* the revision that the client of a stream knows, or its lock_mark() */
     mono_ms beat_at; /* the next heartbeat */

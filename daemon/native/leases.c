@@ -56,7 +56,9 @@ void native_renew(struct call *call)
 static void revoked(struct call *call)
 {
     if (!call_failed(call)) {
-        call->result.deleted -= native_of(call)->is_evicted && call->result.deleted > 0;
+        uint32_t marks = native_of(call)->marks;
+
+        call->result.deleted -= marks < call->result.deleted ? marks : call->result.deleted;
         native_report_revoked(call_text(call), call->lease, &call->result);
         native_reply_released(call);
     }
@@ -76,11 +78,15 @@ static bool look_for_holder(void *search, const struct state_kv *kv)
 
 static void revoke_now(struct call *call)
 {
+    const struct admin_request *r = native_request(call);
+
     if (!call_failed(call)) {
-        native_of(call)->is_evicted = own_is_evicted(call_state(call), call->lease);
+        native_of(call)->marks = own_contestant(call_state(call), call->lease).marks;
         state_each_leased(call_state(call), call->lease, look_for_holder,
                           &(struct search){call, 0});
-        call_revoke(call, native_request(call)->fence_set, revoked);
+        call_revoke(call, r->fence_set,
+                    r->reason < LOCK_END_EXPIRED ? (enum lock_end)r->reason : LOCK_END_RELEASED,
+                    revoked);
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/crc.h"
 #include "native/report.h"
+#include "state/own.h"
 
 const char lock_is_free[] = "the lock has no holder";
 
@@ -42,13 +43,39 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
 
 /* ---- For clients ---- */
 
-void lock_put_fields(struct jw *j, const struct blob *name, const struct state_kv *holder)
+void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease)
+{
+    const struct own_contestant c = own_contestant(node_state(node), lease);
+    const char *name = c.member ? node_member_name(node, c.member) : "";
+    const struct {
+        const char *field;
+        bool is_set;
+    } flags[] = {{"evicted", c.is_evicted}, {"stopping", c.is_asked}, {"starting", c.is_starting}};
+
+    if (c.member) {
+        jw_u64(j, "member", c.member);
+    } else {
+        jw_null(j, "member");
+    }
+    if (name[0]) {
+        jw_str(j, "member_name", name);
+    }
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        if (flags[i].is_set) {
+            jw_bool(j, flags[i].field, true);
+        }
+    }
+}
+
+void lock_put_fields(struct jw *j, const struct node *node, const struct blob *name,
+                     const struct state_kv *holder)
 {
     jw_bytes(j, "name", name->data, name->size);
     if (holder->lease) {
         jw_bytes(j, "value", holder->value, holder->value_size);
         native_report_lease_id(j, "lease", holder->lease);
         jw_u64(j, "fence", holder->create_revision);
+        lock_put_marks(j, node, holder->lease);
     } else {
         jw_null(j, "value");
         jw_null(j, "lease");
@@ -56,11 +83,12 @@ void lock_put_fields(struct jw *j, const struct blob *name, const struct state_k
     }
 }
 
-void lock_report(struct buf *out, const struct blob *name, const struct state_kv *holder)
+void lock_report(struct buf *out, const struct node *node, const struct blob *name,
+                 const struct state_kv *holder)
 {
     struct jw j = jw_begin(out);
 
     jw_object(&j, NULL);
-    lock_put_fields(&j, name, holder);
+    lock_put_fields(&j, node, name, holder);
     jw_object_end(&j);
 }

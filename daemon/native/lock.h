@@ -7,6 +7,7 @@
 
 #include "base/jw.h"
 #include "node/contest.h"
+#include "node/node.h"
 #include "wire/admin.h"
 
 extern const char lock_is_free[]; /* the sentence for a refusal */
@@ -20,7 +21,11 @@ uint64_t lock_mark(const struct state_kv *holder);
 bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
                  size_t why_size);
 
-void lock_put_fields(struct jw *j, const struct blob *name, const struct state_kv *holder);
-void lock_report(struct buf *out, const struct blob *name, const struct state_kv *holder);
+/* What the marks of a contestant's lease say (state/own.h). */
+void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease);
+void lock_put_fields(struct jw *j, const struct node *node, const struct blob *name,
+                     const struct state_kv *holder);
+void lock_report(struct buf *out, const struct node *node, const struct blob *name,
+                 const struct state_kv *holder);
 
 #endif

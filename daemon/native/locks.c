@@ -1,4 +1,5 @@
 /* Locks: contestants and observers. */
+#include "base/crc.h"
 #include "base/err.h"
 #include "call/access.h"
 #include "call/contestant.h"
@@ -18,6 +19,7 @@ static struct contestant *begin(struct call *call)
 
     if (c) {
         c->contest.only_contestants = true;
+        c->contest.yields = native_request(call)->yields;
     }
     return c;
 }
@@ -33,7 +35,7 @@ static struct jw put_holder(struct call *call, const struct state_kv *holder)
     struct jw json = jw_begin(call_text(call));
 
     jw_object(&json, NULL);
-    lock_put_fields(&json, native_request(call)->key, holder);
+    lock_put_fields(&json, call->calls->config.node, native_request(call)->key, holder);
     return json;
 }
 
@@ -49,7 +51,7 @@ static void refuse_held(struct call *call)
         return;
     }
     buf_put_str(json, "{\"holder\":");
-    lock_report(json, native_request(call)->key, &holder);
+    lock_report(json, call->calls->config.node, native_request(call)->key, &holder);
     buf_put_u8(json, '}');
     call_end(call, &(struct call_error){
                        .code = -RD_ECONFLICT,
@@ -146,6 +148,29 @@ static bool refuse_evicted(struct call *call)
            contestant_is_evicted(call);
 }
 
+static void marked(struct call *call)
+{
+    call_reply(call, NULL);
+}
+
+/* After the answer, which must not wait for a disk. If the write fails, the next renewal repeats it.
+ * A contestant lacks its member if it has entered while a member ran 0.2.0. */
+static void mend_marks(struct call *call)
+{
+    call_write(call, blob_take(&call->txn), marked);
+}
+
+static struct blob *marks_to_mend(const struct call *call)
+{
+    struct own_key key;
+    const struct state_op has_started = own_mark_op(STATE_OP_DELETE, OWN_CHOSEN, call->lease, &key);
+
+    if (native_request(call)->runs && own_contestant(call_state(call), call->lease).is_starting) {
+        return state_txn_of(NULL, &has_started);
+    }
+    return contest_mark(&call->contestant->contest, call_state(call));
+}
+
 static void reply_standing(struct call *call)
 {
     const struct uuid cluster = calls_cluster(call->calls);
@@ -171,6 +196,8 @@ static void reply_standing(struct call *call)
     jw_u64(&json, "node", call->calls->config.id);
     jw_str(&json, "cluster_id", cluster_text);
     jw_object_end(&json);
+    call->txn = marks_to_mend(call);
+    call->undo = call->txn ? mend_marks : NULL;
     call_reply(call, json.out);
 }
 
@@ -201,9 +228,6 @@ static void reply_holder(struct call *call)
     if (holder.lease) {
         struct jw json = put_holder(call, &holder);
 
-        if (own_is_evicted(call_state(call), holder.lease)) {
-            jw_bool(&json, "evicted", true);
-        }
         jw_object_end(&json);
         native_reply(call);
     } else {
@@ -218,33 +242,49 @@ void native_holder(struct call *call)
     }
 }
 
-/* A contestant names its lease, so that it learns of its eviction before the next renewal. */
-static bool watch_eviction(struct call *call)
+static bool watch_marks(struct call *call, uint64_t lease)
 {
+    struct own_key bounds[2];
+
     if (call->watches_count > 1) {
         call_unwatch(&call->watches[1]);
     }
-    const struct own_key key = own_eviction_key(call->lease);
-    const struct watch_wish wish = {.span = {.key = key.bytes, .key_size = key.size},
+    const struct watch_wish wish = {.span = own_marks_span(lease, bounds),
                                     .token = call_watch_token(call)};
 
     return call_watch(call, watch_open(state_watches(call_state(call)), &wish)) != NULL;
 }
 
-/* Several changes of the holder between two steps are sent as one. */
+/* Not 0, and it changes with everything that the client acts on. */
+static uint64_t news_of(const struct call *call, const struct state_kv *holder, uint64_t lease)
+{
+    const struct own_contestant c = own_contestant(call_state(call), lease);
+    struct state_kv own;
+    const uint64_t facts[] = {
+        c.member, c.is_evicted, c.is_asked, c.is_starting,
+        call->lease && contest_own_key(&call->contestant->contest, call_state(call), &own)};
+
+    return hash64(lock_mark(holder), facts, sizeof facts) | 1U;
+}
+
+/* Several changes of the holder between two steps are sent as one. A contestant names its lease, so
+ * that it learns of its own marks, and of the loss of its key, before the next renewal. */
 static void follow(struct call *call)
 {
-    if (call_failed(call) || call_blocks(call, follow) || !contestant_watch(call) ||
-        (call->lease && !watch_eviction(call))) {
+    if (call_failed(call) || call_blocks(call, follow)) {
         return;
     }
     const struct state_kv holder = holder_of(call);
-    uint64_t mark = lock_mark(&holder) + own_is_evicted(call_state(call), call->lease);
+    uint64_t lease = call->lease ? call->lease : holder.lease;
+    if (!contestant_watch(call) || !watch_marks(call, lease)) {
+        return;
+    }
+    uint64_t mark = news_of(call, &holder, lease);
     if (native_of(call)->told != mark) {
         struct buf *json = call_text(call);
 
         native_of(call)->told = mark;
-        lock_report(json, native_request(call)->key, &holder);
+        lock_report(json, call->calls->config.node, native_request(call)->key, &holder);
         call_send(call, &(struct native_news){.topic = NATIVE_NEWS_HOLDER, .holder = json});
     }
     native_rest(call, 0, follow);

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "state/own.h"
 
 void contest_init(struct contest *c, const void *name, size_t name_size, uint64_t lease)
 {
@@ -57,6 +58,7 @@ struct blob *contest_enter(const struct contest *c, const void *value, size_t va
     struct state_op put = own_op(c, STATE_OP_PUT);
     struct blob *first = c->only_contestants ? delete_if_detached(c) : NULL;
     struct state_txn txn;
+    struct own_key mark;
 
     put.value = value;
     put.value_size = (uint32_t)value_size;
@@ -71,9 +73,25 @@ struct blob *contest_enter(const struct contest *c, const void *value, size_t va
     }
     txn.ops[txn.ops_count++] = put;
     txn.ops[txn.ops_count++] = own_op(c, STATE_OP_RANGE);
+    if (c->member) {
+        txn.ops[txn.ops_count++] = own_member_put(c->lease, c->member, c->yields, &mark);
+    }
     struct blob *whole = state_txn_blob(&txn);
     blob_unref(first);
     return whole;
+}
+
+struct blob *contest_mark(const struct contest *c, const struct state *state)
+{
+    const struct own_contestant known = own_contestant(state, c->lease);
+    const struct state_compare is_in_line = compare_of(&c->own, STATE_COMPARE_LEASE, c->lease);
+    struct own_key mark;
+    const struct state_op put = own_member_put(c->lease, c->member, c->yields, &mark);
+
+    if (!c->member || (known.member == c->member && known.yields == c->yields)) {
+        return NULL;
+    }
+    return state_txn_of(&is_in_line, &put);
 }
 
 void contest_entered(struct contest *c, const struct state_answer *found)

@@ -28,6 +28,8 @@ struct contest {
     /* Only keys NAME/LEASE with that lease count, and only the present can be read. Contestants with
      * and without this flag exclude each other, because both count all of these keys. */
     bool only_contestants;
+    bool yields;     /* these two go into the mark of its lease (state/own.h) */
+    uint32_t member; /* 0: it gets no mark */
     struct contest_key own;
     struct contest_key ahead; /* a key before it in the line, as of the last look */
     uint64_t ahead_lease;
@@ -40,6 +42,8 @@ void contest_init(struct contest *c, const void *name, size_t name_size, uint64_
  * transaction grants the lease first. The value has at most STATE_VALUE_MAX bytes (asserted). */
 struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
                            uint64_t grant_ttl_s);
+/* For a contestant that has entered without the right mark. NULL: it has it, or gets none. */
+struct blob *contest_mark(const struct contest *c, const struct state *state);
 void contest_entered(struct contest *c, const struct state_answer *found);
 /* Deletes the key, if only this attempt has put it. The order of two puts in the log does not show
  * which attempt the client still waits for, or has won with. */

@@ -3,20 +3,14 @@
 #include "node/contest.h"
 #include "state/own.h"
 
-static struct state_op put_of(const struct own_key *key, uint64_t lease)
-{
-    return (struct state_op){
-        .type = STATE_OP_PUT, .key = key->bytes, .key_size = key->size, .lease = lease};
-}
-
 struct blob *eviction_txn(const struct state_kv *holder)
 {
-    const struct own_key key = own_eviction_key(holder->lease);
+    struct own_key key;
     struct state_txn txn;
 
     state_txn_init(&txn);
     contest_require(holder, &txn);
-    txn.ops[txn.ops_count++] = put_of(&key, holder->lease);
+    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_EVICTED, holder->lease, &key);
     return state_txn_blob(&txn);
 }
 
@@ -30,8 +24,8 @@ static bool note_contestant(void *contests, const struct state_kv *kv)
 
 static void evict_if_it_contests(struct state *state, uint64_t lease, struct state_rows *rows)
 {
-    const struct own_key key = own_eviction_key(lease);
-    const struct state_op put = put_of(&key, lease);
+    struct own_key key;
+    const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
     bool contests = false;
 
     state_each_leased(state, lease, note_contestant, &contests);

@@ -352,6 +352,11 @@ extern const char node_behind_text[];
 void node_hello_get(const struct node *n, struct peer_hello *out);
 /* The last hello of a node, or NULL. Borrowed. */
 const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
+const char *node_member_name(const struct node *n, raft_id id); /* "": not known. Borrowed */
+/* The member with this name; 0: there is none, or more than one. */
+raft_id node_member_named(const struct node *n, const char *name);
+/* False: a member is known to run a raftd that shows the keys of state/own.h to its clients. */
+bool node_hides_own_keys(const struct node *n);
 
 /* A member's progress as the leader sees it, this node included: from this node if it leads,
  * else from the last report of the current leader. `contact` is on this node's clock; 0: never.

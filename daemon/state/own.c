@@ -20,21 +20,74 @@ uint32_t own_cut(const struct span *span, struct span parts[2])
     return span_has(span, after, size) ? 2 : 1;
 }
 
-struct own_key own_eviction_key(uint64_t lease)
+/* ---- Marks ---- */
+
+/* The key does not end with the id, which would make it a contestant. */
+static struct own_key mark_key(enum own_mark mark, uint64_t lease)
 {
-    struct own_key key = {sizeof OWN_PREFIX - 1, OWN_PREFIX};
+    struct own_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
 
     key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
-                                   "evicted-%" PRIx64, lease);
+                                   "lease-%" PRIx64 "-%d", lease, (int)mark);
     return key;
+}
+
+static const struct kv_item *find_mark(const struct state *s, enum own_mark mark, uint64_t lease)
+{
+    const struct own_key key = mark_key(mark, lease);
+
+    return kv_find(&s->map, key.bytes, key.size);
+}
+
+struct own_contestant own_contestant(const struct state *s, uint64_t lease)
+{
+    const struct kv_item *member = find_mark(s, OWN_MEMBER, lease);
+    struct cursor value =
+        member ? cursor_over(kv_value(member), member->value_size) : cursor_over(NULL, 0);
+    struct own_contestant c = {.member = cursor_u32(&value)};
+
+    c.yields = cursor_u8(&value) & 1U;
+    c.is_evicted = own_is_evicted(s, lease);
+    c.is_asked = find_mark(s, OWN_ASKED, lease) != NULL;
+    c.is_starting = find_mark(s, OWN_CHOSEN, lease) != NULL;
+    c.marks = (uint32_t)(member != NULL) + c.is_evicted + c.is_asked + c.is_starting;
+    return c;
 }
 
 bool own_is_evicted(const struct state *s, uint64_t lease)
 {
-    const struct own_key key = own_eviction_key(lease);
-
-    return kv_find(&s->map, key.bytes, key.size) != NULL;
+    return find_mark(s, OWN_EVICTED, lease) != NULL;
 }
+
+struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
+                            struct own_key *memory)
+{
+    *memory = mark_key(mark, lease);
+    return (struct state_op){
+        .type = type, .key = memory->bytes, .key_size = memory->size, .lease = lease};
+}
+
+struct state_op own_member_put(uint64_t lease, uint32_t member, bool yields, struct own_key *memory)
+{
+    struct state_op put = own_mark_op(STATE_OP_PUT, OWN_MEMBER, lease, memory);
+
+    for (unsigned i = 0; i < 4; i++) { /* as buf_put_u32() */
+        memory->value[i] = (uint8_t)(member >> (8 * i));
+    }
+    memory->value[4] = yields;
+    put.value = memory->value;
+    put.value_size = sizeof memory->value;
+    return put;
+}
+
+struct span own_marks_span(uint64_t lease, struct own_key memory[2])
+{
+    memory[0] = mark_key(0, lease);
+    memory[1] = mark_key(OWN_MARKS, lease);
+    return (struct span){memory[0].bytes, memory[1].bytes, memory[0].size, memory[1].size};
+}
+
+/* ---- A loss of entries ---- */
 
 void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows)
 {

@@ -17,6 +17,7 @@
 struct own_key {
     uint16_t size;
     uint8_t bytes[38];
+    uint8_t value[5]; /* of own_member_put() */
 };
 
 static inline bool own_is_key(const void *key, size_t size)
@@ -29,10 +30,34 @@ static inline bool own_is_key(const void *key, size_t size)
  * The span does not begin with one of them. */
 uint32_t own_cut(const struct span *span, struct span parts[2]);
 
-/* The leader renews no lease that has this key. The key ends with its lease. It has no slash before
- * the id, which would make it a contestant. */
-struct own_key own_eviction_key(uint64_t lease);
+/* ---- Marks: keys that say something about a contestant, and end with its lease ---- */
+
+enum own_mark {
+    OWN_MEMBER,  /* through which the lease has entered its line */
+    OWN_EVICTED, /* the leader does not renew the lease */
+    OWN_ASKED,   /* to step down */
+    OWN_CHOSEN,  /* as the next holder, and its program does not run yet */
+    OWN_MARKS,
+};
+
+struct own_contestant {
+    uint32_t member; /* 0: not known */
+    bool yields;     /* it steps down if it is asked, and enters again if its key is deleted */
+    bool is_evicted, is_asked, is_starting;
+    uint32_t marks; /* their number */
+};
+
+struct own_contestant own_contestant(const struct state *s, uint64_t lease);
 bool own_is_evicted(const struct state *s, uint64_t lease);
+
+/* The results of these three borrow from `memory`. */
+struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
+                            struct own_key *memory);
+struct state_op own_member_put(uint64_t lease, uint32_t member, bool yields,
+                               struct own_key *memory);
+struct span own_marks_span(uint64_t lease, struct own_key memory[2]);
+
+/* ---- A loss of entries ---- */
 
 /* Notes that the entries after the last applied one are lost, and that the state continues at
  * `revision`. `rows` may be NULL. */

@@ -101,6 +101,9 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.ttl_ms = r->ttl_ms;
     m.prefix = r->prefix;
     m.progress = r->progress;
+    m.yields = r->yields;
+    m.runs = r->runs;
+    m.reason = r->reason;
     if (r->after_set) {
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
         m.after = r->after;
@@ -147,6 +150,9 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .ttl_ms = m->ttl_ms,
         .prefix = m->prefix != 0,
         .progress = m->progress != 0,
+        .yields = m->yields != 0,
+        .runs = m->runs != 0,
+        .reason = m->reason,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,
     };

@@ -49,6 +49,8 @@ struct admin_request {
     uint64_t ttl_ms;       /* of a new lease; 0: none */
     struct blob *cgroup;   /* the client's control group, whose end ends the lease; NULL: none */
     bool prefix, progress; /* watch-key */
+    bool yields, runs;     /* of a contestant */
+    uint32_t reason;       /* remove-lease: enum lock_end */
     bool after_set;
     uint64_t after; /* watch-key: a revision. leases: an id */
 };

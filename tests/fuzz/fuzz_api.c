@@ -192,8 +192,8 @@ static void check_txn(const Etcd__TxnRequest *request, const struct user *user, 
     struct state_survey survey;
     struct compiled c;
     struct state *empty = state_new();
-    enum etcd_failure failure =
-        compile_txn(request, &(struct compile_setting){user, empty, in_parts, &pool, &bytes}, &c);
+    enum etcd_failure failure = compile_txn(
+        request, &(struct compile_setting){user, empty, 1, in_parts, &pool, &bytes}, &c);
     struct blob *txn = failure ? NULL : blob_copy(bytes.data, bytes.size);
 
     state_free(empty);

@@ -4,6 +4,7 @@
 #include "outage.h"
 
 #include "base/check.h"
+#include "state/own.h"
 
 static struct attempt *attempt_of(const struct sim_host *h, uint64_t token)
 {
@@ -95,7 +96,8 @@ static enum sim_op_kind kind_of_write(const struct attempt *a, const struct stat
     return a->resigns ? SIM_OP_RESIGN : a->is_over ? SIM_OP_LEAVE : SIM_OP_GIVE_UP;
 }
 
-/* The model finds the number of the operation in the first compare, and in each value. */
+/* The model finds the number of the operation in the first compare, and in each value. It has none of
+ * raftd's own keys: an outage tests them. */
 static void mark(struct sim *s, struct attempt *a)
 {
     static struct state_txn txn;
@@ -104,6 +106,11 @@ static void mark(struct sim *s, struct attempt *a)
 
     rd_assert(state_txn_decode(plain->data, plain->size, &txn) == 0);
     op->kind = kind_of_write(a, &txn);
+    if (op->kind == SIM_OP_CAMPAIGN) {
+        const struct state_op *last = &txn.ops[--txn.ops_count];
+
+        rd_assert(own_is_key(last->key, last->key_size));
+    }
     txn.compares[txn.compares_count++] = txn.compares[0];
     txn.compares[0] = owners_mark(s, op);
     for (struct state_op *o = txn.ops; o < txn.ops + txn.ops_count; o++) {

@@ -58,35 +58,13 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
     node_change(s->node, token, change, s->now + r->timeout_ms);
 }
 
-/* The id of the member with this name; 0: there is none, or more than one. */
-static raft_id member_named(const struct server *s, const char *name)
-{
-    const struct raft_membership *m = raft_membership(node_raft(s->node));
-    raft_id found = 0;
-
-    for (uint32_t i = 0; i < m->members_count; i++) {
-        raft_id id = m->members[i].id;
-        const struct peer_hello *hello = node_peer_hello(s->node, id);
-        const char *its = id == s->config->node_id ? s->config->node_name
-                          : hello                  ? hello->name
-                                                   : "";
-        if (strcmp(its, name) == 0) {
-            if (found) {
-                return 0;
-            }
-            found = id;
-        }
-    }
-    return found;
-}
-
 /* `id` is a part of the change. If it is 0, the request has the name of that member. */
 static void ask_named(struct server *s, struct admin_call *call, const struct admin_request *r,
                       struct peer_change *change, raft_id *id)
 {
     char why[128];
 
-    *id = *id ? *id : member_named(s, r->text);
+    *id = *id ? *id : node_member_named(s->node, r->text);
     if (!*id) {
         (void)snprintf(why, sizeof why, "'%s' is not the name of exactly one member: give its id",
                        r->text);

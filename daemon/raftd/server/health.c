@@ -58,13 +58,6 @@ enum peer_disk server_disk(const struct server *s)
 
 /* ---- Members that do not answer ---- */
 
-static const char *name_of(const struct server *s, raft_id id)
-{
-    const struct peer_hello *hello = node_peer_hello(s->node, id);
-
-    return hello ? hello->name : "";
-}
-
 static const struct node_member_health *row_of(const struct node_health *now, raft_id id)
 {
     for (uint32_t i = 0; i < now->count; i++) {
@@ -98,7 +91,7 @@ static void end_silences(struct server *s, const struct node_health *now)
             h->silences[kept++] = *silence;
         } else if (row && silence->is_logged) {
             log_notice("raft", "a member answers again", LOG_U64("id", silence->id),
-                       LOG_STR("name", name_of(s, silence->id)),
+                       LOG_STR("name", node_member_name(s->node, silence->id)),
                        LOG_U64("silent_ms", s->now - silence->since));
         }
     }
@@ -109,7 +102,7 @@ static void log_silence(const struct server *s, const struct server_silence *sil
                         const struct node_health *now)
 {
     log_warning("raft", "a member does not answer", LOG_U64("id", silence->id),
-                LOG_STR("name", name_of(s, silence->id)),
+                LOG_STR("name", node_member_name(s->node, silence->id)),
                 LOG_U64("silent_ms", s->now - silence->since),
                 LOG_U64("voters_reachable", now->reachable), LOG_U64("voters", now->voters),
                 LOG_U64("voters_needed", now->need));
@@ -150,8 +143,8 @@ static void put_missing(const struct server *s, const struct node_health *now, s
             continue;
         }
         buf_printf(out, "%s%" PRIu32, out->size ? ", " : "", row->id);
-        if (name_of(s, row->id)[0]) {
-            buf_printf(out, " (%s)", name_of(s, row->id));
+        if (node_member_name(s->node, row->id)[0]) {
+            buf_printf(out, " (%s)", node_member_name(s->node, row->id));
         }
         buf_put_str(out, " for ");
         human_duration(out, row->silent_ms);

@@ -24,7 +24,8 @@ static struct compiled check_as(const struct user *user, const char *text,
 
     assert_int_equal(read_json(text, TYPE(txn_request), &in, &why), 0);
     struct state *empty = state_new();
-    const struct compile_setting setting = {user, empty, false, &in.pool, &txn};
+    const struct compile_setting setting = {
+        .user = user, .state = empty, .pool = &in.pool, .txn = &txn};
     enum etcd_failure failure = compile_txn(in.items[0], &setting, &out);
     state_free(empty);
     if (failure != expected) {

@@ -110,9 +110,10 @@ static struct state_answer *range_of_all(struct state_query query)
 
 static void no_client_sees_the_key_of_an_eviction(void **state)
 {
-    const struct own_key own = own_eviction_key(1);
+    struct own_key own;
     struct client stream;
 
+    (void)own_mark_op(STATE_OP_PUT, OWN_EVICTED, 1, &own);
     open_line(state, HOUR_MS);
     const struct state_query queries[] = {
         {0}, {.limit = 2}, {.revision = state_revision(state_now())}};
