@@ -21,6 +21,7 @@
 #include "raftctl/data/reset.h"
 #include "raftctl/data/restore.h"
 #include "raftctl/help.h"
+#include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/details.h"
 #include "raftctl/sidecar/exec.h"
 #include "raftctl/sidecar/follow.h"
@@ -159,7 +160,7 @@ const struct command command_table[] = {
      .args_max = 1,
      .takes_rest = true,
      .usage_status = EXEC_FAILED,
-     .options = OPTIONS(OPT_WAIT_TIMEOUT, OPT_GRACE, OPT_END),
+     .options = OPTIONS(OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS, OPT_END),
      .help = "run a command only while this node leads",
      .details = exec_details,
      .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n"
@@ -182,12 +183,13 @@ const struct command command_table[] = {
      .args_max = 2,
      .takes_rest = true,
      .usage_status = EXEC_FAILED,
-     .options = OPTIONS(OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, OPT_END),
+     .options = OPTIONS(OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS, OPT_END),
      .needs = NEEDS_OPERATOR,
      .help = "run a command only while it holds a lock",
      .details = lock_details,
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
+                 "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
                  "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",
      .run = lock_run},
     {.name = "holder",

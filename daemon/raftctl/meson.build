@@ -11,7 +11,7 @@ raftctl_sources = files(
   'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',
   'sidecar/hook_list.c', 'sidecar/job.c', 'sidecar/deadline.c', 'sidecar/relay.c', 'sidecar/round.c', 'sidecar/spawn.c',
   'sidecar/leadership.c', 'sidecar/lock.c', 'sidecar/stream.c',
-  'sidecar/details.c',
+  'sidecar/check.c', 'sidecar/check_plan.c', 'sidecar/checker.c', 'sidecar/details.c',
   # top, locks and history
   'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/picture.c', 'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
   # backups and data directories

@@ -96,6 +96,16 @@ const struct option option_table[OPT_COUNT] = {
                           "give up if CMD cannot start by then (default: never; 0: try once)"},
     [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
                    "time from SIGTERM to SIGKILL, less if the lease ends before (default 2s)"},
+    [OPT_CHECK] = {"check", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
+                   "a shell command that exits with 0 while CMD works"},
+    [OPT_CHECK_INTERVAL] = {"check-interval", 0, OPTION_DURATION, "D", 1, DAY_MS, NULL,
+                            "time from the start of one check to the next (default 2s)"},
+    [OPT_CHECK_TIMEOUT] = {"check-timeout", 0, OPTION_DURATION, "D", 1, DAY_MS, NULL,
+                           "a check that runs longer is killed, and has failed (default 2s)"},
+    [OPT_CHECK_FAILURES] = {"check-failures", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
+                            "stop CMD after N failed checks in a row (default 3)"},
+    [OPT_CHECK_START] = {"check-start", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
+                         "failures count after the first success, or after this time (default 1m)"},
     [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
                        "exit 0 if the cluster works and tolerates N more failures"},
 };
@@ -199,12 +209,12 @@ static void take_flag(struct parser *p, enum option_id id, const char *text)
     }
 }
 
-/* Remove quotes and a comment. A key, name or value is taken byte for byte, as everywhere. */
+/* Remove quotes and a comment. A key, name, value or script is taken byte for byte. */
 static const char *read_typed(enum option_id id, char *typed)
 {
     const unsigned how = option_table[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
 
-    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE
+    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || id == OPT_CHECK
                ? typed
                : typed_read(typed, how | TYPED_ARGUMENT, NULL);
 }

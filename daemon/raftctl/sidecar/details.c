@@ -18,7 +18,8 @@ const char exec_details[] =
     "is that of CMD, or 128+N if signal N ended it. It is 75 if leadership was lost; 124 if "
     "--wait-timeout passed and another node leads; 125 if it passed and none is known to "
     "lead, if raftctl failed, or if its command line is bad (2 could be the status of CMD); "
-    "126 if CMD cannot be run; 127 if it is not found.";
+    "126 if CMD cannot be run; 127 if it is not found.\n\n--check works as with `raftctl lock`. "
+    "This node still leads after a failed check, so CMD does not move to another one.";
 
 const char follow_details[] =
     "A hook gets the state as JSON on standard input, and in the variables RAFTD_EVENT "
@@ -46,4 +47,11 @@ const char lock_details[] =
     "renewal, CMD is ended before the lease is. The lowest sound TTL is 3s.\n\nThe next "
     "holder starts as soon as no process of CMD is left, also if raftctl or its whole control "
     "group "
-    "was killed. It waits for the TTL if raftctl is frozen or cut off, or if the host fails.";
+    "was killed. It waits for the TTL if raftctl is frozen or cut off, or if the host "
+    "fails.\n\nAfter step-down --lock or transfer --lock, CMD gets SIGTERM, and SIGKILL after the "
+    "whole --grace, even if that is longer than the TTL. Then raftctl releases the lock and exits "
+    "with 75. Start it again to return to the line.\n\nThe same happens if --check fails: by "
+    "default at most 8s after CMD has frozen. /bin/sh runs the check with the environment of CMD "
+    "and RAFTD_COMMAND_PID. Only the last line of its output is shown, if it fails. Processes that "
+    "it leaves behind are killed. Until the first success, checks are more frequent, and step-down "
+    "waits for it. Checks end when raftctl passes SIGTERM on.";

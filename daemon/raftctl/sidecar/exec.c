@@ -18,6 +18,7 @@
 #include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/addon.h"
+#include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/holder.h"
 #include "raftctl/sidecar/job.h"
 #include "raftctl/sidecar/relay.h"
@@ -31,6 +32,8 @@ enum {
     LOOK_MS_MAX = 2000,
     SLOW_MS = 2000, /* after this time without an answer, a note says so */
 };
+
+static const char why_asked[] = "its holder was asked to step down";
 
 struct exec {
     struct ctl *ctl;
@@ -288,6 +291,7 @@ static int start(struct exec *x, struct ctl_error *e)
 
     guard_end(&x->stand_in); /* it would not wait for the end of the program */
     command.argv = x->inv->rest;
+    x->absent = command.argv[0] ? spawn_look(command.argv[0]) : 0;
     x->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     x->was_in_foreground = tcgetpgrp(x->terminal) == getpgrp();
     command.terminal = x->terminal >= 0;
@@ -366,6 +370,9 @@ static void talk(struct exec *x)
     } else if (verdict == DEADLINE_GOES_ON) {
         job_renew(&x->job, &x->holder.deadline);
     }
+    if (x->holder.lock.is_asked) {
+        stop(x, "is moved on request", why_asked, EXEC_LOST);
+    }
 }
 
 static void pass_signals(struct exec *x)
@@ -422,6 +429,19 @@ static uint64_t turn_addons(struct exec *x)
     return due;
 }
 
+/* The guardian reports the process before its exec, so a program that is missing is looked for here. */
+static void notice_start(struct exec *x)
+{
+    bool runs = !x->holder.lock.runs && x->job.group && !x->job.is_ending && !x->absent;
+
+    for (const struct addon *a = x->addons; a; a = a->next) {
+        runs = runs && !a->is_starting;
+    }
+    if (runs) {
+        lock_set_running(&x->holder);
+    }
+}
+
 static void follow(struct exec *x)
 {
     x->look_ms = LOOK_MS_MIN;
@@ -440,6 +460,7 @@ static void follow(struct exec *x)
         look_at_cgroups(x);
         talk(x);
         uint64_t due = turn_addons(x);
+        notice_start(x);
         due = mono_earlier(due, mono_earlier(converse_due(x), job_due(&x->job, mono_now_ms())));
         doze(x, job_fd(&x->job), mono_earlier(due, x->look_at));
     }
@@ -489,10 +510,27 @@ static int judge(const struct exec *x, struct ctl_error *e)
     return j->not_run ? not_run(name, j->not_run, e) : j->status;
 }
 
+/* A signal that raftctl has got, too, was meant to end the program. */
+static bool has_died(const struct exec *x)
+{
+    const struct job *j = &x->job;
+
+    return !x->stopped_at && (j->forsaken || (j->signal && !relay_has_got(&x->relay, j->signal)));
+}
+
+static int moved_before_start(const struct exec *x, struct ctl_error *e)
+{
+    (void)ctl_fail(e, x->holder.kind->lost_code,
+                   "the lock with fence %" PRIu64 " is moved on request: %s. %s was not started",
+                   x->holder.deadline.fence, why_asked, x->program);
+    e->status = EXEC_LOST;
+    return e->code;
+}
+
 /* From the first claim until the release. */
 static int hold(struct exec *x, struct ctl_error *e)
 {
-    int code = prepare(x, e);
+    int code = x->holder.lock.is_asked ? moved_before_start(x, e) : prepare(x, e);
 
     if (code == ADDON_SKIP) {
         code = 0;
@@ -500,6 +538,7 @@ static int hold(struct exec *x, struct ctl_error *e)
         follow(x);
         /* Before the release, whose time must not count as the time to stop the program. */
         code = judge(x, e);
+        x->holder.lock.end = has_died(x) ? LOCK_END_DIED : x->holder.lock.end;
     }
     for (struct addon *a = x->addons; a != x->unprepared; a = a->next) {
         code = a->kind->ended ? a->kind->ended(a, &x->holder, &x->job, code, e) : code;
@@ -539,6 +578,10 @@ static int run_as(const struct holder *holder, struct addon *addons, struct ctl_
     static struct exec x; /* large */
     const struct invocation *inv = holder->inv;
 
+    int code = check_attach(inv, &addons, e);
+    if (code) {
+        return code;
+    }
     x = (struct exec){.ctl = holder->ctl,
                       .inv = inv,
                       .name = inv->command->name,

@@ -6,6 +6,7 @@
 #ifndef RAFTD_RAFTCTL_SIDECAR_HOLDER_H
 #define RAFTD_RAFTCTL_SIDECAR_HOLDER_H
 
+#include "node/lock_end.h"
 #include "raftctl/client/command.h"
 #include "raftctl/sidecar/deadline.h"
 
@@ -27,8 +28,12 @@ extern const struct holder_kind holder_of_leadership, holder_of_lock;
 struct holder_lock {
     struct blob *name, *value; /* borrowed; NULL: it holds the leadership */
     uint64_t ttl_ms;
-    uint64_t lease;   /* 0: none yet */
-    uint64_t entered; /* the revision at which it wrote its key; 0: not yet */
+    uint64_t lease;    /* 0: none yet */
+    uint64_t entered;  /* the revision at which it wrote its key; 0: not yet */
+    bool is_asked;     /* to step down */
+    bool is_awaited;   /* a step-down waits until the program runs */
+    bool runs;         /* the program */
+    enum lock_end end; /* the reason for the release */
     char cgroup[ADMIN_CGROUP_MAX +
                 1]; /* has raftctl and all processes of the program; "": none has */
 };
@@ -61,6 +66,9 @@ int holder_turn(struct holder *h, enum deadline_verdict *out, struct ctl_error *
 
 /* Tell raftd that the program has stopped, or will not start. Closes the connection. */
 void holder_release(struct holder *h);
+
+/* The program runs. raftd hears of it if a step-down waits for that. */
+void lock_set_running(struct holder *h);
 
 /* Add the lock to RAFTD_HELD, so that a raftctl inside the program does not wait for it. False: errno
  * says why it failed. */

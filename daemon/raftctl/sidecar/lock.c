@@ -93,6 +93,26 @@ static enum deadline_verdict take_loss(struct holder *h, const char *why)
     return DEADLINE_NONE;
 }
 
+static void take_marks(struct holder *h, const json_t *claim)
+{
+    struct holder_lock *lock = &h->lock;
+    bool was_awaited = lock->is_awaited;
+
+    lock->is_asked = !h->has_to_wait && json_is_true(json_object_get(claim, "stopping"));
+    lock->is_awaited = !h->has_to_wait && json_is_true(json_object_get(claim, "starting"));
+    if (lock->runs && lock->is_awaited && !was_awaited) {
+        deadline_wake(&h->deadline);
+    }
+}
+
+void lock_set_running(struct holder *h)
+{
+    h->lock.runs = true;
+    if (h->lock.is_awaited) {
+        deadline_wake(&h->deadline);
+    }
+}
+
 static enum deadline_verdict take_claim(struct holder *h, const json_t *claim)
 {
     const char *value = answer_text(claim, "value"), *cluster = answer_text(claim, "cluster_id");
@@ -102,6 +122,7 @@ static enum deadline_verdict take_claim(struct holder *h, const json_t *claim)
     }
     enum deadline_verdict verdict = holder_claim(h, claim, "holds");
     h->is_taken = h->has_to_wait;
+    take_marks(h, claim);
     deadline_keep_alive(&h->deadline, answer_number(claim, "lease_remaining_ms", 0), mono_now_ms());
     (void)snprintf(h->where, sizeof h->where, "%.100s holds %.*s with fence %" PRIu64,
                    value && value[0] ? value : "another client", (int)h->lock.name->size,
@@ -142,11 +163,20 @@ static int ask(struct holder *h, struct ctl_error *e)
         [ENTER] = {.command = "enter-lock",
                    .key = lock->name,
                    .value = lock->value,
-                   .lease = lock->lease},
-        [HOLD] = {.command = "hold-lock", .key = lock->name, .lease = lock->lease},
+                   .lease = lock->lease,
+                   .yields = true},
+        [HOLD] = {.command = "hold-lock",
+                  .key = lock->name,
+                  .lease = lock->lease,
+                  .yields = true,
+                  .runs = lock->runs && lock->is_awaited},
     };
     struct admin_request *question = &questions[step_of(lock)];
 
+    if (h->watch_id && !lock->lease) { /* the stream is about a lease that is gone */
+        client_close(&h->ctl->client);
+        return holder_open(h, e);
+    }
     question->cgroup = cgroup_of(h);
     int code = holder_send(h, question, &h->hold_id, e);
     blob_unref(question->cgroup);
@@ -229,7 +259,8 @@ static void release(struct holder *h)
 {
     bool holds = h->deadline.fence && !h->deadline.lost;
     uint64_t deadline = ctl_deadline(holds ? RELEASE_MS : LEAVE_MS);
-    struct admin_request request = {.command = "remove-lease", .lease = h->lock.lease};
+    struct admin_request request = {
+        .command = "remove-lease", .lease = h->lock.lease, .reason = h->lock.end};
     struct ctl_error e;
     int code = h->lock.lease ? remove_lease(h, &request, deadline, &e) : 0;
 
@@ -249,6 +280,7 @@ static void orphaned(void *holder)
                                     .key = h->lock.name,
                                     .fence_set = true,
                                     .fence = h->lock.entered,
+                                    .reason = LOCK_END_DIED,
                                     .text =
                                         "raftctl has died, and no process of its program is left"};
     struct ctl_error ignored;
