@@ -59,6 +59,8 @@ struct config {
     char api_client_ca[1024], api_users[1024];
     uint64_t api_max_streams;
     struct config_list api_lease_cgroups;
+    /* [dns] */
+    struct config_list dns_listen;
     /* [tls] */
     char tls_cert[1024], tls_key[1024], tls_ca[1024]; /* all set or all empty */
     bool tls_optional;                                /* members without TLS are accepted, too */

@@ -119,8 +119,8 @@ const struct option option_table[OPTIONS] = {
      "stay plain. Clients must trust an authority in tls.ca, and show no certificate.",
      0, 0, FIELD(http_https), OPTION_YES_NO, 0},
     {"http", "show_locks", "",
-     "yes: the page and the overview show the names and values of locks to every HTTP client and "
-     "local user. Default: yes, unless [api] has users or client_ca.",
+     "yes: the page, the overview and DNS show the names and values of locks to every client "
+     "and local user. Default: yes, unless [api] has users or client_ca.",
      0, 0, FIELD(http_show_locks), OPTION_YES_NO, 0},
 
     {"api", "listen", "",
@@ -161,6 +161,12 @@ const struct option option_table[OPTIONS] = {
      "would be two primaries. One line for each, at most 8.",
      0, 0, FIELD(api_lease_cgroups), OPTION_CGROUP,
      OPTION_EMPTY_OK | OPTION_REPEATABLE | OPTION_RELOADABLE},
+
+    {"dns", "listen", "",
+     "Address and UDP port on which raftd answers DNS queries for NAME.lock.raftd and "
+     "leader.raftd, without authentication, such as 127.0.0.1:7453. One line for each, at most 8. "
+     "For port 53, the service needs permission in its unit: raftd(8).",
+     0, 0, FIELD(dns_listen), OPTION_DNS, OPTION_EMPTY_OK | OPTION_REPEATABLE},
 
     {"tls", "cert", "",
      "PEM file with the certificate of this node, followed by the intermediate certificates up "

@@ -24,6 +24,7 @@ enum option_kind {
     OPTION_ADVERTISE, /* char[size], an address that can be dialled */
     OPTION_MEMBER,    /* config.members, repeatable */
     OPTION_HTTP,      /* struct config_list, repeatable */
+    OPTION_DNS,       /* the same, without Unix sockets */
     OPTION_CGROUP,    /* the same, with control groups */
     OPTION_LEVEL,     /* enum log_level */
     OPTION_FORMAT,    /* enum log_format */
@@ -47,7 +48,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 38 };
+enum { OPTIONS = 39 };
 extern const struct option option_table[OPTIONS];
 
 /* Does the user mean this name? Case does not matter, and '-' or a blank stands for '_'. */

@@ -151,18 +151,21 @@ static int parse_unix(const char *value, char text[UNITS_ADDRESS_SIZE], struct b
     return 0;
 }
 
-static int parse_http(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
+static int parse_listen(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
 {
     struct host_port address;
 
-    if (strncmp(value, "unix:", strlen("unix:")) == 0) {
-        return parse_unix(value, text, why);
-    }
     if (parse_address(value, &address, why)) {
         return -RD_EINVALID;
     }
     address_text(&address, text);
     return 0;
+}
+
+static int parse_http(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
+{
+    return (strncmp(value, "unix:", strlen("unix:")) == 0 ? parse_unix : parse_listen)(value, text,
+                                                                                       why);
 }
 
 /* Leaves out the mount, or the "0::" of /proc/self/cgroup. */
@@ -213,14 +216,16 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
 static int set_list(const struct option *o, const char *value, struct config *c, struct buf *why)
 {
     struct config_list *list = field_of(o, c);
-    bool is_http = o->kind == OPTION_HTTP;
+    bool is_group = o->kind == OPTION_CGROUP;
     char text[UNITS_ADDRESS_SIZE] = "";
 
     if (*value == 0) {
         list->count = 0;
         return 0;
     }
-    if ((is_http ? parse_http : parse_cgroup)(value, text, why)) {
+    if ((is_group                 ? parse_cgroup
+         : o->kind == OPTION_HTTP ? parse_http
+                                  : parse_listen)(value, text, why)) {
         return -RD_EINVALID;
     }
     for (uint32_t i = 0; i < list->count; i++) {
@@ -231,8 +236,8 @@ static int set_list(const struct option *o, const char *value, struct config *c,
     }
     if (list->count == CONFIG_LIST_MAX) {
         buf_printf(why, "more than %d %s", CONFIG_LIST_MAX,
-                   is_http ? "addresses; delete some, or listen on 0.0.0.0 or [::]"
-                           : "groups; delete some");
+                   is_group ? "groups; delete some"
+                            : "addresses; delete some, or listen on 0.0.0.0 or [::]");
         return -RD_EINVALID;
     }
     memcpy(list->items[list->count++], text, sizeof text);
@@ -412,6 +417,7 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_MEMBER:
         return set_member(value, c, why);
     case OPTION_HTTP:
+    case OPTION_DNS:
     case OPTION_CGROUP:
         return set_list(o, value, c, why);
     case OPTION_LEVEL:
@@ -470,6 +476,7 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
         buf_printf(out, "%" PRIu32 "@%s", c->members[nth].id, c->members[nth].address);
         break;
     case OPTION_HTTP:
+    case OPTION_DNS:
     case OPTION_CGROUP:
         buf_put_str(out, ((const struct config_list *)field_in(o, c))->items[nth]);
         break;

@@ -12,12 +12,13 @@ struct monitor_call {
     TAILQ_ENTRY(monitor_call) link; /* one of the lists of struct monitor */
     struct monitor *monitor;
     struct http_request *request;
-    bool is_watcher; /* waits or streams, and counts for max_watchers */
-    bool is_viewer;  /* streams the overview */
-    bool is_gone;    /* a watcher or viewer that the next turn frees */
-    bool is_ndjson;  /* a stream: lines instead of events */
-    uint64_t etag;   /* waiting: the client has this state; streams: the last one sent */
-    mono_ms until;   /* when waiting ends */
+    struct blob *lock; /* the name in a check of a lock; otherwise NULL */
+    bool is_watcher;   /* waits or streams, and counts for max_watchers */
+    bool is_viewer;    /* streams the overview */
+    bool is_gone;      /* a watcher or viewer that the next turn frees */
+    bool is_ndjson;    /* a stream: lines instead of events */
+    uint64_t etag;     /* waiting: the client has this state; streams: the last one sent */
+    mono_ms until;     /* when waiting ends */
 };
 TAILQ_HEAD(monitor_calls, monitor_call);
 
@@ -38,7 +39,7 @@ struct monitor {
         mono_ms look_at; /* the mark is not compared before this time */
         mono_ms beat_at, overview_at;
     } viewers;
-    uint32_t watchers;
+    uint32_t watchers, checks;
     uint32_t gone; /* number of calls with is_gone */
     mono_ms beat_at;
     struct buf body;           /* the answer being built */

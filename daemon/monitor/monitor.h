@@ -9,10 +9,12 @@
  *            unread is disconnected.
  *            Viewers (streams of the overview) are counted apart: at most MONITOR_VIEWERS_MAX, and
  *            at most `max_watchers`. A slow viewer misses overviews.
- * Ownership: a call exists from monitor_ops.status or .members until monitor_answer(). */
+ *            At most MONITOR_CHECKS_MAX checks of locks wait for their answer; another one gets 503.
+ * Ownership: a call exists from monitor_ops.status, .members or .check_lock until its answer. */
 #ifndef RAFTD_MONITOR_MONITOR_H
 #define RAFTD_MONITOR_MONITOR_H
 
+#include "base/mem.h"
 #include "http/server.h"
 
 struct monitor;
@@ -21,6 +23,8 @@ struct monitor_call; /* one request that is answered later */
 enum {
     MONITOR_CONNECTIONS_SPARE = 256, /* in addition to max_watchers */
     MONITOR_VIEWERS_MAX = MONITOR_CONNECTIONS_SPARE / 2,
+    MONITOR_CHECKS_MAX = 512,
+    MONITOR_NAME_MAX = 463,       /* bytes of the name of a lock */
     MONITOR_VIEW_MS = 1000,       /* between two overviews, if nothing changes */
     MONITOR_VIEW_MIN_MS = 50,     /* from a change to its overview */
     MONITOR_VIEW_BEAT_MS = 250,   /* the page relies on it to notice a node that hangs */
@@ -52,6 +56,7 @@ struct monitor_ops {
     /* monitor_answer() answers it, once, now or later. */
     void (*status)(void *server, struct monitor_call *call);
     void (*members)(void *server, struct monitor_call *call);
+    void (*check_lock)(void *server, struct monitor_call *call); /* monitor_answer_lock() does */
 };
 
 struct monitor_config {
@@ -72,6 +77,10 @@ void monitor_set_tls(struct monitor *m, struct tls_context *tls);
 
 /* Answers 200 with the JSON as body. Frees the call. */
 void monitor_answer(struct monitor_call *call, const void *json, size_t json_size);
+
+const struct blob *monitor_lock_name(const struct monitor_call *call); /* borrowed */
+/* Answers 200 or 503 with one line. Frees the call. */
+void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const char *line);
 
 /* Answers requests and reports changes to watchers. Call it once per turn, outside callbacks.
  * `now` is the time of the turn. */

@@ -11,6 +11,8 @@ static void call_free(struct monitor_call *call)
 {
     call->monitor->watchers -= call->is_watcher;
     call->monitor->viewers.count -= call->is_viewer;
+    call->monitor->checks -= call->lock != NULL;
+    blob_unref(call->lock);
     mem_free(call);
 }
 

@@ -12,6 +12,7 @@
 #define TYPE_TEXT "text/plain; charset=utf-8"
 #define TYPE_HTML "text/html; charset=utf-8"
 #define TYPE_METRICS "text/plain; version=0.0.4; charset=utf-8"
+#define LOCK_PATH "/health/lock"
 
 struct monitor_route {
     const char *path;
@@ -64,6 +65,44 @@ static void run_health_follower(struct monitor *m, struct monitor_call *call)
 {
     m->ops.put_health(m->ops.server, false, &m->body);
     monitor_reply(call, m->state.is_follower && m->state.is_ready ? 200 : 503, TYPE_TEXT, &m->body);
+}
+
+static void run_health_lock(struct monitor *m, struct monitor_call *call)
+{
+    const char *rest = http_path(call->request) + strlen(LOCK_PATH);
+
+    http_unescape(rest + (*rest == '/'), &m->body);
+    if (m->body.size == 0 || m->body.size > MONITOR_NAME_MAX || http_has_fragment(call->request)) {
+        monitor_reply_error(call, 400, "invalid",
+                            "write " LOCK_PATH "/NAME: the name of a lock has 1 to 463 bytes, with "
+                            "%23 for # and %3F for ?");
+    } else if (m->checks == MONITOR_CHECKS_MAX) {
+        m->refused++;
+        m->body.size = 0;
+        buf_printf(&m->body, "%d checks of locks wait on this node, the limit\n",
+                   MONITOR_CHECKS_MAX);
+        monitor_reply(call, 503, TYPE_TEXT, &m->body);
+    } else {
+        call->lock = blob_copy(m->body.data, m->body.size);
+        m->checks++;
+        TAILQ_INSERT_TAIL(&m->asked, call, link);
+        m->ops.check_lock(m->ops.server, call);
+    }
+}
+
+const struct blob *monitor_lock_name(const struct monitor_call *call)
+{
+    return call->lock;
+}
+
+void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const char *line)
+{
+    struct monitor *m = call->monitor;
+
+    TAILQ_REMOVE(&m->asked, call, link);
+    m->body.size = 0;
+    buf_printf(&m->body, "%s\n", line);
+    monitor_reply(call, is_held_here ? 200 : 503, TYPE_TEXT, &m->body);
 }
 
 /* Does the text name the state with this etag? It may be W/"b24f..." (proxies that compress
@@ -228,6 +267,10 @@ static const struct monitor_route routes[] = {
      "200 while this node is a follower and ready, otherwise 503."},
     {"/replica", run_health_follower,
      "The same as /health/follower."},
+    {LOCK_PATH "/NAME", run_health_lock,
+     "200 while the holder of the lock NAME holds it through this node, and is not starting, "
+     "stopping or evicted. Otherwise 503, and one line says why. A node that cannot confirm its "
+     "state with the leader answers 503 within 1.2 s."},
     {"/v1/leader", run_leader,
      "The leader, and whether this node may act as leader, for how long and with which fence, as "
      "JSON. 503 with the same body when no leader is known. With `?wait=30s&after=ETAG` it waits "
@@ -264,6 +307,9 @@ static const struct monitor_route *find(const char *path)
 {
     if (strcmp(path, "*") == 0) { /* `OPTIONS *` asks about the server as a whole */
         path = "/";
+    } else if (strcmp(path, LOCK_PATH) == 0 ||
+               strncmp(path, LOCK_PATH "/", sizeof LOCK_PATH) == 0) {
+        path = LOCK_PATH "/NAME";
     }
     for (size_t i = 0; i < ROUTES_COUNT; i++) {
         if (strcmp(routes[i].path, path) == 0) {
@@ -297,6 +343,10 @@ void monitor_routes_run(struct monitor_call *call)
         refuse_path(call);
     } else if (method >= HTTP_POST || method == HTTP_OTHER) {
         monitor_reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
+    } else if (route->run != run_history && http_query_has(call->request, "lock")) {
+        monitor_reply_error(call, 400, "invalid",
+                            "this path takes no ?lock=: ask " LOCK_PATH "/NAME whether the lock "
+                            "is held through this node");
     } else {
         call->monitor->body.size = 0;
         route->run(call->monitor, call);

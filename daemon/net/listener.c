@@ -97,12 +97,38 @@ static void listener_readable(evutil_socket_t fd, short what, void *arg)
     }
 }
 
-/* A listening socket on this address, or -errno. */
-static int listener_socket(const struct evutil_addrinfo *ai, uint32_t user_timeout_ms)
+/* These two return 0, or -errno. */
+static int bind_tcp(int fd, const struct evutil_addrinfo *ai, uint32_t user_timeout_ms)
 {
     const int on = 1;
+    int err = socket_tune(fd, user_timeout_ms);
+
+    if (!err &&
+        (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
+         bind(fd, ai->ai_addr, (socklen_t)ai->ai_addrlen) || listen(fd, LISTENER_BACKLOG))) {
+        err = -errno;
+    }
+    return err;
+}
+
+/* Without SO_REUSEADDR, with which a second process could take the packets. */
+static int bind_udp(int fd, const struct evutil_addrinfo *ai)
+{
+    const int on = 1;
+    bool is_six = ai->ai_family == AF_INET6;
+
+    if (setsockopt(fd, is_six ? IPPROTO_IPV6 : IPPROTO_IP, is_six ? IPV6_RECVPKTINFO : IP_PKTINFO,
+                   &on, sizeof on)) {
+        return -errno;
+    }
+    return bind(fd, ai->ai_addr, (socklen_t)ai->ai_addrlen) ? -errno : 0;
+}
+
+/* A listening socket on this address, or -errno. */
+static int listener_socket(const struct evutil_addrinfo *ai, int type, uint32_t user_timeout_ms)
+{
     const int off = 0;
-    int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_TCP);
+    int fd = socket(ai->ai_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
     if (fd < 0) {
         return -errno;
@@ -111,12 +137,7 @@ static int listener_socket(const struct evutil_addrinfo *ai, uint32_t user_timeo
     if (ai->ai_family == AF_INET6) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
     }
-    int err = socket_tune(fd, user_timeout_ms);
-    if (!err &&
-        (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
-         bind(fd, ai->ai_addr, (socklen_t)ai->ai_addrlen) || listen(fd, LISTENER_BACKLOG))) {
-        err = -errno;
-    }
+    int err = type == SOCK_STREAM ? bind_tcp(fd, ai, user_timeout_ms) : bind_udp(fd, ai);
     if (err) {
         (void)close(fd);
         return err;
@@ -229,8 +250,8 @@ static void note_missing(const struct host_port *address, const char *option, in
     }
 }
 
-int listener_bind(const struct host_port *address, const char *option, uint32_t user_timeout_ms,
-                  int fds[LISTENER_SOCKETS_MAX])
+static int bind_all(const struct host_port *address, const char *option, int type,
+                    uint32_t user_timeout_ms, int fds[LISTENER_SOCKETS_MAX])
 {
     struct evutil_addrinfo *list = NULL;
     int error = 0;
@@ -247,7 +268,7 @@ int listener_bind(const struct host_port *address, const char *option, uint32_t 
         if (is_repeated(list, ai)) {
             continue;
         }
-        int fd = listener_socket(ai, user_timeout_ms);
+        int fd = listener_socket(ai, type, user_timeout_ms);
         if (fd < 0) {
             error = fd;
         } else {
@@ -263,6 +284,18 @@ int listener_bind(const struct host_port *address, const char *option, uint32_t 
         note_missing(address, option, error);
     }
     return count;
+}
+
+int listener_bind(const struct host_port *address, const char *option, uint32_t user_timeout_ms,
+                  int fds[LISTENER_SOCKETS_MAX])
+{
+    return bind_all(address, option, SOCK_STREAM, user_timeout_ms, fds);
+}
+
+int listener_bind_udp(const struct host_port *address, const char *option,
+                      int fds[LISTENER_SOCKETS_MAX])
+{
+    return bind_all(address, option, SOCK_DGRAM, 0, fds);
 }
 
 int listener_new(struct event_base *base, const struct host_port *address, uint32_t user_timeout_ms,

@@ -24,6 +24,9 @@ enum { LISTENER_SOCKETS_MAX = 8 };
  * port, the same on each address. */
 int listener_bind(const struct host_port *address, const char *option, uint32_t user_timeout_ms,
                   int fds[LISTENER_SOCKETS_MAX]);
+/* The same for UDP. Each packet comes with the address that it was sent to. */
+int listener_bind_udp(const struct host_port *address, const char *option,
+                      int fds[LISTENER_SOCKETS_MAX]);
 
 /* False: accept no more in this pass of the loop. */
 typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);

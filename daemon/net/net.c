@@ -272,6 +272,25 @@ const char *net_address(const struct net *n, raft_id id)
     return net_is_connected(n, id) ? link_find(n, id)->address : "";
 }
 
+void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HOST_SIZE])
+{
+    const struct link *l;
+
+    TAILQ_FOREACH (l, &n->links, entry) {
+        struct sockaddr_storage storage = {.ss_family = AF_UNSPEC};
+        struct sockaddr *end = (struct sockaddr *)&storage;
+        socklen_t size = sizeof storage;
+        char text[SOCKET_TEXT_SIZE];
+
+        if (l->state == LINK_UP && (is_self || l->id == id) &&
+            (is_self ? getsockname(l->conn->fd, end, &size)
+                     : getpeername(l->conn->fd, end, &size)) == 0) {
+            socket_text(end, text, host);
+            return;
+        }
+    }
+}
+
 const char *net_trouble(const struct net *n, raft_id id)
 {
     const struct link *l = link_find(n, id);

@@ -1,10 +1,10 @@
 # Everything but main(), so that the tests can link it.
-raftd_needs = [admin, api, config, health, monitor, net, node, owners, store, wire, libevent]
+raftd_needs = [admin, api, config, dns, health, monitor, net, node, owners, store, wire, libevent]
 raftd_parts_lib = static_library('raftd_parts',
   'server/addresses.c', 'server/groups.c', 'server/health.c', 'server/holders.c', 'server/snapshots.c',
-  'server/stall.c', 'server/systemd.c',
+  'server/certainty.c', 'server/stall.c', 'server/systemd.c',
   'show/lock_list.c', 'show/metrics.c', 'show/notes.c', 'show/overview.c', 'show/report.c', 'show/view.c',
-  'show/web.c',
+  'show/web.c', 'show/whereabouts.c',
   'commands/answers.c', 'commands/backup.c', 'commands/claims.c', 'commands/membership.c', 'commands/requests.c',
   'commands/slots.c', 'commands/status.c',
   'api.c', 'certs.c', 'checkpoint.c', 'evlog.c', 'history.c', 'inbox.c', 'key_history.c', 'log_disk.c', 'open.c',

@@ -259,6 +259,7 @@ static int open_calls(struct server *s)
     random_bytes(&s->lease_ids, sizeof s->lease_ids);
     calls_init(&s->calls, &config);
     s->socket = admin_add_entrance(&s->calls);
+    certainty_init(&s->certainty, s->socket, s);
     s->owners = owners_open(s->socket);
     server_groups_take(s);
     return 0;
@@ -321,6 +322,20 @@ static int open_monitor(struct server *s)
     return monitor_open(s->base, &config, &ops, &s->monitor);
 }
 
+static int open_dns(struct server *s)
+{
+    const struct config_list *listen = &s->config->dns_listen;
+    struct dns_config config = {.listen_count = listen->count,
+                                .shows_locks = s->config->http_show_locks,
+                                .server = s,
+                                .ask = show_dns_query};
+
+    for (uint32_t i = 0; i < listen->count; i++) {
+        config.listen[i] = listen->items[i];
+    }
+    return dns_open(s->base, &config, &s->dns);
+}
+
 /* Without libevent's change list: it would remove a descriptor from epoll after its close(), when
  * another thread may have opened a file with the same number. */
 static void open_loop(struct server *s)
@@ -374,9 +389,9 @@ static void log_started(const struct server *s)
 
 static int open_parts(struct server *s)
 {
-    static int (*const parts[])(struct server *) = {raftd_certs_open, open_data,  open_calls,
-                                                    open_net,         open_admin, open_monitor,
-                                                    raftd_api_open};
+    static int (*const parts[])(struct server *) = {raftd_certs_open, open_data,     open_calls,
+                                                    open_net,         open_admin,    open_monitor,
+                                                    open_dns,         raftd_api_open};
     int code = 0;
 
     for (size_t i = 0; code == 0 && i < sizeof parts / sizeof *parts; i++) {
@@ -446,6 +461,7 @@ void raftd_close(struct server *s)
     close_events(s);
     calls_checkpoint(&s->calls);
     calls_done(&s->calls);
+    certainty_done(&s->certainty);
     owners_close(s->owners);
     if (s->admin) {
         commands_stop(s);
@@ -453,6 +469,7 @@ void raftd_close(struct server *s)
         admin_close(s->admin);
     }
     monitor_close(s->monitor);
+    dns_close(s->dns);
     api_close(s->api);
     if (s->net) {
         net_close(s->net);

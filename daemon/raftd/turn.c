@@ -128,6 +128,7 @@ static int take_output(struct server *s, const struct node_out *out)
     }
     commands_watchers_run(s); /* before queries, which send new watchers their first line */
     commands_queries_run(s);
+    certainty_answer(&s->certainty);
     monitor_turn(s->monitor, s->now);
     return 0;
 }
@@ -155,6 +156,8 @@ static int turn(struct server *s)
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
     api_take(s->api);
     owners_take(s->owners);
+    dns_turn(s->dns);
+    certainty_ask(&s->certainty);
     calls_ask(&s->calls);
     /* after raftd_commit_take(), because the commit may have ended just now */
     raftd_stall_turn(s);
@@ -200,6 +203,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, systemd_watchdog(s->systemd, s->now));
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, monitor_due(s->monitor));
+    at = mono_earlier(at, certainty_due(&s->certainty));
     at = mono_earlier(at, api_due(s->api));
     at = mono_earlier(at, owners_due(s->owners));
     at = mono_earlier(at, calls_due(&s->calls));

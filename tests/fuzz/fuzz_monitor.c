@@ -70,7 +70,8 @@ static void open_room(void)
                                     .put_history = op_put,
                                     .overview_mark = op_mark,
                                     .status = op_ask,
-                                    .members = op_ask};
+                                    .members = op_ask,
+                                    .check_lock = op_ask};
 
     (void)signal(SIGPIPE, SIG_IGN);
     rd_assert(mkdtemp(directory));
@@ -97,7 +98,11 @@ static void turn(mono_ms passed)
     room.now += passed;
     rd_assert(event_base_loop(room.base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     for (size_t i = 0; i < room.asked_count; i++) {
-        monitor_answer(room.asked[i], "{}", 2);
+        if (monitor_lock_name(room.asked[i])) {
+            monitor_answer_lock(room.asked[i], true, "held");
+        } else {
+            monitor_answer(room.asked[i], "{}", 2);
+        }
     }
     room.asked_count = 0;
     monitor_turn(room.monitor, room.now);

@@ -10,10 +10,12 @@
 #include "base/prng.h"
 #include "call/calls.h"
 #include "config/config.h"
+#include "dns/dns.h"
 #include "monitor/monitor.h"
 #include "net/net.h"
 #include "node/node.h"
 #include "owners/owners.h"
+#include "raftd/server/certainty.h"
 #include "raftd/server/holders.h"
 #include "raftd/server/stall.h"
 #include "raftd/server/systemd.h"
@@ -94,6 +96,8 @@ struct server {
     struct owners *owners;
     struct admin *admin;
     struct monitor *monitor;
+    struct dns *dns;
+    struct certainty certainty;
     struct api *api;
     struct server_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */

@@ -222,6 +222,8 @@ static const struct metric metrics[] = {
     {"raftd_http_refused_total", COUNTER, "HTTP requests and connections that were refused because of a limit of raftd; input that is not HTTP is not counted.", NUMBER(http.refused)},
     {"raftd_http_tls_refused_total", COUNTER, "HTTPS connections that were refused: no TLS, no TLS 1.3, a client that refuses the certificate, or no handshake in time.", NUMBER(http.refused_tls)},
     {"raftd_http_slow_readers_total", COUNTER, "HTTP clients that were disconnected because they did not read their answer or stream.", NUMBER(http.cut_off)},
+    {"raftd_dns_queries_total", COUNTER, "Packets that the [dns] port has received.", NUMBER(dns.queries)},
+    {"raftd_dns_failures_total", COUNTER, "DNS queries that got SERVFAIL, because this node was out of touch or too many waited.", NUMBER(dns.failed)},
     {"raftd_api_connections", GAUGE, "Open connections of the [api] port.", NUMBER(api.http.connections)},
     {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests; the limit is [api] max_streams.", NUMBER(api.http.watchers)},
     {"raftd_api_requests_total", COUNTER, "Requests on the [api] port.", NUMBER(api.http.requests)},

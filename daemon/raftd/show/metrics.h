@@ -13,6 +13,7 @@ struct metrics_view {
     struct server_counts counts;
     struct http_stats http;
     struct api_stats api;
+    struct dns_stats dns;
     struct call_count writes, reads;
     uint64_t watches_cancelled; /* these three of the admin socket */
     uint32_t watches, holders;

@@ -30,6 +30,12 @@ void show_locks(const struct server *s, bool has_rights, const struct blob *from
 void show_notes_begin(struct server *s);
 void show_notes_turn(struct server *s, const struct node_out *out);
 
+/* whereabouts.c: does a holder that is neither evicted, stopping nor starting hold its lock through
+ * this node? If not, `why` gets the reason. */
+bool show_is_held_here(const struct server *s, const struct state_kv *holder, struct buf *why);
+void show_check_lock(void *server, struct monitor_call *call); /* monitor_ops.check_lock */
+void show_dns_query(void *server, struct dns_query *query);    /* dns_config.ask */
+
 /* web.c: all but `status` and `members`, which are commands. */
 struct monitor_ops show_web_ops(struct server *s);
 

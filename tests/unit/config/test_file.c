@@ -72,7 +72,7 @@ static void malformed_sections(void **state)
                    "F:3: unknown section [log ;]; did you mean [log]?\n");
     assert_refused("[node]\nid = 1\n[]\nx = y\n",
                    "F:3: unknown section []; the sections are [node] [cluster] [raft] [storage] "
-                   "[admin] [http] [api] [tls] [log]\n");
+                   "[admin] [http] [api] [dns] [tls] [log]\n");
 }
 
 static void unknown_sections_are_one_error(void **state)
@@ -86,7 +86,7 @@ static void unknown_sections_are_one_error(void **state)
     assert_refused("[node]\nid = 1\n[nodenodenodenodenodenodenodenodenodenodenodenodenodenode]\n",
                    "F:3: unknown section "
                    "[nodenodenodenodenodenodenodenodenodenodenodenodenodenode]; the sections are "
-                   "[node] [cluster] [raft] [storage] [admin] [http] [api] [tls] [log]\n");
+                   "[node] [cluster] [raft] [storage] [admin] [http] [api] [dns] [tls] [log]\n");
 }
 
 static void unknown_keys(void **state)

@@ -62,6 +62,7 @@ static void table_has_the_released_keys(void **state)
                                 "api.open=no\n"
                                 "api.max_streams=1024\n"
                                 "api.lease_cgroup= repeatable reloadable\n"
+                                "dns.listen= repeatable\n"
                                 "tls.cert= reloadable\n"
                                 "tls.key= reloadable\n"
                                 "tls.ca= reloadable\n"
@@ -130,11 +131,11 @@ static void sections_are_suggested(void **state)
     assert_section_hint("Raft", "; did you mean [raft]?");
     assert_section_hint("stor", "; did you mean [storage]?");
     assert_section_hint("mqtt", "; the sections are [node] [cluster] [raft] [storage] [admin] "
-                                "[http] [api] [tls] [log]");
+                                "[http] [api] [dns] [tls] [log]");
     memset(huge, 'n', sizeof huge - 1);
     huge[sizeof huge - 1] = 0;
     assert_section_hint(huge, "; the sections are [node] [cluster] [raft] [storage] [admin] [http] "
-                              "[api] [tls] [log]");
+                              "[api] [dns] [tls] [log]");
 }
 
 int main(void)
