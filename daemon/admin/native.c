@@ -186,6 +186,7 @@ const struct admin_command admin_native_commands[] = {
     ROW("remove-lease", ADMIN_ONCE, check_remove_lease, NATIVE_REVOKE),
     ROW("holder", ADMIN_ONCE, native_check_name, NATIVE_HOLDER),
     ROW("evict", ADMIN_ONCE, native_check_name, NATIVE_EVICT),
+    ROW("move-lock", ADMIN_ONCE, native_check_name, NATIVE_MOVE),
     ROW("enter-lock", ADMIN_ONCE, native_check_contestant, NATIVE_ENTER),
     ROW("hold-lock", ADMIN_ONCE, native_check_contestant, NATIVE_HOLD),
     ROW("watch-key", ADMIN_STREAM, native_check_watch, NATIVE_WATCH),

@@ -41,5 +41,8 @@ call_step native_watch;                                                 /* watch
 call_step native_add_lease, native_leases, native_renew, native_revoke; /* leases.c */
 call_step native_lock, native_unlock, native_enter, native_hold;        /* locks.c */
 call_step native_holder, native_watch_holder, native_evict;
+/* With the fence of the request, if it has one. False: there is none, and the call has ended. */
+bool native_find_holder(struct call *call, struct state_kv *holder);
+call_step native_move; /* moves.c */
 
 #endif

@@ -323,21 +323,29 @@ static void evicted(struct call *call)
     }
 }
 
-static void evict_now(struct call *call)
+bool native_find_holder(struct call *call, struct state_kv *holder)
 {
-    struct admin_request *r = native_request(call);
+    const struct admin_request *r = native_request(call);
 
-    if (call_failed(call)) {
-        return;
-    }
-    const struct state_kv holder = holder_of(call);
-    if (!holder.lease) {
+    *holder = holder_of(call);
+    if (!holder->lease) {
         call_fail(call, -RD_ENOT_FOUND, lock_is_free);
-        return;
+        return false;
     }
     if (r->fence_set &&
         !lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
         call_fail(call, -RD_ESTALE_FENCE, call->why);
+        return false;
+    }
+    return true;
+}
+
+static void evict_now(struct call *call)
+{
+    struct admin_request *r = native_request(call);
+    struct state_kv holder;
+
+    if (call_failed(call) || !native_find_holder(call, &holder)) {
         return;
     }
     call->lease = holder.lease;

@@ -19,6 +19,7 @@ const struct method native_methods[NATIVE_OPS] = {
     [NATIVE_HOLDER] = {native_holder, CALL_READ, 0},
     [NATIVE_WATCH_HOLDER] = {native_watch_holder, CALL_UNCOUNTED, STREAM},
     [NATIVE_EVICT] = {native_evict, CALL_WRITE, 0},
+    [NATIVE_MOVE] = {native_move, CALL_WRITE, 0},
 };
 
 static void done(struct call *call)

@@ -23,6 +23,7 @@ enum native_op {
     NATIVE_HOLDER,
     NATIVE_WATCH_HOLDER,
     NATIVE_EVICT,
+    NATIVE_MOVE,
     NATIVE_OPS,
 };
 extern const struct method native_methods[NATIVE_OPS];

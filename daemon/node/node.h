@@ -355,6 +355,7 @@ const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
 const char *node_member_name(const struct node *n, raft_id id); /* "": not known. Borrowed */
 /* The member with this name; 0: there is none, or more than one. */
 raft_id node_member_named(const struct node *n, const char *name);
+#define NODE_NO_SUCH_NAME "'%s' is not the name of exactly one member: give its id"
 /* False: a member is known to run a raftd that shows the keys of state/own.h to its clients. */
 bool node_hides_own_keys(const struct node *n);
 

@@ -9,6 +9,7 @@
 #include "raftctl/client/keys.h"
 #include "raftctl/client/leases.h"
 #include "raftctl/client/many_keys.h"
+#include "raftctl/client/moves.h"
 #include "raftctl/client/new_user.h"
 #include "raftctl/client/settings.h"
 #include "raftctl/client/status.h"
@@ -226,7 +227,7 @@ const struct command command_table[] = {
          "after two TTLs and 10s. The exit status is 7 if there is no holder.",
      .examples = "  raftctl evict mail\n"
                  "  raftctl evict mail --fence 23 --no-wait\n",
-     .call = holders_evict,
+     .call = moves_evict,
      .render = render_evict},
     {.name = "put",
      .group = GROUP_KEYS,
@@ -410,34 +411,50 @@ const struct command command_table[] = {
      .run = batch_run},
     {.name = "step-down",
      .group = GROUP_LEADERSHIP,
-     .options = OPTIONS(OPT_NO_WAIT, OPT_END),
+     .options = OPTIONS(OPT_LOCK, OPT_FENCE, OPT_NO_WAIT, OPT_END),
      .needs = NEEDS_OPERATOR,
      .unanswered = CHECK_LEADER,
      .progress = true,
      .in_batch = true,
-     .help = "let the leader hand over to the most suitable voter",
+     .help = "let the leader, or the holder of a lock, hand over",
      .details =
-         "That is the voter that can lead soonest: it answers, has most of the log, and has a "
+         "The leader hands over to the voter that can lead soonest: it answers, has most of the "
+         "log, and has a "
          "fast disk. The command waits until the new leader has committed an entry, and prints "
-         "how long writes had to wait.",
+         "how long writes had to wait.\n\n"
+         "With --lock, the holder stops its program with its --grace, releases the lock and exits "
+         "with 75. The next holder is the first contestant that renews its lease and whose member "
+         "answers. The command waits until the next program runs and has passed its --check. "
+         "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
+         "contestant waits, or if the holder is another client than raftctl lock: see evict.",
+     .examples = "  raftctl step-down\n"
+                 "  raftctl step-down --lock mail\n",
      .fill = fill_step_down,
-     .render = render_hand_over},
+     .call = moves_hand_over,
+     .render = render_move},
     {.name = "transfer",
      .group = GROUP_LEADERSHIP,
      .args = "ID",
      .args_min = 1,
      .args_max = 1,
-     .options = OPTIONS(OPT_NO_WAIT, OPT_END),
+     .options = OPTIONS(OPT_LOCK, OPT_FENCE, OPT_NO_WAIT, OPT_END),
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
      .progress = true,
      .in_batch = true,
-     .help = "let the leader hand over to this voter",
+     .help = "move the leadership, or a lock, to this member",
      .details =
          "Waits until the new leader has committed an entry, and prints how long writes had to "
-         "wait. Nothing changes if the voter leads already.",
+         "wait. Nothing changes if the voter leads already.\n\n"
+         "With --lock, it is a step-down after which the contestant on this member holds the lock. "
+         "No other program starts in between: the contestants ahead of it go to the end of the "
+         "line. Only raftctl lock can do that, so another client ahead of it prevents the move. "
+         "Nothing changes if the lock is held there already.",
+     .examples = "  raftctl transfer 2\n"
+                 "  raftctl transfer web2 --lock mail\n",
      .fill = fill_member,
-     .render = render_hand_over},
+     .call = moves_hand_over,
+     .render = render_move},
     {.name = "bootstrap",
      .group = GROUP_MEMBERS,
      .options = OPTIONS(OPT_END),

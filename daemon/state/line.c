@@ -141,10 +141,12 @@ struct line_head line_from(const struct line_set *set, const void *name, size_t 
     return head;
 }
 
-const struct kv_item *line_ahead(const struct line_set *set, const struct kv_item *item)
+const struct kv_item *line_neighbour(const struct line_set *set, const struct kv_item *item,
+                                     bool is_ahead)
 {
     rd_assert(item != NULL);
-    const struct place *ahead = RB_PREV(place_tree, , place_of(line_of(set, item), item));
+    struct place *own = place_of(line_of(set, item), item);
+    const struct place *next = is_ahead ? RB_PREV(place_tree, , own) : RB_NEXT(place_tree, , own);
 
-    return ahead ? ahead->item : NULL;
+    return next ? next->item : NULL;
 }

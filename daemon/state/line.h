@@ -32,7 +32,8 @@ void line_remove(struct line_set *set, const struct kv_item *item);
 
 /* The line with this name or, if there is none, with the next higher one. */
 struct line_head line_from(const struct line_set *set, const void *name, size_t name_size);
-/* The contestant right before this one, which is in the set. NULL: it is the first. */
-const struct kv_item *line_ahead(const struct line_set *set, const struct kv_item *item);
+/* The contestant right before or after this one, which is in the set. NULL: there is none. */
+const struct kv_item *line_neighbour(const struct line_set *set, const struct kv_item *item,
+                                     bool is_ahead);
 
 #endif

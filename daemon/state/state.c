@@ -336,15 +336,26 @@ bool state_line_from(const struct state *s, const void *name, size_t name_size,
     return head.first != NULL;
 }
 
+static bool neighbour(const struct state *s, const struct kv_item *item, bool is_ahead,
+                      struct state_kv *out)
+{
+    const struct kv_item *next =
+        line_prefix_size(item) ? line_neighbour(&s->map.lines, item, is_ahead) : NULL;
+
+    if (next) {
+        *out = kv_view(next);
+    }
+    return next != NULL;
+}
+
 bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
 {
-    const struct kv_item *item = kv_find(&s->map, key, key_size);
-    const struct kv_item *ahead = line_prefix_size(item) ? line_ahead(&s->map.lines, item) : NULL;
+    return neighbour(s, kv_find(&s->map, key, key_size), true, out);
+}
 
-    if (ahead) {
-        *out = kv_view(ahead);
-    }
-    return ahead != NULL;
+bool state_behind(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+{
+    return neighbour(s, kv_find(&s->map, key, key_size), false, out);
 }
 
 uint64_t state_lines(const struct state *s)

@@ -162,6 +162,8 @@ bool state_line_from(const struct state *s, const void *name, size_t name_size,
                      struct state_line *out);
 /* The contestant right before the one with this key. False: none is, or the key is no contestant. */
 bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
+/* The same for the one right after it. */
+bool state_behind(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
 uint64_t state_lines(const struct state *s);
 
 struct state_history {

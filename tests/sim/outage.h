@@ -1,4 +1,4 @@
-/* outage.h - a second, short simulation of some seeds: clients hold a lock, an operator evicts them, and
+/* outage.h - a second, short simulation of some seeds: clients hold a lock, an operator moves or evicts them, and
  * the cluster loses its majority and continues with outdated data.
  *
  * It has the hosts, the disks and the network of the first one. The model does not apply, because
@@ -66,7 +66,7 @@ struct subscriber {
 struct outage {
     struct subscriber subscriber;
     struct tenant tenants[OUTAGE_TENANTS];
-    struct errand eviction;
+    struct errand eviction, move;
     uint64_t leases;                 /* drawn so far */
     uint32_t recoveries;             /* so far */
     uint64_t fence_told, fence_lost; /* the highest so far, and before the last recovery */

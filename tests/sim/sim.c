@@ -565,6 +565,7 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->gaps += from->gaps;
     to->range_gaps += from->range_gaps;
     to->wins += from->wins;
+    to->moves += from->moves;
     to->evictions += from->evictions;
     to->recoveries += from->recoveries;
 }

@@ -426,7 +426,7 @@ struct sim_stats {
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
     uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
-        wins, evictions, recoveries;
+        wins, moves, evictions, recoveries;
 };
 
 struct sim_options {

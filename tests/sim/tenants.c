@@ -139,6 +139,10 @@ static void take_standing(struct errand *e, const void *answer)
     if (!e->tenant->fence && field(answer, "\"holds\":true")) {
         win(e->sim, e->tenant, fence_in(answer));
     }
+    if (field(answer, "\"holds\":true") && field(answer, "\"stopping\":true")) {
+        e->tenant->stops_at =
+            mono_earlier(e->tenant->stops_at, e->sim->now + sim_dice(e->sim, 1000000));
+    }
 }
 
 static void take_lock(struct errand *e, const void *answer)
@@ -193,6 +197,12 @@ static void take_eviction(struct errand *e, const void *answer)
         o->evicted.fence = fence;
         o->evicted.since = e->sim->now;
     }
+}
+
+static void take_move(struct errand *e, const void *answer)
+{
+    sim_trace(e->sim, NULL, "fence %llu is asked to step down", (ull)fence_in(answer));
+    e->sim->stats.moves++;
 }
 
 /* A call may outlast the lease for which it was made. */
@@ -280,7 +290,12 @@ static void ask(struct errand *e, enum native_op op, answer_taker *take)
     struct admin_request r = {.key = blob_copy("m", 1),
                               .value = blob_copy("v", 1),
                               .lease = e->lease,
+                              .yields = e->tenant && e->tenant->style == TENANT_HOLDS,
+                              .runs = e->tenant && e->tenant->has_begun,
                               .ttl_ms = e->tenant && !e->lease ? e->tenant->ttl_ms : 0};
+    if (op == NATIVE_MOVE) {
+        r.member_id = (raft_id)sim_dice(e->sim, e->sim->knobs.hosts + 1);
+    }
     sim_trace(e->sim, h, "is asked: call %d, lease %llu", (int)op, (ull)e->lease);
     calls_start(native_call(h->calls->entrances, &native_methods[op], &r,
                             &(struct native_options){.wait_ms = UINT32_MAX}, &sink, e));
@@ -360,6 +375,14 @@ static void leave(struct sim *s, struct tenant *t)
     start_anew(s, t);
 }
 
+/* An operator asks for a step-down, or for a transfer to any member. */
+static void move(struct sim *s)
+{
+    if (!s->outage->move.take) {
+        ask(&s->outage->move, NATIVE_MOVE, take_move);
+    }
+}
+
 void tenant_act(struct sim *s, uint64_t number)
 {
     struct tenant *t = &s->outage->tenants[number];
@@ -367,6 +390,9 @@ void tenant_act(struct sim *s, uint64_t number)
     bool is_done = is_refused ? s->now >= t->revokes_at : t->has_begun && !works(s, t);
 
     sim_push(s, SIM_EV_CONTESTANT, s->now + 1 + sim_dice(s, 300000), 0)->number = number;
+    if (t->has_begun && t->style == TENANT_HOLDS && sim_dice(s, 3) == 0) {
+        move(s);
+    }
     if (!t->contest.take && !t->fence && !is_refused && s->now >= t->enters_at) {
         contest(t);
     }
@@ -411,7 +437,7 @@ void tenants_setup(struct sim *s)
 {
     struct outage *o = s->outage;
 
-    o->eviction.sim = s;
+    o->eviction.sim = o->move.sim = s;
     for (uint64_t i = 0; i < OUTAGE_TENANTS; i++) {
         struct tenant *t = &o->tenants[i];
 

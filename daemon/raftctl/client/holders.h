@@ -11,8 +11,8 @@ fill_fn fill_holder;
 render_fn render_holder;
 run_fn holders_watch;
 
-call_fn holders_evict;
-render_fn render_evict;
+/* The name of its member, or "node N". False: it is not known, and nothing was appended. */
+bool holder_put_member(const json_t *holder, struct buf *out);
 /* After a write: says so if it has removed the holder of a lock. */
 void holders_advise(struct ctl *ctl, const struct invocation *inv, const struct buf *answer);
 

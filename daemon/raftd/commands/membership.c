@@ -66,8 +66,7 @@ static void ask_named(struct server *s, struct admin_call *call, const struct ad
 
     *id = *id ? *id : node_member_named(s->node, r->text);
     if (!*id) {
-        (void)snprintf(why, sizeof why, "'%s' is not the name of exactly one member: give its id",
-                       r->text);
+        (void)snprintf(why, sizeof why, NODE_NO_SUCH_NAME, r->text);
         admin_answer(call, -RD_ENOT_FOUND, 0, why, NULL, 0);
     } else if (change->id == change->replaces) {
         admin_answer(call, -RD_EINVALID, 0, request_replaces_itself, NULL, 0);

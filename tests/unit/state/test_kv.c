@@ -250,7 +250,8 @@ static bool check_line(const struct kv_map *m, const char *name, uint64_t revisi
     for (uint64_t revision = 1; revision <= revisions; revision++) {
         for (struct kv_item *item = kv_lower_bound(m, NULL, 0); item; item = kv_next(item)) {
             if (item->create_revision == revision && is_in_line(item, name)) {
-                assert_ptr_equal(line_ahead(&m->lines, item), ahead);
+                assert_ptr_equal(line_neighbour(&m->lines, item, true), ahead);
+                assert_true(!ahead || line_neighbour(&m->lines, ahead, false) == item);
                 assert_true(ahead || item == head.first);
                 ahead = item;
                 length++;

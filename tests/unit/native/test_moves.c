@@ -1,0 +1,203 @@
+/* Planned moves of a lock, and the marks that they need. */
+#include <stdio.h>
+
+#include "../call/desk.h"
+#include "node/contest.h"
+#include "node/lock_end.h"
+#include "state/own.h"
+
+#define TO(id) ((struct admin_request){.member_id = (id)})
+#define LEASE(id) ((struct admin_request){.lease = (id), .yields = true})
+
+enum { LONG_S = 3600 };
+
+static struct client c;
+
+static const struct state *state_now(void)
+{
+    return state_at(desk.rig, desk.id);
+}
+
+static struct client *ask(enum native_op op, struct admin_request request)
+{
+    desk_native(&c, desk.port, op, "a", NULL, request, 0);
+    return &c;
+}
+
+static void apply(struct blob *txn)
+{
+    (void)succeeds(desk.rig, transact(desk.rig, desk.id, txn));
+}
+
+/* Leases are numbered in the order of the line. */
+static void enter(uint64_t lease, raft_id member, bool yields, uint64_t ttl_s)
+{
+    struct contest contest;
+
+    contest_init(&contest, "a", 1, lease);
+    contest.member = member;
+    contest.yields = yields;
+    apply(contest_enter(&contest, NULL, 0, ttl_s));
+}
+
+static void evict(uint64_t lease)
+{
+    struct own_key key;
+    const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
+
+    apply(state_txn_of(NULL, &put));
+}
+
+/* The leases in the line, with ! after one that is asked, and * after one that is chosen. */
+static const char *line_text(void)
+{
+    static char text[64];
+    struct state_line line;
+    size_t size = 0;
+
+    assert_true(state_line_from(state_now(), "a", 1, &line));
+    struct state_kv kv = line.first;
+    do {
+        const struct own_contestant marks = own_contestant(state_now(), kv.lease);
+
+        size += (size_t)snprintf(text + size, sizeof text - size, "%u%s%s", (unsigned)kv.lease,
+                                 marks.is_asked ? "!" : "", marks.is_starting ? "*" : "");
+    } while (state_behind(state_now(), kv.key, kv.key_size, &kv));
+    return text;
+}
+
+static void assert_refused(struct admin_request request, int code, const char *why)
+{
+    uint64_t revision = state_revision(state_now());
+
+    assert_int_equal(desk_failure(ask(NATIVE_MOVE, request)), code);
+    assert_has(c.why, why);
+    assert_int_equal(state_revision(state_now()), revision);
+}
+
+static void a_transfer_passes_the_contestants_in_between(void **state)
+{
+    struct client holder, passed;
+
+    desk_open(state, 3, 2);
+    enter(1, 2, true, LONG_S);
+    enter(2, 1, true, LONG_S);
+    enter(3, 3, true, LONG_S);
+    enter(4, 1, false, LONG_S);
+    desk_native(&holder, desk.socket, NATIVE_WATCH_HOLDER, "a", NULL, LEASE(1), 0);
+    desk_native(&passed, desk.socket, NATIVE_WATCH_HOLDER, "a", NULL, LEASE(2), 0);
+    assert_has(desk_answer(ask(NATIVE_MOVE, TO(2))),
+               "\"to\":{\"name\":\"a\",\"value\":\"\",\"lease\":\"1\"");
+    assert_string_equal(line_text(), "1234");
+
+    assert_has(desk_answer(ask(NATIVE_MOVE, TO(3))),
+               "\"to\":{\"name\":\"a\",\"value\":\"\",\"lease\":\"3\"");
+    assert_string_equal(line_text(), "1!3*4");
+    desk_until(holder.messages == 2 && passed.messages == 2);
+    assert_int_equal(desk_failure(ask(NATIVE_HOLD, LEASE(2))), -RD_ENO_LEASE);
+    assert_has(desk_answer(ask(NATIVE_HOLD, LEASE(1))), "\"stopping\":true");
+    assert_has(c.text, "\"holds\":true");
+    assert_has(desk_answer(ask(NATIVE_REVOKE, LEASE(1))), "\"deleted\":1,");
+
+    assert_has(desk_answer(ask(NATIVE_HOLD, LEASE(3))), "\"starting\":true");
+    (void)desk_answer(
+        ask(NATIVE_HOLD, (struct admin_request){.lease = 3, .yields = true, .runs = true}));
+    desk_until(strcmp(line_text(), "34") == 0);
+    assert_int_equal(state_keys(state_now()), 2);
+}
+
+static void a_move_without_a_suitable_contestant_changes_nothing(void **state)
+{
+    desk_open(state, 3, 2);
+    assert_refused(TO(0), -RD_ENOT_FOUND, "no holder");
+    enter(1, 1, true, LONG_S);
+    assert_refused(TO(0), -RD_ENO_TARGET, "no other contestant waits, so");
+    enter(2, 2, false, LONG_S);
+    assert_refused(TO(3), -RD_ENO_TARGET, "no other contestant waits on ");
+    assert_refused(TO(9), -RD_ENOT_FOUND, "node 9 is not a member");
+    assert_refused((struct admin_request){.text = "web9"}, -RD_ENOT_FOUND, "'web9' is not");
+    assert_refused((struct admin_request){.fence_set = true, .fence = 999}, -RD_ESTALE_FENCE,
+                   "999");
+    enter(3, 3, true, LONG_S);
+    assert_refused(TO(3), -RD_ENO_TARGET, "cannot be asked to give up its place");
+    enter(2, 2, true, 0);
+    evict(2);
+    assert_refused(TO(3), -RD_ENO_TARGET, "is evicted, and keeps its place");
+    assert_refused(TO(2), -RD_ENO_TARGET, "is evicted, so");
+    enter(1, 1, false, 0);
+    assert_refused(TO(3), -RD_ETRANSFER_FAILED, "raftctl evict");
+}
+
+static void a_step_down_passes_contestants_that_cannot_take_over(void **state)
+{
+    desk_open(state, 3, 2);
+    enter(1, 1, true, LONG_S);
+    enter(2, 2, true, 20);
+    enter(3, 3, true, LONG_S);
+    rig_cut(desk.rig, 3, true);
+    desk_run(11000);
+    assert_refused(TO(2), -RD_ENO_TARGET, "has stopped renewing");
+    assert_refused(TO(3), -RD_ENO_TARGET, "does not answer");
+    enter(4, 3, false, LONG_S); /* it may use any member */
+    (void)desk_answer(ask(NATIVE_MOVE, TO(0)));
+    assert_string_equal(line_text(), "1!4");
+}
+
+/* The contestant in between has become the holder while the move was on its way. */
+static void a_late_move_does_not_pass_a_holder(void **state)
+{
+    desk_open(state, 3, 2);
+    for (raft_id id = 1; id <= 3; id++) {
+        enter(id, id, true, LONG_S);
+    }
+    (void)ask(NATIVE_MOVE, TO(3));
+    desk_until(c.call->ask == ASK_WRITE);
+    apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}));
+    (void)desk_answer(&c);
+    assert_string_equal(line_text(), "2!3*");
+}
+
+static void a_renewal_gives_a_contestant_its_missing_member(void **state)
+{
+    desk_open(state, 3, 2);
+    enter(1, 0, false, LONG_S);
+    assert_has(desk_answer(ask(NATIVE_HOLDER, TO(0))), "\"member\":null");
+    (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
+    desk_until(own_contestant(state_now(), 1).yields);
+    assert_has(desk_answer(ask(NATIVE_HOLDER, TO(0))), "\"member\":2");
+    uint64_t revision = state_revision(state_now());
+    (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
+    desk_run(100);
+    assert_int_equal(state_revision(state_now()), revision);
+}
+
+static void a_revocation_carries_its_reason(void **state)
+{
+    desk_open(state, 1, 1);
+    for (enum lock_end reason = 0; reason < LOCK_END_EXPIRED; reason++) {
+        struct blob *txn =
+            lock_end_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}, reason);
+        struct state_command command = {.request.node = 1, .txn = txn->data, .txn_size = txn->size};
+
+        assert_int_equal(lock_end_of(&command), reason);
+        command.request.node = 0;
+        assert_int_equal(lock_end_of(&command), LOCK_END_EXPIRED);
+        enter(1, 1, true, LONG_S);
+        apply(txn);
+        assert_int_equal(state_bytes(state_now()), 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        desk_test(a_transfer_passes_the_contestants_in_between),
+        desk_test(a_move_without_a_suitable_contestant_changes_nothing),
+        desk_test(a_step_down_passes_contestants_that_cannot_take_over),
+        desk_test(a_late_move_does_not_pass_a_holder),
+        desk_test(a_renewal_gives_a_contestant_its_missing_member),
+        desk_test(a_revocation_carries_its_reason),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
