@@ -93,24 +93,35 @@ const struct command command_table[] = {
      .details =
          "Shows what this node knows, twice a second, also without a quorum. If raftd stops or "
          "hangs, top marks its data as old and keeps trying. Keys: q quits, ? shows help, s "
-         "sorts, Tab shows one list at a time, and the arrows scroll. NO_COLOR turns colours "
-         "off.\n\nWithout a terminal, or with --json, top prints one picture and ends.",
+         "sorts, and Tab shows one list at a time. The arrows select a lock or scroll, and Enter "
+         "shows the lock's details and history. NO_COLOR turns colours off.\n\nWithout a terminal, "
+         "or with --json, top prints one picture and ends.",
      .examples = "  ssh -t db1 raftctl top\n",
      .run = top_run},
     {.name = "history",
      .group = GROUP_STATE,
-     .options = OPTIONS(OPT_END),
+     .options = OPTIONS(OPT_LOCK, OPT_END),
      .in_batch = true,
-     .help = "the last changes of leader, with their reasons",
+     .help = "the last changes of leader or holder, with their reasons",
      .details = "The changes that this node has seen, oldest first, in local time. GAP is the "
-                "time between the heartbeats of two leaders. Works without a quorum.",
+                "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
+                "--lock, each row is a new holder of that lock, or none. REASON says why the "
+                "previous holder left: released, died, expired, check failed, moved or evicted. "
+                "GAP is the time without a holder. After a lease expired, it includes the TTL.",
+     .examples = "  raftctl history --lock mail\n",
+     .fill = fill_history,
      .render = render_history},
     {.name = "locks",
      .group = GROUP_STATE,
      .options = OPTIONS(OPT_END),
      .help = "the locks and their holders",
-     .details = "HOLDER is the start of the holder's value. The list is this node's copy, which "
-                "may be out of date. A note says if this node has no leader.",
+     .details = "HOLDER is the start of the holder's value, and MEMBER the member through which it "
+                "holds. NEXT has the members that wait. A < in SINCE means: or earlier. STATE is "
+                "held, starting, stopping, evicted, FLAPPING, NO HOLDER or free. The list is this "
+                "node's copy, which may be out of date. A note says if this node has no leader."
+                "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
+                "width. A pipe gets only locks with a holder, by name, with all columns: LOCK, "
+                "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
      .call = locks_list,
      .render = render_locks},
     {.name = "members",

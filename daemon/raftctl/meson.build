@@ -13,7 +13,8 @@ raftctl_sources = files(
   'sidecar/leadership.c', 'sidecar/lock.c', 'sidecar/stream.c',
   'sidecar/check.c', 'sidecar/check_plan.c', 'sidecar/checker.c', 'sidecar/details.c',
   # top, locks and history
-  'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/picture.c', 'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
+  'top/cells.c', 'top/details.c', 'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/locks.c', 'top/picture.c',
+  'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
   # backups and data directories
   'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/look.c', 'data/numbers.c',
   'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c',

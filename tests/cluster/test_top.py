@@ -63,7 +63,7 @@ def test_a_hand_over_and_a_loss_of_quorum(trio, terminal, size):
     terminal.resize(*size)
     terminal.enter(top(node))
     terminal.shows(r"^health +healthy: 3 voters", r"^\* +1 +n1 ", "LAG +CONTACT +ANSWERS +DISK +VERSION",
-                   r"^mailer +host-a ", rf"^{lease} +10m00s +1 +mailer +host-a", rf"^-- Locks.{{{size[0] - 9}}}-$")
+                   r"^mailer +held +\S+ +host-a ", rf"^{lease} +10m00s +1 +mailer +host-a", rf"^-- Locks.{{{size[0] - 9}}}-$")
 
     def handed_over():
         target = trio.others(trio.leader())[0]
@@ -138,10 +138,11 @@ def test_a_user_without_rights(make_cluster, terminal):
 def test_keys_and_sizes(node, terminal):
     hold(node, {f"job{i}": f"host{41 - i}" for i in range(1, 41)})
     terminal.enter(f"LINES=10 COLUMNS=30 {top(node)}")
-    terminal.shows(*LIVE, r"Locks: 1-\d+ of 40, by name", "LEASE\njob1 ")
-    for keys, pattern in [("Down Down Up", "LEASE\njob2 "), ("End", "-40 of 40"), ("s", "by holder.*\n.*\njob40 "),
+    terminal.shows(*LIVE, r"Locks: 1-\d+ of 40, by state", "LEASE\njob1 ")
+    for keys, pattern in [("Down Down Down Up Enter", "^lock +job2$"), ("Escape", "Members"), ("End", "-40 of 40"),
+                          ("Escape", "Locks: 1-"), ("s s s", "by holder.*\n.*\njob40 "),
                           ("r", "reversed.*\n.*\njob1 "), ("?", "^Keys"), ("Escape", "Members"),
-                          ("Tab Right", r"\[2 locks\]"), ("C-Up NPage", r"Locks: [12]\d-3\d of 40"),
+                          ("Tab Right", r"\[2 locks\]"), ("C-Up NPage NPage", r"Locks: [12]\d-3\d of 40"),
                           ("Left BTab", r"\[0 all\]")]:
         terminal.press(*keys.split())
         terminal.shows(pattern)
@@ -159,7 +160,7 @@ def test_keys_and_sizes(node, terminal):
 def test_locales_colours_and_control_characters(node, terminal, env, name, coloured):
     hold(node, {"日本é": "a\x1b[2Jb\x9bc"})
     terminal.enter(f"env {env} {top(node)}")
-    terminal.shows(*LIVE, "^" + re.escape(name) + " +" + re.escape(r"a\x1b[2Jb\xc2\x9bc"))
+    terminal.shows(*LIVE, "^" + re.escape(name) + r" +held +\S+ +" + re.escape(r"a\x1b[2Jb\xc2\x9bc"))
     assert bool(COLOUR.search(terminal.text(styles=True))) == coloured
 
 
@@ -222,7 +223,8 @@ def test_a_pipe_gets_one_picture_and_no_claim(node):
 def test_locks(node):
     assert node.run("locks", text=True).stderr == "no locks\n"
     lease = hold(node, {"mailer": "host-a"})
-    assert re.fullmatch(rf"LOCK .*\nmailer +host-a +\d+ +0 +10m00s +{lease}\n", node.run("locks", text=True).stdout)
+    assert re.fullmatch(rf"LOCK .*\nmailer +host-a +\d+ +0 +10m00s +{lease} +\S+ +\S+ +- +held\n",
+                        node.run("locks", text=True).stdout)
     assert [lock["name"] for lock in node.ok("locks")["locks"]] == ["mailer"]
     names = sorted(f"job{i}" for i in range(210))
     hold(node, dict.fromkeys(names, "host-b"))

@@ -13,8 +13,33 @@ static int ask(struct feed *f, uint64_t now, struct ctl_error *e)
     int code = ctl->client ? 0 : client_open(ctl->socket, 0, &ctl->client, e);
 
     f->waits = true;
+    f->asks_history = false;
     f->asked = now;
     return code ? code : client_send_name(ctl->client, "overview", ctl->timeout_ms, 0, &id, e);
+}
+
+static int ask_history(struct feed *f, uint64_t now, struct ctl_error *e)
+{
+    const struct view_cursor *lock = &f->view->cursor;
+    struct admin_request req = {.command = "lock-history",
+                                .timeout_ms = (uint32_t)f->ctl->timeout_ms,
+                                .key = blob_copy(lock->name, lock->size)};
+    int code = client_send(f->ctl->client, &req, 0, e);
+
+    f->waits = f->asks_history = true;
+    f->asked = now;
+    admin_request_done(&req);
+    return code ? code : 1;
+}
+
+/* A refusal, as by an earlier raftd, does not make the overview old. */
+static int take_history(struct feed *f, const struct admin_reply *reply)
+{
+    json_decref(f->lock_history);
+    f->lock_history = reply->code ? NULL : client_json(reply);
+    f->lock_refusal.code = reply->code ? command_refused(f->command, reply, &f->lock_refusal) : 0;
+    f->waits = false;
+    return 1;
 }
 
 static int take(struct feed *f, const struct admin_reply *reply, uint64_t now, struct ctl_error *e)
@@ -32,7 +57,7 @@ static int take(struct feed *f, const struct admin_reply *reply, uint64_t now, s
     f->waits = false;
     f->trouble.code = 0;
     rates_take(&f->rates, overview);
-    return 1;
+    return f->view->details && f->view->cursor.size ? ask_history(f, now, e) : 1;
 }
 
 /* 1: an overview has come; 0: nothing has come; else a negative code. */
@@ -44,7 +69,7 @@ static int receive(struct feed *f, uint64_t now, struct ctl_error *e)
     if (code) {
         return code == -RD_ETIMEOUT ? 0 : code;
     }
-    code = take(f, &reply, now, e);
+    code = f->asks_history ? take_history(f, &reply) : take(f, &reply, now, e);
     admin_reply_done(&reply);
     return code;
 }

@@ -6,6 +6,7 @@
 
 #include "raftctl/client/command.h"
 #include "raftctl/top/rates.h"
+#include "raftctl/top/view.h"
 
 enum { FEED_EVERY_MS = 500 };
 
@@ -15,7 +16,11 @@ struct feed {
     json_t *overview; /* the newest, which the caller frees at the end; NULL: none has come yet */
     struct rates rates;
     struct ctl_error trouble; /* if its code is not 0: why the overview is old */
-    bool waits;               /* for an answer */
+    const struct view *view;  /* while it shows details, each overview is followed by a history */
+    json_t *lock_history;     /* the newest, which the caller frees at the end; or NULL */
+    struct ctl_error lock_refusal; /* if its code is not 0: why there is none */
+    bool asks_history;
+    bool waits; /* for an answer */
     uint64_t asked, answered;
     uint64_t due;
 };

@@ -7,7 +7,10 @@
 #include "raftctl/client/answer.h"
 #include "raftctl/client/status.h"
 #include "raftctl/client/verdict.h"
+#include "raftctl/top/cells.h"
+#include "raftctl/top/details.h"
 #include "raftctl/top/lists.h"
+#include "raftctl/top/locks.h"
 
 enum {
     ROWS_FOR_BARS = 6,     /* a lower window begins with the verdict */
@@ -51,12 +54,26 @@ static void add_title(struct picture *p, const struct scene *scene)
     add_bar(p, &text, now_ms ? now.text : "");
 }
 
-static void add_keys(struct picture *p, const struct view *view)
+static const char *next_key(const struct scene *scene, const struct view *view)
+{
+    bool has_lock = json_array_size(json_object_get(scene->overview, "locks")) ||
+                    json_array_size(json_object_get(scene->overview, "free_locks"));
+
+    if (view->help) {
+        return "? close help";
+    }
+    if (view->details) {
+        return "? help  Esc back";
+    }
+    return has_lock && view_has_locks(view) ? "? help  Enter details" : "? help  s sort";
+}
+
+static void add_keys(struct picture *p, const struct scene *scene, const struct view *view)
 {
     struct buf keys = BUF_INIT;
     struct buf pages = BUF_INIT;
 
-    buf_put_str(&keys, view->help ? "q quit  ? close help" : "q quit  ? help  s sort");
+    buf_printf(&keys, "q quit  %s", next_key(scene, view));
     for (uint32_t i = 0; i <= LIST_COUNT; i++) {
         buf_printf(&pages, i == view->page ? "[%u %s]" : " %u %s ", i,
                    i ? lists[i - 1].field : "all");
@@ -108,6 +125,19 @@ static void add_verdict(struct picture *p, const struct scene *scene)
     terminal_safe(&text, buf_str(&sentence));
     add_message(p, scene, styles[verdict.status], &text);
     buf_done(&sentence);
+}
+
+/* The verdict is about raftd alone, and the list of locks may be out of sight. */
+static void add_lock_troubles(struct picture *p, const struct scene *scene)
+{
+    struct buf text = BUF_INIT;
+
+    buf_put_str(&text, "locks     ");
+    locks_put_troubles(scene->overview, &text);
+    if (text.size > STATUS_INDENT) {
+        add_message(p, scene, STYLE_ALARM, &text);
+    }
+    buf_done(&text);
 }
 
 static void put_rate(const struct rates *rates, double rate, const char *what, struct buf *out)
@@ -168,11 +198,21 @@ static void mark_members(struct section *s, const json_t *members)
     picture_wrap(&s->table, STYLE_PLAIN, &text, 2);
 }
 
+static void mark_locks(struct section *s, const json_t *locks, const struct view *view)
+{
+    for (uint32_t i = 0; i < s->rows; i++) {
+        if (view->cursor.size && view->cursor.row == i) {
+            s->table.lines[1 + i].style = STYLE_CURSOR;
+        } else if (lock_is_in_trouble(json_array_get(locks, i))) {
+            s->table.lines[1 + i].style = STYLE_FAULTY;
+        }
+    }
+}
+
 static struct section section_of(const struct list *l, const struct scene *scene,
                                  const struct view *view)
 {
-    json_t *rows =
-        list_sorted(list_rows(l, scene->overview), list_order(l, view->order), view->reversed);
+    json_t *rows = list_ordered(l, scene->overview, view->order, view->reversed);
     struct section s = {
         .list = l, .table.columns = scene->columns, .rows = (uint32_t)json_array_size(rows)};
     struct buf text = BUF_INIT;
@@ -183,6 +223,8 @@ static struct section section_of(const struct list *l, const struct scene *scene
         s.table.lines[0].style = STYLE_HEAD;
         if (l == &lists[LIST_MEMBERS]) {
             mark_members(&s, rows);
+        } else if (l == &lists[LIST_LOCKS]) {
+            mark_locks(&s, rows, view);
         }
         s.length = s.table.count - 1;
     }
@@ -217,18 +259,28 @@ static void share(struct section *sections, uint32_t space, uint32_t title_lines
 }
 
 /* Returns the first line to show. */
-static uint32_t limit_scroll(struct view *view, uint32_t length, uint32_t visible)
+static uint32_t limit_scroll(struct view *view, int64_t wanted, uint32_t length, uint32_t visible)
 {
     view->visible = lesser(visible, length);
-    view->scroll = lesser(view->scroll, length - view->visible);
-    return view->scroll;
+    return wanted < 0 ? 0 : lesser((uint32_t)wanted, length - view->visible);
+}
+
+/* The list scrolls only as far as the cursor needs. */
+static void follow_cursor(struct section *s, struct view *view)
+{
+    int64_t row = view->cursor.size ? view->cursor.row : 0;
+    int64_t first = lesser(view->scroll, (uint32_t)row);
+
+    first = row < first + s->shown ? first : row + 1 - s->shown;
+    s->first = view->scroll = limit_scroll(view, first, s->length, s->shown);
 }
 
 static void scroll_first_cut(struct section *sections, struct view *view)
 {
     for (struct section *s = sections; s < sections + LIST_COUNT; s++) {
         if (s->placed && s->shown < (view->page ? s->length : s->rows)) {
-            s->first = limit_scroll(view, s->length, s->shown);
+            s->first = view->scroll =
+                limit_scroll(view, (int64_t)view->scroll + view->moved, s->length, s->shown);
             return;
         }
     }
@@ -258,6 +310,18 @@ static void put_extent(const struct section *s, const json_t *overview, const st
     }
 }
 
+/* Frees `title`. */
+static void add_rule(struct picture *p, struct buf *title)
+{
+    size_t width = terminal_width(buf_str(title));
+
+    if (p->columns > width + 1) {
+        buf_put_u8(title, ' ');
+        terminal_fill(title, '-', p->columns - width - 1);
+    }
+    picture_take(p, STYLE_PLAIN, title);
+}
+
 static void add_section(struct picture *p, const struct section *s, const struct scene *scene,
                         const struct view *view)
 {
@@ -265,12 +329,8 @@ static void add_section(struct picture *p, const struct section *s, const struct
 
     buf_printf(&title, "-- %s: ", s->list->title);
     put_extent(s, scene->overview, view, &title);
-    if (p->columns > title.size + 1) {
-        buf_put_u8(&title, ' ');
-        terminal_fill(&title, '-', p->columns - title.size);
-    }
     picture_resize(p, p->count + is_tall(scene));
-    picture_take(p, STYLE_PLAIN, &title);
+    add_rule(p, &title);
     picture_copy(p, &s->table, 0, 1);
     picture_copy(p, &s->table, 1 + s->first, s->shown);
 }
@@ -285,7 +345,11 @@ static void add_lists(struct picture *p, const struct scene *scene, struct view 
         }
     }
     share(sections, end - lesser(p->count, end), is_tall(scene) ? 2 : 1);
-    scroll_first_cut(sections, view);
+    if (sections[LIST_LOCKS].shown) {
+        follow_cursor(&sections[LIST_LOCKS], view);
+    } else {
+        scroll_first_cut(sections, view);
+    }
     for (uint32_t i = 0; i < LIST_COUNT; i++) {
         if (sections[i].placed) {
             add_section(p, &sections[i], scene, view);
@@ -296,16 +360,32 @@ static void add_lists(struct picture *p, const struct scene *scene, struct view 
 
 /* ---- The whole ---- */
 
+/* A text that scrolls below its title. Frees it. */
+static void add_text(struct picture *p, const char *name, struct picture *text, struct view *view,
+                     uint32_t end)
+{
+    uint32_t space = end - lesser(p->count + 1, end);
+    struct buf title = BUF_INIT;
+
+    view->text_scroll = limit_scroll(view, view->text_scroll, text->count, space);
+    buf_printf(&title, "-- %s", name);
+    if (view->visible && view->visible < text->count) {
+        buf_printf(&title, ": lines %u-%u of %u", view->text_scroll + 1,
+                   view->text_scroll + view->visible, text->count);
+    }
+    add_rule(p, &title);
+    picture_copy(p, text, view->text_scroll, space);
+    picture_done(text);
+}
+
 static void add_help(struct picture *p, struct view *view, uint32_t end)
 {
     struct picture help = {.columns = p->columns};
     struct buf text = BUF_INIT;
-    uint32_t space = end - lesser(p->count, end);
 
     buf_put_str(&text, view_help);
     picture_wrap(&help, STYLE_PLAIN, &text, VIEW_HELP_INDENT);
-    picture_copy(p, &help, limit_scroll(view, help.count, space), space);
-    picture_done(&help);
+    add_text(p, "Help", &help, view, end);
 }
 
 static void add_overview(struct picture *p, const struct scene *scene, struct view *view,
@@ -313,12 +393,20 @@ static void add_overview(struct picture *p, const struct scene *scene, struct vi
 {
     uint32_t begin = p->count;
 
-    if (view->page == 0) {
-        add_facts(p, scene);
+    details_move_cursor(scene->overview, view);
+    if (view->details) {
+        struct picture details = details_of(scene, &view->cursor);
+        bool is_current = overview_has_leader(scene->overview);
+        add_text(p, is_current ? "Details" : "Details, may be out of date", &details, view, end);
+    } else {
+        if (view->page == 0) {
+            add_facts(p, scene);
+        }
+        add_lists(p, scene, view, end);
     }
-    add_lists(p, scene, view, end);
+    view->moved = 0;
     for (uint32_t i = begin; scene->trouble && i < p->count; i++) {
-        p->lines[i].style = STYLE_OLD;
+        p->lines[i].style = p->lines[i].style == STYLE_CURSOR ? STYLE_CURSOR : STYLE_OLD;
     }
 }
 
@@ -335,6 +423,7 @@ struct picture layout(const struct scene *scene, struct view *view)
         add_trouble(&p, scene);
     } else if (scene->overview) {
         add_verdict(&p, scene);
+        add_lock_troubles(&p, scene);
     } else {
         picture_add(&p, STYLE_PLAIN, "waiting for raftd");
     }
@@ -347,7 +436,7 @@ struct picture layout(const struct scene *scene, struct view *view)
         picture_resize(&p, end);
     }
     if (has_bars) {
-        add_keys(&p, view);
+        add_keys(&p, scene, view);
     }
     return p;
 }

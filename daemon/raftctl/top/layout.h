@@ -10,6 +10,9 @@
 
 struct scene {
     const json_t *overview; /* NULL: none has come yet */
+    /* For the details: the last answer to `lock-history`, which may be about another lock. */
+    const json_t *lock_history;
+    const char *lock_refusal; /* why raftd gives none; NULL: it does */
     struct rates rates;
     const char *trouble; /* why the overview is old; NULL: it is not */
     uint64_t age_ms;

@@ -3,59 +3,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/status.h"
+#include "raftctl/top/cells.h"
+#include "raftctl/top/locks.h"
 
 /* ---- Cells ---- */
-
-static struct tm local_time(uint64_t ms)
-{
-    time_t seconds = (time_t)(ms / 1000);
-    struct tm tm = {0};
-
-    (void)localtime_r(&seconds, &tm);
-    return tm;
-}
-
-struct list_time list_time(uint64_t at_ms, uint64_t now_ms)
-{
-    struct list_time out = {""};
-    struct tm at = local_time(at_ms);
-    struct tm now = local_time(now_ms);
-    bool today = at.tm_year == now.tm_year && at.tm_yday == now.tm_yday;
-
-    (void)strftime(out.text, sizeof out.text, today ? "%T" : "%F %T", &at);
-    return out;
-}
-
-static void bytes_cell(struct table *t, const json_t *row, const char *field)
-{
-    struct buf bytes = BUF_INIT;
-    struct buf text = BUF_INIT;
-
-    (void)answer_bytes(row, field, &bytes);
-    terminal_escaped(&text, bytes.data, bytes.size);
-    if (strcmp(field, "value") == 0 && json_is_true(json_object_get(row, "value_cut"))) {
-        buf_put_str(&text, "..");
-    }
-    table_cell(t, "%s", text.size ? buf_str(&text) : "-");
-    buf_done(&bytes);
-    buf_done(&text);
-}
-
-/* The first row that has this value in a field, or NULL. */
-static const json_t *find_row(const json_t *rows, const char *field, const json_t *value)
-{
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        if (json_equal(json_object_get(json_array_get(rows, i), field), value)) {
-            return json_array_get(rows, i);
-        }
-    }
-    return NULL;
-}
 
 /* After these changes the other members may still have had a leader. */
 static bool was_away(const json_t *change)
@@ -74,7 +29,7 @@ static void leader_cell(struct table *t, const json_t *overview, const json_t *c
 {
     const json_t *members = list_rows(&lists[LIST_MEMBERS], overview);
     const char *name =
-        answer_text(find_row(members, "id", json_object_get(change, "leader")), "name");
+        answer_text(cell_find_row(members, "id", json_object_get(change, "leader")), "name");
     uint64_t id = answer_number(change, "leader", 0);
 
     if (id) {
@@ -91,25 +46,6 @@ static void fill_members(const json_t *overview, const json_t *rows, struct tabl
     status_members(json_object_get(overview, "status"), rows, t);
 }
 
-enum { LOCK_NAME, LOCK_HOLDER, LOCK_FENCE, LOCK_WAITING, LOCK_TTL, LOCK_LEASE };
-
-static void fill_locks(const json_t *overview, const json_t *rows, struct table *t)
-{
-    static const char *const heads[] = {"LOCK", "HOLDER", "FENCE", "WAITING", "TTL", "LEASE", NULL};
-
-    (void)overview;
-    table_heads(t, heads);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *lock = json_array_get(rows, i);
-        bytes_cell(t, lock, "name");
-        bytes_cell(t, lock, "value");
-        answer_number_cell(t, lock, "fence");
-        answer_number_cell(t, lock, "waiting");
-        answer_duration_cell(t, lock, "ttl_ms");
-        bytes_cell(t, lock, "lease");
-    }
-}
-
 enum { LEASE_ID, LEASE_TTL, LEASE_KEYS, LEASE_LOCK, LEASE_HOLDER };
 
 static void fill_leases(const json_t *overview, const json_t *rows, struct table *t)
@@ -120,18 +56,18 @@ static void fill_leases(const json_t *overview, const json_t *rows, struct table
     table_heads(t, heads);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *lease = json_array_get(rows, i);
-        const json_t *lock = find_row(locks, "lease", json_object_get(lease, "lease"));
-        bytes_cell(t, lease, "lease");
+        const json_t *lock = cell_find_row(locks, "lease", json_object_get(lease, "lease"));
+        cell_bytes(t, lease, "lease");
         answer_duration_cell(t, lease, "ttl_ms");
         answer_number_cell(t, lease, "keys");
-        bytes_cell(t, lock, "name");
-        bytes_cell(t, lock, "value");
+        cell_bytes(t, lock, "name");
+        cell_bytes(t, lock, "value");
     }
 }
 
 enum { CHANGE_TIME, CHANGE_TERM, CHANGE_LEADER, CHANGE_GAP, CHANGE_REASON };
 
-static void fill_history(const json_t *overview, const json_t *rows, struct table *t)
+static void fill_changes(const json_t *overview, const json_t *rows, struct table *t)
 {
     static const char *const heads[] = {"TIME", "TERM", "LEADER", "GAP", "REASON", NULL};
     uint64_t now_ms = answer_number(overview, "now_ms", 0);
@@ -158,19 +94,16 @@ const struct list lists[LIST_COUNT] = {
                                 .spare = {MEMBER_ADDRESS, MEMBER_VERSION, MEMBER_CONTACT,
                                           MEMBER_DISK, MEMBER_LAG}},
                       .fill = fill_members},
-    [LIST_LOCKS] =
-        {.title = "Locks",
-         .field = "locks",
-         .is_replicated = true,
-         .count_field = "locks_count",
-         .partial_field = "locks_partial",
-         .orders = ORDERS({"name", "name", false}, {"holder", "value", false},
-                          {"fence", "fence", true}, {"waiting", "waiting", true}),
-         .table = {.right = {[LOCK_FENCE] = true, [LOCK_WAITING] = true, [LOCK_TTL] = true},
-                   .cut_to = {[LOCK_NAME] = 22, [LOCK_HOLDER] = 22},
-                   .keeps_ends = true,
-                   .spare = {LOCK_LEASE, LOCK_TTL, LOCK_WAITING, LOCK_FENCE}},
-         .fill = fill_locks},
+    [LIST_LOCKS] = {.title = "Locks",
+                    .field = "locks",
+                    .is_replicated = true,
+                    .count_field = "locks_count",
+                    .partial_field = "locks_partial",
+                    .orders = ORDERS({"state", "state", false}, {"name", "name", false},
+                                     {"member", "member", false}, {"holder", "value", false},
+                                     {"since", "since_ms", true}, {"waiting", "waiting", true},
+                                     {"fence", "fence", true}),
+                    .fill = locks_fill},
     [LIST_LEASES] = {.title = "Leases",
                      .field = "leases",
                      .is_replicated = true,
@@ -188,7 +121,7 @@ const struct list lists[LIST_COUNT] = {
                       .table = {.right = {[CHANGE_TERM] = true, [CHANGE_GAP] = true},
                                 .cut_to = {[CHANGE_LEADER] = 8, [CHANGE_REASON] = 45},
                                 .spare = {CHANGE_GAP, CHANGE_TERM}},
-                      .fill = fill_history},
+                      .fill = fill_changes},
 };
 
 const json_t *list_rows(const struct list *l, const json_t *overview)
@@ -196,6 +129,20 @@ const json_t *list_rows(const struct list *l, const json_t *overview)
     bool in_status = l == &lists[LIST_MEMBERS];
 
     return json_object_get(in_status ? json_object_get(overview, "status") : overview, l->field);
+}
+
+json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed)
+{
+    if (l != &lists[LIST_LOCKS]) {
+        return list_sorted(list_rows(l, overview), list_order(l, order), reversed);
+    }
+    json_t *rows = locks_rows(overview);
+    json_t *by_name = list_sorted(rows, list_order(l, LIST_LOCKS_BY_NAME), false);
+    json_t *sorted = list_sorted(by_name, list_order(l, order), reversed);
+
+    json_decref(rows);
+    json_decref(by_name);
+    return sorted;
 }
 
 bool overview_has_leader(const json_t *overview)
@@ -209,6 +156,10 @@ bool list_put_count(const struct list *l, const json_t *overview, struct buf *ou
     uint64_t count = l->count_field ? answer_number(overview, l->count_field, rows) : rows;
     bool partial = l->partial_field && json_is_true(json_object_get(overview, l->partial_field));
 
+    if (l == &lists[LIST_LOCKS]) {
+        rows += json_array_size(json_object_get(overview, "free_locks"));
+        count += answer_number(overview, "free_locks_count", 0);
+    }
     if (count > rows) {
         buf_printf(out, "the first %zu of ", rows);
     }

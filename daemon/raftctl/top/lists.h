@@ -8,6 +8,8 @@
 
 enum list_id { LIST_MEMBERS, LIST_LOCKS, LIST_LEASES, LIST_HISTORY, LIST_COUNT };
 
+enum { LIST_LOCKS_BY_NAME = 1 }; /* an order */
+
 struct list_order {
     const char *name;
     const char *field; /* NULL: the order in which raftd sent the rows */
@@ -38,15 +40,12 @@ const struct list_order *list_order(const struct list *l, uint32_t number);
 /* A new array with the same rows. */
 json_t *list_sorted(const json_t *rows, const struct list_order *order, bool reversed);
 
+/* A new array with all rows of the list. Locks that are equal in this order follow their names. */
+json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed);
+
 /* Append a line of heads and one line for each row. `columns`: 0 for any width. */
 void list_put(const struct list *l, const json_t *overview, const json_t *rows, size_t columns,
               struct buf *out);
-
-/* A time of the wall clock in the local zone. It has no date if it is on the day of `now_ms`. */
-struct list_time {
-    char text[32];
-};
-struct list_time list_time(uint64_t at_ms, uint64_t now_ms);
 
 bool overview_has_leader(const json_t *overview);
 

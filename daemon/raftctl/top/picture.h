@@ -15,6 +15,7 @@ enum style {
     STYLE_WARNING,
     STYLE_ALARM,
     STYLE_FAULTY, /* a row of a list */
+    STYLE_CURSOR,
     STYLE_OLD,
     STYLE_COUNT,
 };

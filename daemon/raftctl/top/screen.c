@@ -81,6 +81,7 @@ static const struct {
     [STYLE_WARNING] = {COLOR_BLACK, COLOR_YELLOW, A_NORMAL, A_BOLD},
     [STYLE_ALARM] = {COLOR_WHITE, COLOR_RED, A_BOLD, A_BOLD | A_REVERSE},
     [STYLE_FAULTY] = {COLOR_RED, DEFAULT_COLOUR, A_BOLD, A_BOLD},
+    [STYLE_CURSOR] = {DEFAULT_COLOUR, DEFAULT_COLOUR, A_REVERSE, A_REVERSE},
     [STYLE_OLD] = {DEFAULT_COLOUR, DEFAULT_COLOUR, A_DIM, A_DIM},
 };
 
@@ -160,11 +161,11 @@ void screen_show(const struct picture *p)
 
 static void press(int key, struct view *view)
 {
-    static const int special[][2] = {{KEY_UP, VIEW_UP},         {KEY_DOWN, VIEW_DOWN},
-                                     {KEY_PPAGE, VIEW_PAGE_UP}, {KEY_NPAGE, VIEW_PAGE_DOWN},
-                                     {KEY_HOME, VIEW_HOME},     {KEY_END, VIEW_END},
-                                     {KEY_LEFT, VIEW_LEFT},     {KEY_BTAB, VIEW_LEFT},
-                                     {KEY_RIGHT, VIEW_RIGHT},   {KEY_F(1), VIEW_HELP}};
+    static const int special[][2] = {
+        {KEY_UP, VIEW_UP},           {KEY_DOWN, VIEW_DOWN},  {KEY_PPAGE, VIEW_PAGE_UP},
+        {KEY_NPAGE, VIEW_PAGE_DOWN}, {KEY_HOME, VIEW_HOME},  {KEY_END, VIEW_END},
+        {KEY_LEFT, VIEW_LEFT},       {KEY_BTAB, VIEW_LEFT},  {KEY_RIGHT, VIEW_RIGHT},
+        {KEY_F(1), VIEW_HELP},       {KEY_ENTER, VIEW_ENTER}};
 
     for (size_t i = 0; i < sizeof special / sizeof special[0]; i++) {
         key = key == special[i][0] ? special[i][1] : key;

@@ -1,15 +1,19 @@
 #include "raftctl/top/top.h"
 
 #include <poll.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
+#include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
+#include "raftctl/top/cells.h"
 #include "raftctl/top/feed.h"
 #include "raftctl/top/layout.h"
 #include "raftctl/top/lists.h"
+#include "raftctl/top/locks.h"
 #include "raftctl/top/screen.h"
 
 /* Wait for one overview, which the caller frees. NULL: see the error. */
@@ -65,6 +69,8 @@ static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_
 static void draw(const struct feed *f, struct view *view, uint64_t now)
 {
     struct scene scene = {.overview = f->overview,
+                          .lock_history = f->lock_history,
+                          .lock_refusal = f->lock_refusal.code ? f->lock_refusal.message : NULL,
                           .rates = f->rates,
                           .trouble = f->trouble.code ? f->trouble.message : NULL,
                           .age_ms = now - f->answered};
@@ -83,8 +89,8 @@ static bool is_refused(const struct feed *f)
 
 static int show_live(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct feed f = {.ctl = ctl, .command = inv->command};
     struct view view = {0};
+    struct feed f = {.ctl = ctl, .command = inv->command, .view = &view};
     bool changed = true;
     int code = 0;
 
@@ -99,9 +105,12 @@ static int show_live(struct ctl *ctl, const struct invocation *inv, struct ctl_e
         if (changed) {
             draw(&f, &view, now);
         }
+        bool had_details = view.details;
         changed = screen_wait(client_fd(ctl->client), f.due - now, &view);
+        f.due = view.details && !had_details ? 0 : f.due; /* the history need not wait */
     }
     json_decref(f.overview);
+    json_decref(f.lock_history);
     return code;
 }
 
@@ -158,16 +167,17 @@ static bool has_next(const json_t *page)
     return json_object_get(page, "next") || json_object_get(page, "next_base64");
 }
 
-/* The last page, with the locks of all. NULL: see the error. */
+/* The first page, with the locks of all. NULL: see the error. */
 static json_t *ask_locks(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    json_t *page = ask_page(ctl, inv, NULL, e);
-    json_t *locks = json_incref(json_object_get(page, "locks"));
+    json_t *all = ask_page(ctl, inv, NULL, e);
+    json_t *locks = json_object_get(all, "locks");
 
-    if (!page && e->code == -RD_EINVALID) {
+    if (!all && e->code == -RD_EINVALID) {
         *e = (struct ctl_error){0};
         return ask_first_locks(ctl, inv, e);
     }
+    json_t *page = json_incref(all);
     while (has_next(page)) {
         json_t *last = page;
 
@@ -175,13 +185,15 @@ static json_t *ask_locks(struct ctl *ctl, const struct invocation *inv, struct c
         json_decref(last);
         (void)json_array_extend(locks, json_object_get(page, "locks"));
     }
-    if (json_is_array(json_object_get(page, "locks"))) {
-        (void)json_object_set(page, "locks", locks);
-        (void)json_object_set_new(page, "locks_count",
-                                  json_integer((json_int_t)json_array_size(locks)));
+    if (!json_is_array(json_object_get(page, "locks"))) {
+        json_decref(all);
+        return page;
     }
-    json_decref(locks);
-    return page;
+    (void)json_object_del(all, "next");
+    (void)json_object_del(all, "next_base64");
+    (void)json_object_set_new(all, "locks_count", json_integer((json_int_t)json_array_size(locks)));
+    json_decref(page);
+    return all;
 }
 
 int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
@@ -204,36 +216,110 @@ int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer
     return code;
 }
 
+static void put_for_people(const struct result *r, size_t columns, struct buf *out)
+{
+    json_t *locks = list_ordered(&lists[LIST_LOCKS], r->answer, 0, false);
+
+    if (json_array_size(locks)) {
+        list_put(&lists[LIST_LOCKS], r->answer, locks, columns, out);
+    }
+    json_decref(locks);
+}
+
+/* For a script each row is a holder, so a lock without one is only a note. */
+static void put_for_scripts(const struct result *r, struct buf *out)
+{
+    const struct list *l = &lists[LIST_LOCKS];
+    const json_t *free_locks = json_object_get(r->answer, "free_locks");
+    json_t *locks = list_sorted(list_rows(l, r->answer), list_order(l, LIST_LOCKS_BY_NAME), false);
+    struct table t = {0};
+
+    if (json_array_size(locks)) {
+        locks_fill_for_scripts(r->answer, locks, &t);
+        table_end(&t, out);
+    }
+    for (size_t i = 0; i < json_array_size(free_locks); i++) {
+        const json_t *lock = json_array_get(free_locks, i);
+        struct buf name = BUF_INIT;
+        cell_put_bytes(lock, "name", &name);
+        if (json_is_true(json_object_get(lock, "abandoned"))) {
+            ctl_note(r->ctl, "the lock %s has no holder", buf_str(&name));
+        }
+        buf_done(&name);
+    }
+    json_decref(locks);
+}
+
 void render_locks(const struct result *r, struct buf *out)
 {
     const struct list *l = &lists[LIST_LOCKS];
-    json_t *locks = list_sorted(list_rows(l, r->answer), list_order(l, 0), false);
+    size_t columns = terminal_columns();
     struct buf count = BUF_INIT;
-    bool is_cut = list_put_count(l, r->answer, &count);
+    /* A raftd that has free locks sends all held ones, and a script gets only those. */
+    bool is_cut = list_put_count(l, r->answer, &count) &&
+                  (columns || !json_object_get(r->answer, "free_locks"));
 
     terminal_use_locale();
-    if (json_array_size(locks)) {
-        list_put(l, r->answer, locks, 0, out);
-    } else if (!is_cut) {
-        ctl_note(r->ctl, "no locks");
+    if (columns) {
+        put_for_people(r, columns, out);
+    } else {
+        put_for_scripts(r, out);
     }
     if (is_cut) { /* below the table, where it stays in view */
         buf_printf(out, "(%s locks; raftctl holder NAME shows any lock)\n", buf_str(&count));
+    } else if (out->size == 0) {
+        ctl_note(r->ctl, "no locks");
     }
     if (json_is_false(json_object_get(r->answer, "leader_known"))) {
         ctl_note(r->ctl, "this node knows no leader, so the list may be out of date");
     }
-    json_decref(locks);
     buf_done(&count);
 }
 
 /* ---- history ---- */
 
+/* An earlier raftd would ignore the name in `history`, and answer about the leader. */
+int fill_history(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
+                 struct ctl_error *e)
+{
+    static const char command[] = "lock-history";
+
+    (void)ctl;
+    if (!inv->set[OPT_LOCK]) {
+        return 0;
+    }
+    memcpy(req->command, command, sizeof command);
+    return lock_name_read(inv->text[OPT_LOCK], &req->key, e);
+}
+
+static void render_lock_history(const struct result *r, const json_t *changes, struct buf *out)
+{
+    struct buf name = BUF_INIT;
+    struct table t = {0};
+
+    terminal_use_locale();
+    cell_put_bytes(r->answer, "name", &name);
+    if (json_array_size(changes)) {
+        lock_fill_history(r->answer, changes, &t);
+        table_end(&t, out);
+    } else {
+        ctl_note(r->ctl,
+                 "this node remembers no holder of the lock %s; raftctl locks lists the locks",
+                 buf_str(&name));
+    }
+    if (json_is_true(json_object_get(r->answer, "changes_cut"))) {
+        ctl_note(r->ctl, "this node no longer has the older changes");
+    }
+    buf_done(&name);
+}
+
 void render_history(const struct result *r, struct buf *out)
 {
     const json_t *changes = json_object_get(r->answer, "changes");
 
-    if (json_array_size(changes)) {
+    if (r->inv->set[OPT_LOCK]) {
+        render_lock_history(r, changes, out);
+    } else if (json_array_size(changes)) {
         list_put(&lists[LIST_HISTORY], NULL, changes, 0, out);
     } else {
         ctl_note(r->ctl, "no change of leader since %s",

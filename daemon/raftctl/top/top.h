@@ -6,6 +6,7 @@
 
 run_fn top_run;
 call_fn locks_list;
+fill_fn fill_history;
 render_fn render_locks, render_history;
 
 #endif

@@ -12,25 +12,37 @@ const char view_help[] =
     "  ? h F1      show or close this help\n"
     "  s r         sort by the next column; reverse the order\n"
     "  1 2 3 4     show only the members, locks, leases or history\n"
-    "  0 Esc       show all lists\n"
+    "  0           show all lists\n"
     "  Tab         show the next list (also Left and Right)\n"
-    "  Up Down     scroll the first list that is cut (also PgUp, PgDn, Home, End)\n"
+    "  Up Down     select a lock, or scroll (also PgUp, PgDn, Home, End)\n"
+    "  Enter       show or close the details of the selected lock\n"
+    "  Esc         close the help or the details; else show all lists\n"
     "  Ctrl-L      draw the screen again\n"
     "Columns\n"
     "  *           this node\n"
     "  LAG         entries of the leader's log that the member does not have\n"
     "  CONTACT     time since the member last answered the leader\n"
+    "  STATE       the details of a lock explain it; capitals mean trouble\n"
+    "  MEMBER      the member through which the holder holds the lock; ?: unknown\n"
     "  HOLDER      the value that the holder gave to the lock\n"
-    "  FENCE       a number that grows with each new holder\n"
+    "  SINCE       when the holder last changed; <: at that time or earlier\n"
     "  WAITING     clients that wait for the lock\n"
+    "  NEXT        their members, in the order of the line\n"
+    "  FENCE       a number that grows with each new holder\n"
     "  TTL         a lease expires if it is not renewed for this time\n"
-    "  GAP         time between the heartbeats of two leaders\n";
+    "  GAP         time between the heartbeats of two leaders, or without a holder\n";
+
+bool view_has_locks(const struct view *v)
+{
+    return v->page == 0 || v->page == LIST_LOCKS + 1;
+}
 
 static void show_page(struct view *v, int page)
 {
     v->page = (uint32_t)page % PAGES;
-    v->help = false;
+    v->help = v->details = false;
     v->scroll = 0;
+    v->moved = 0;
 }
 
 static void turn_page(struct view *v, int by)
@@ -38,11 +50,18 @@ static void turn_page(struct view *v, int by)
     show_page(v, (int)v->page + PAGES + by);
 }
 
+static int within(int number, int low, int high)
+{
+    return number < low ? low : number > high ? high : number;
+}
+
 static void scroll_lines(struct view *v, int by)
 {
-    int line = (int)v->scroll + by;
-
-    v->scroll = line < 0 ? 0 : line > FAR ? FAR : (uint32_t)line;
+    if (v->help || v->details) {
+        v->text_scroll = (uint32_t)within((int)v->text_scroll + by, 0, FAR);
+    } else {
+        v->moved = within(v->moved + by, -FAR, FAR);
+    }
 }
 
 static void scroll_pages(struct view *v, int by)
@@ -62,7 +81,25 @@ static void toggle_help(struct view *v, int unused)
 {
     (void)unused;
     v->help = !v->help;
-    v->scroll = 0;
+    v->text_scroll = 0;
+}
+
+static void toggle_details(struct view *v, int unused)
+{
+    (void)unused;
+    v->details = v->help ? v->details : !v->details && view_has_locks(v);
+    v->help = false;
+    v->text_scroll = 0;
+}
+
+static void go_back(struct view *v, int unused)
+{
+    if (v->help || v->details) {
+        toggle_details(v, unused);
+    } else {
+        v->cursor.size = 0;
+        show_page(v, 0);
+    }
 }
 
 static void quit(struct view *v, int unused)
@@ -80,7 +117,9 @@ static const struct {
     {{VIEW_HELP, 'h'}, toggle_help, 0},
     {"sS", sort, 1},
     {"rR", sort, 0},
-    {"0\x1b", show_page, 0},
+    {{VIEW_ENTER, '\r'}, toggle_details, 0},
+    {"\x1b", go_back, 0},
+    {"0", show_page, 0},
     {"1", show_page, 1},
     {"2", show_page, 2},
     {"3", show_page, 3},

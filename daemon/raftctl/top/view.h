@@ -3,16 +3,30 @@
 #define RAFTD_RAFTCTL_TOP_VIEW_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
+
+#include "state/span.h"
+
+/* The lock under the cursor. It is kept by its name, because its row changes. */
+struct view_cursor {
+    uint8_t name[STATE_KEY_MAX];
+    size_t size; /* 0: there is no cursor */
+    uint32_t row;
+};
 
 struct view {
     uint32_t page;  /* 0: all lists; else only the list with the id page - 1 */
     uint32_t order; /* see list_order() */
     bool reversed;
     bool help;
+    bool details; /* of the lock under the cursor */
     bool quit;
-    uint32_t scroll;  /* lines above the first visible one; layout() limits it */
-    uint32_t visible; /* lines of the part that scrolls; layout() sets it */
+    int moved;                 /* rows down; layout() moves the cursor or else a list by them */
+    uint32_t scroll;           /* rows of a list above the first visible one; layout() sets it */
+    uint32_t text_scroll;      /* the same for the help and the details; layout() limits it */
+    uint32_t visible;          /* lines of the part that scrolls; layout() sets it */
+    struct view_cursor cursor; /* layout() sets it */
 };
 
 /* The characters that stand for special keys, as in less(1). */
@@ -26,10 +40,14 @@ enum {
     VIEW_LEFT = '<',
     VIEW_RIGHT = '>',
     VIEW_HELP = '?',
+    VIEW_ENTER = '\n',
 };
 
 /* Unknown keys change nothing. */
 void view_press(struct view *v, int key);
+
+/* Is the list of locks on the page? */
+bool view_has_locks(const struct view *v);
 
 /* Lines that explain keys and columns. Each text begins in column VIEW_HELP_INDENT. */
 extern const char view_help[];

@@ -47,13 +47,20 @@ static void make(int members, int locks, const char *name)
                                         "0.1.0"));
     }
     for (int i = 1; i <= locks; i++) {
-        json_array_append_new(part("locks"),
-                              json_pack("{so ss si si si so}", "name", json_sprintf("job%d", i),
-                                        "value", name, "fence", i, "waiting", 2, "ttl_ms", 10000,
-                                        "lease", json_sprintf("a%x", (unsigned)i)));
+        json_array_append_new(
+            part("locks"), json_pack("{so ss si si si so si si s[in]}", "name",
+                                     json_sprintf("job%d", i), "value", name, "fence", i, "waiting",
+                                     2, "ttl_ms", 10000, "lease", json_sprintf("a%x", (unsigned)i),
+                                     "member", 1, "since_ms", 179940000, "waiting_members", 2));
     }
     scene = (struct scene){.overview = overview, .columns = 80, .rows = 24};
     view = (struct view){0};
+}
+
+/* Add the fields of a JSON text. */
+static void add(json_t *object, const char *fields)
+{
+    assert_int_equal(json_object_update_new(object, json_loads(fields, 0, NULL)), 0);
 }
 
 /* Each picture has to fit its window, and to be free of control characters. */
@@ -91,6 +98,22 @@ static enum style style_of(uint32_t line)
     return style;
 }
 
+static void expect_cursor(const char *keys, const char *name)
+{
+    after(keys);
+    struct picture p = layout(&scene, &view);
+    uint32_t found = 0;
+
+    for (uint32_t i = 0; i < p.count; i++) {
+        if (p.lines[i].style == STYLE_CURSOR) {
+            assert_memory_equal(p.lines[i].text, name, strlen(name));
+            found++;
+        }
+    }
+    assert_int_equal(found, 1);
+    picture_done(&p);
+}
+
 static void the_usual_window(void **state)
 {
     (void)state;
@@ -107,10 +130,10 @@ static void the_usual_window(void **state)
         "*   1  db1   leader  10.0.0.1:7400    0     20ms  yes      ok    0.1.0\n"
         "    2  db2   voter   10.0.0.2:7400    1     20ms  yes      ok    0.1.0\n"
         "    3  db3   voter   10.0.0.3:7400    2     20ms  yes      ok    0.1.0\n"
-        "-- Locks: 2, by name -----------------------------------------------------------\n"
-        "LOCK  HOLDER  FENCE  WAITING    TTL  LEASE\n"
-        "job1  db          1        2  10.0s  a1\n"
-        "job2  db          2        2  10.0s  a2\n"
+        "-- Locks: 2, by state ----------------------------------------------------------\n"
+        "LOCK  STATE  MEMBER  HOLDER  SINCE     WAITING  NEXT   FENCE    TTL  LEASE\n"
+        "job1  held   db1     db      01:59:00        2  db2,?      1  10.0s  a1\n"
+        "job2  held   db1     db      01:59:00        2  db2,?      2  10.0s  a2\n"
         "-- Leases: 1, by id ------------------------------------------------------------\n"
         "LEASE    TTL  KEYS  LOCK  HOLDER\n"
         "a1     10.0s     1  job1  db\n"
@@ -119,7 +142,7 @@ static void the_usual_window(void **state)
         "01:59:59                7  1 db1   600ms  elected\n"
         "1970-01-02 01:00:00     6  none        -  no quorum\n"
         "\n\n"
-        "q quit  ? help  s sort          [0 all] 1 members  2 locks  3 leases  4 history \n");
+        "q quit  ? help  Enter details   [0 all] 1 members  2 locks  3 leases  4 history \n");
 }
 
 static void many_locks_hide_neither_members_nor_history(void **state)
@@ -155,6 +178,7 @@ static void each_size_is_filled_exactly(void **state)
             after("\tsG");
         }
         after("?G");
+        after("0\nG");
     }
 }
 
@@ -162,7 +186,7 @@ static void wide_characters_keep_columns_aligned(void **state)
 {
     (void)state;
     make(1, 1, "日本語日本");
-    expect("", "LOCK  HOLDER      FENCE  WAITING    TTL  LEASE\njob1  日本語日本      1");
+    expect("", " LEASE\njob1 held  日本語日本1 日本語日本 01:59:00");
     shown.size = 0;
     terminal_cut(&shown, "日本語日本", 7);
     assert_string_equal(buf_str(&shown), "日本...");
@@ -173,7 +197,7 @@ static void long_values_keep_both_ends(void **state)
     (void)state;
     make(1, 1, "postgres://a-host-with-a-long-name.example.org:5432/one");
     scene.columns = 60;
-    expect("2", "\njob1  postgres:/..org:5432/one      1");
+    expect("2", " postgres:..g:5432/one ");
 }
 
 static void a_value_that_raftd_has_cut_is_marked(void **state)
@@ -181,7 +205,7 @@ static void a_value_that_raftd_has_cut_is_marked(void **state)
     (void)state;
     make(1, 1, "db");
     json_object_set_new(json_array_get(part("locks"), 0), "value_cut", json_true());
-    expect("2", "\njob1  db.. ");
+    expect("2", " db1     db.. ");
     expect("3", " job1  db..\n");
 }
 
@@ -190,7 +214,7 @@ static void holders_may_be_old_without_a_leader(void **state)
     (void)state;
     make(3, 1, "db");
     json_object_set_new(part("status"), "leader", json_null());
-    expect("", "Locks: 1, by name; may be out of date -");
+    expect("", "Locks: 1, by state; may be out of date -");
     expect("", "Leases: 1, by id; may be out of date -");
     expect("", "History: 2, by time -");
 }
@@ -199,18 +223,95 @@ static void keys_sort_and_scroll(void **state)
 {
     (void)state;
     make(3, 50, "db");
-    expect("2k", "Locks: 1-19 of 50, by name");
-    expect("j", "LEASE\njob2 ");
-    expect(" ", "21-39 of 50");
+    expect("2k", "Locks: 1-19 of 50, by state");
+    expect_cursor("j", "job2 ");
+    expect(" ", "3-21 of 50");
     expect("Gjj", "32-50 of 50");
-    expect("k", "31-49 of 50");
-    expect("ss", "LEASE\njob50 ");
+    expect("b", "31-49 of 50");
+    expect("\0332ssssss", "LEASE\njob50 ");
     expect("r", "LEASE\njob1 ");
+    expect("ss", "LEASE\njob1 ");
     expect("<r", "VERSION\n    3 ");
     expect("<<", "[4 history]");
-    expect("?", "  GAP ");
+    expect("?", "-- Help: lines 1-20 of ");
+    expect("G", "  GAP ");
     expect("?x\xc3", "-- History");
     assert_false(view.quit);
+}
+
+static void the_cursor_stays_on_its_lock(void **state)
+{
+    (void)state;
+    make(3, 50, "db");
+    expect_cursor("jjj", "job3 ");
+    add(json_array_get(part("locks"), 39), "{\"flapping\":true}");
+    json_array_remove(part("locks"), 0);
+    json_array_remove(part("locks"), 0);
+    expect_cursor("", "job3 ");
+    expect_cursor("r", "job3 ");
+    expect_cursor("2r", "job3 ");
+    json_array_remove(part("locks"), 0);
+    expect_cursor("", "job4 ");
+    expect("\n", "\nlock      job4\n");
+    json_array_remove(part("locks"), 0);
+    expect("", "\nlock      job4\nstate     not in the list any more\n");
+    expect_cursor("\x1b", "job5 ");
+    json_array_clear(part("locks"));
+    expect("j", "Locks: 0");
+    expect("\n", "Locks: 0");
+}
+
+static void locks_in_trouble_come_first(void **state)
+{
+    (void)state;
+    make(3, 100, "db");
+    add(json_array_get(part("locks"), 98), "{\"flapping\":true,\"starting\":true}");
+    add(json_array_get(part("locks"), 97), "{\"evicted\":true,\"since_bound\":true}");
+    add(overview, "{\"free_locks\":[{\"name\":\"a\"},{\"name\":\"mail\",\"abandoned\":true}],"
+                  "\"free_locks_count\":2,\"locks_count\":200}");
+    add(part("status"), "{\"abandoned_locks\":1,\"flapping_locks\":2}");
+    expect(
+        "2",
+        "\nlocks     mail has no holder; 2 are flapping\n-- Locks: 1-18 of the first 102 of 202,");
+    expect("", "\nmail   NO HOLDER -      -      -               - -         -     - -\n"
+               "job99  FLAPPING  db1    db     01:59:00        2 db2,?    99 10.0s a63\n"
+               "job98  evicted   db1    db     <01:59:00 ");
+    assert_int_equal(style_of(6), STYLE_FAULTY);
+    assert_int_equal(style_of(7), STYLE_PLAIN);
+    expect_cursor("G", "a      free ");
+}
+
+static void the_details_of_a_lock(void **state)
+{
+    json_t *history =
+        json_loads("{\"name\":\"job1\",\"member_names\":{\"1\":\"db1\"},\"changes\":["
+                   "{\"at_ms\":179930000,\"held\":false,\"reason\":\"died\"},"
+                   "{\"at_ms\":179940000,\"held\":true,\"member\":1,\"value\":\"db\",\"fence\":1,"
+                   "\"reason\":\"expired\",\"gap_ms\":0,\"gap_max_ms\":10000}]}",
+                   0, NULL);
+
+    (void)state;
+    make(3, 2, "db");
+    add(json_array_get(part("locks"), 0), "{\"stopping\":true,\"waiting\":5}");
+    scene.lock_history = history;
+    expect("\n", "\nlock      job1\n"
+                 "state     stopping: the holder was asked to step down\n"
+                 "since     01:59:00, 1m00s ago\n"
+                 "member    db1\n"
+                 "holder    db\n"
+                 "fence     1, lease a1, TTL 10.0s\n"
+                 "waiting   5: db2, ?, +3\n\n"
+                 "TIME      MEMBER  HOLDER  FENCE      GAP  REASON\n"
+                 "01:59:00  db1     db          1  <=10.0s  expired\n"
+                 "01:58:50  none    -           -        -  died\n");
+    assert_null(strstr(after("\nj\n"), "REASON")); /* that history is of another lock */
+    scene.lock_refusal = "raftd is older";
+    expect("", "\nhistory   raftd is older\n");
+    shown.size = 0;
+    render_history(&(struct result){NULL, &(struct invocation){.set[OPT_LOCK] = true}, history},
+                   &shown);
+    assert_non_null(strstr(buf_str(&shown), "died\n1970-01-03 01:59:00  db1 "));
+    json_decref(history);
 }
 
 static void it_says_what_it_does_not_show(void **state)
@@ -285,6 +386,9 @@ int main(void)
         cmocka_unit_test(a_value_that_raftd_has_cut_is_marked),
         cmocka_unit_test(holders_may_be_old_without_a_leader),
         cmocka_unit_test(keys_sort_and_scroll),
+        cmocka_unit_test(the_cursor_stays_on_its_lock),
+        cmocka_unit_test(locks_in_trouble_come_first),
+        cmocka_unit_test(the_details_of_a_lock),
         cmocka_unit_test(it_says_what_it_does_not_show),
         cmocka_unit_test(faults_and_old_data_are_marked),
         cmocka_unit_test(rates_cover_the_last_samples),

@@ -1,0 +1,64 @@
+#include "raftctl/top/cells.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "raftctl/client/answer.h"
+
+static struct tm local_time(uint64_t ms)
+{
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm tm = {0};
+
+    (void)localtime_r(&seconds, &tm);
+    return tm;
+}
+
+struct list_time list_time(uint64_t at_ms, uint64_t now_ms)
+{
+    struct list_time out = {""};
+    struct tm at = local_time(at_ms);
+    struct tm now = local_time(now_ms);
+    bool today = at.tm_year == now.tm_year && at.tm_yday == now.tm_yday;
+
+    (void)strftime(out.text, sizeof out.text, today ? "%T" : "%F %T", &at);
+    return out;
+}
+
+void cell_put_bytes(const json_t *row, const char *field, struct buf *out)
+{
+    struct buf bytes = BUF_INIT;
+    struct buf text = BUF_INIT;
+    bool is_cut = strcmp(field, "value") == 0 && json_is_true(json_object_get(row, "value_cut"));
+
+    (void)answer_bytes(row, field, &bytes);
+    terminal_escaped(&text, bytes.data, bytes.size);
+    terminal_safe(out, buf_str(&text));
+    buf_put_str(out, is_cut ? ".." : bytes.size ? "" : "-");
+    buf_done(&bytes);
+    buf_done(&text);
+}
+
+void cell_bytes(struct table *t, const json_t *row, const char *field)
+{
+    struct buf text = BUF_INIT;
+
+    cell_put_bytes(row, field, &text);
+    cell_take(t, &text);
+}
+
+void cell_take(struct table *t, struct buf *text)
+{
+    table_cell(t, "%s", text->size ? buf_str(text) : "-");
+    buf_done(text);
+}
+
+const json_t *cell_find_row(const json_t *rows, const char *field, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        if (json_equal(json_object_get(json_array_get(rows, i), field), value)) {
+            return json_array_get(rows, i);
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,115 @@
+#include "raftctl/top/details.h"
+
+#include <string.h>
+
+#include "raftctl/client/status.h"
+#include "raftctl/top/lists.h"
+#include "raftctl/top/locks.h"
+
+/* ---- The cursor ---- */
+
+static bool is_under(const struct view_cursor *cursor, const json_t *row)
+{
+    struct buf name = BUF_INIT;
+
+    lock_put_name(row, &name);
+    bool is_same =
+        name.size && name.size == cursor->size && memcmp(name.data, cursor->name, name.size) == 0;
+    buf_done(&name);
+    return is_same;
+}
+
+/* -1: the lock is not listed. An earlier raftd may give two odd names the same text. */
+static int64_t find(const struct view_cursor *cursor, const json_t *rows)
+{
+    if (is_under(cursor, json_array_get(rows, cursor->row))) {
+        return cursor->row;
+    }
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        if (is_under(cursor, json_array_get(rows, i))) {
+            return (int64_t)i;
+        }
+    }
+    return -1;
+}
+
+static void place(struct view_cursor *cursor, const json_t *rows, int64_t row)
+{
+    int64_t last = (int64_t)json_array_size(rows) - 1;
+    struct buf name = BUF_INIT;
+
+    row = row > last ? last : row;
+    cursor->row = row < 0 ? 0 : (uint32_t)row;
+    lock_put_name(json_array_get(rows, cursor->row), &name);
+    cursor->size = name.size < sizeof cursor->name ? name.size : sizeof cursor->name;
+    memcpy(cursor->name, buf_str(&name), cursor->size);
+    buf_done(&name);
+}
+
+void details_move_cursor(const json_t *overview, struct view *view)
+{
+    struct view_cursor *cursor = &view->cursor;
+
+    if (!view_has_locks(view) || !(cursor->size || view->moved || view->details)) {
+        return;
+    }
+    json_t *rows = list_ordered(&lists[LIST_LOCKS], overview, view->order, view->reversed);
+    int64_t row = find(cursor, rows);
+    if (row >= 0 || cursor->size == 0) {
+        place(cursor, rows, row + view->moved);
+    } else if (!view->details) {
+        place(cursor, rows, (int64_t)cursor->row + view->moved);
+    }
+    view->details = view->details && cursor->size;
+    json_decref(rows);
+}
+
+/* ---- The details ---- */
+
+static void add_changes(struct picture *p, const struct scene *scene)
+{
+    const json_t *all = json_object_get(scene->lock_history, "changes");
+    json_t *changes = list_sorted(all, list_order(&lists[LIST_HISTORY], 0), false);
+    struct table t = {.width_max = scene->columns};
+    struct buf text = BUF_INIT;
+    uint32_t head = p->count;
+
+    if (json_array_size(changes)) {
+        lock_fill_history(scene->overview, changes, &t);
+        table_end(&t, &text);
+        picture_take(p, STYLE_PLAIN, &text);
+        p->lines[head].style = STYLE_HEAD;
+    }
+    if (json_is_true(json_object_get(scene->lock_history, "changes_cut"))) {
+        picture_add(p, STYLE_PLAIN, "(this node no longer has the older changes)");
+    }
+    json_decref(changes);
+}
+
+struct picture details_of(const struct scene *scene, const struct view_cursor *cursor)
+{
+    struct picture p = {.columns = scene->columns};
+    json_t *rows = locks_rows(scene->overview);
+    int64_t row = find(cursor, rows);
+    struct buf text = BUF_INIT;
+
+    buf_put_str(&text, "lock      ");
+    terminal_escaped(&text, cursor->name, cursor->size);
+    picture_wrap(&p, STYLE_HEAD, &text, STATUS_INDENT);
+    if (row >= 0) {
+        lock_put_details(scene->overview, json_array_get(rows, (size_t)row), &text);
+    } else {
+        buf_put_str(&text, "state     not in the list any more\n");
+    }
+    if (scene->lock_refusal) {
+        buf_put_str(&text, "history   ");
+        terminal_safe(&text, scene->lock_refusal);
+    }
+    picture_wrap(&p, STYLE_PLAIN, &text, STATUS_INDENT);
+    if (is_under(cursor, scene->lock_history)) {
+        picture_add(&p, STYLE_PLAIN, "");
+        add_changes(&p, scene);
+    }
+    json_decref(rows);
+    return p;
+}

@@ -1,0 +1,359 @@
+#include "raftctl/top/locks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/base64.h"
+#include "base/human.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/top/cells.h"
+
+static bool has(const json_t *row, const char *flag)
+{
+    return json_is_true(json_object_get(row, flag));
+}
+
+/* ---- States ---- */
+
+enum { ABANDONED, FLAPPING, EVICTED, STOPPING, STARTING, HELD, FREE, STATES };
+
+/* Capitals stand out also without colours. */
+static const struct {
+    const char *flag;
+    const char *word;
+    const char *meaning;
+} states[STATES] = {
+    [ABANDONED] = {"abandoned", "NO HOLDER", "the last holder is gone, and no client waits"},
+    [FLAPPING] = {"flapping", "FLAPPING", "the holder changes again and again"},
+    [EVICTED] = {"evicted", "evicted", "the holder can no longer renew its lease"},
+    [STOPPING] = {"stopping", "stopping", "the holder was asked to step down"},
+    [STARTING] = {"starting", "starting", "the program of the new holder does not run yet"},
+    [HELD] = {NULL, "held", NULL},
+    [FREE] = {NULL, "free", NULL},
+};
+
+static bool is_held(const json_t *row)
+{
+    return json_is_integer(json_object_get(row, "fence"));
+}
+
+static int state_of(const json_t *row)
+{
+    for (int state = 0; state < HELD; state++) {
+        if (has(row, states[state].flag)) {
+            return state;
+        }
+    }
+    return is_held(row) ? HELD : FREE;
+}
+
+bool lock_is_in_trouble(const json_t *row)
+{
+    return state_of(row) <= FLAPPING;
+}
+
+static void add_rows(json_t *all, const json_t *rows)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_copy(json_array_get(rows, i));
+        (void)json_object_set_new(row, "state", json_integer(state_of(row)));
+        (void)json_array_append_new(all, row);
+    }
+}
+
+json_t *locks_rows(const json_t *answer)
+{
+    json_t *all = json_array();
+
+    add_rows(all, json_object_get(answer, "locks"));
+    add_rows(all, json_object_get(answer, "free_locks"));
+    return all;
+}
+
+void lock_put_name(const json_t *row, struct buf *out)
+{
+    const char *exact = answer_text(row, "name_base64");
+
+    if (!exact || !base64_decode(exact, strlen(exact), out)) {
+        (void)answer_bytes(row, "name", out);
+    }
+}
+
+/* raftd counts all locks, but may send only some. */
+static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
+                        const char *const verbs[2], struct buf *out)
+{
+    const json_t *first = cell_find_row(rows, flag, json_true());
+
+    if (count == 1 && first) {
+        cell_put_bytes(first, "name", out);
+    } else {
+        buf_printf(out, "%" PRIu64, count);
+    }
+    buf_printf(out, " %s", verbs[count > 1]);
+}
+
+void locks_put_troubles(const json_t *answer, struct buf *out)
+{
+    static const struct {
+        const char *count_field;
+        const char *verbs[2];
+    } troubles[] = {[ABANDONED] = {"abandoned_locks", {"has no holder", "have no holder"}},
+                    [FLAPPING] = {"flapping_locks", {"is flapping", "are flapping"}}};
+    const json_t *status = json_object_get(answer, "status");
+    json_t *rows = locks_rows(answer);
+    size_t begin = out->size;
+
+    for (int state = 0; state <= FLAPPING; state++) {
+        uint64_t count = answer_number(status, troubles[state].count_field, 0);
+        if (count) {
+            buf_put_str(out, out->size > begin ? "; " : "");
+            put_trouble(rows, states[state].flag, count, troubles[state].verbs, out);
+        }
+    }
+    json_decref(rows);
+}
+
+/* ---- Members ---- */
+
+/* Its name, or else its id. "?": raftd does not know through which member a client came. */
+static void put_member(const json_t *answer, const json_t *id, struct buf *out)
+{
+    const json_t *members = json_object_get(json_object_get(answer, "status"), "members");
+    const char *name = answer_text(cell_find_row(members, "id", id), "name");
+    char number[24];
+
+    (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(id));
+    name = name ? name : answer_text(json_object_get(answer, "member_names"), number);
+    terminal_safe(out, !json_is_integer(id) ? "?" : name && name[0] ? name : number);
+}
+
+static void put_line(const json_t *answer, const json_t *row, const char *comma, struct buf *out)
+{
+    const json_t *line = json_object_get(row, "waiting_members");
+    size_t count = json_array_size(line);
+
+    for (size_t i = 0; i < count; i++) {
+        buf_put_str(out, i ? comma : "");
+        put_member(answer, json_array_get(line, i), out);
+    }
+    if (count && answer_number(row, "waiting", 0) > count) {
+        buf_printf(out, "%s+%" PRIu64, comma, answer_number(row, "waiting", 0) - count);
+    }
+}
+
+static void member_cell(struct table *t, const json_t *answer, const json_t *row)
+{
+    struct buf text = BUF_INIT;
+
+    if (is_held(row)) {
+        put_member(answer, json_object_get(row, "member"), &text);
+    }
+    cell_take(t, &text);
+}
+
+/* ---- The table ---- */
+
+static void state_cell(struct table *t, const json_t *answer, const json_t *row)
+{
+    (void)answer;
+    table_cell(t, "%s", states[state_of(row)].word);
+}
+
+static void next_cell(struct table *t, const json_t *answer, const json_t *row)
+{
+    struct buf text = BUF_INIT;
+
+    put_line(answer, row, ",", &text);
+    cell_take(t, &text);
+}
+
+/* One word. With `now_ms`, it is only the time or only the date. */
+static void put_since(struct table *t, const json_t *row, uint64_t now_ms)
+{
+    uint64_t since_ms = answer_number(row, "since_ms", 0);
+    struct list_time since = list_time(since_ms, now_ms);
+    char *blank = strchr(since.text, ' ');
+
+    if (blank) {
+        *blank = now_ms ? '\0' : 'T';
+    }
+    table_cell(t, "%s%s", has(row, "since_bound") ? "<" : "", since_ms ? since.text : "-");
+}
+
+static void since_cell(struct table *t, const json_t *answer, const json_t *row)
+{
+    put_since(t, row, answer_number(answer, "now_ms", 0));
+}
+
+static void full_since_cell(struct table *t, const json_t *answer, const json_t *row)
+{
+    (void)answer;
+    put_since(t, row, 0);
+}
+
+enum column { NAME, STATE, MEMBER, HOLDER, SINCE, WAITING, NEXT, FENCE, TTL, LEASE, FULL_SINCE };
+enum { COLUMNS = LEASE + 1 };
+
+/* A cell shows one field, or is made by a function of its own. */
+static const struct {
+    const char *head;
+    const char *field;
+    void (*show)(struct table *t, const json_t *row, const char *field);
+    void (*make)(struct table *t, const json_t *answer, const json_t *row);
+} columns[] = {
+    [NAME] = {"LOCK", "name", cell_bytes, NULL},
+    [STATE] = {"STATE", NULL, NULL, state_cell},
+    [MEMBER] = {"MEMBER", NULL, NULL, member_cell},
+    [HOLDER] = {"HOLDER", "value", cell_bytes, NULL},
+    [SINCE] = {"SINCE", NULL, NULL, since_cell},
+    [WAITING] = {"WAITING", "waiting", answer_number_cell, NULL},
+    [NEXT] = {"NEXT", NULL, NULL, next_cell},
+    [FENCE] = {"FENCE", "fence", answer_number_cell, NULL},
+    [TTL] = {"TTL", "ttl_ms", answer_duration_cell, NULL},
+    [LEASE] = {"LEASE", "lease", cell_bytes, NULL},
+    [FULL_SINCE] = {"SINCE", NULL, NULL, full_since_cell},
+};
+
+static void fill(const json_t *answer, const json_t *rows, const enum column order[COLUMNS],
+                 struct table *t)
+{
+    const char *heads[COLUMNS + 1] = {0};
+
+    for (size_t i = 0; i < COLUMNS; i++) {
+        heads[i] = columns[order[i]].head;
+        t->right[i] = order[i] == WAITING || order[i] == FENCE || order[i] == TTL;
+    }
+    table_heads(t, heads);
+    for (size_t i = 0; i < json_array_size(rows) * COLUMNS; i++) {
+        const json_t *row = json_array_get(rows, i / COLUMNS);
+        enum column c = order[i % COLUMNS];
+        if (columns[c].field) {
+            columns[c].show(t, row, columns[c].field);
+        } else {
+            columns[c].make(t, answer, row);
+        }
+    }
+}
+
+void locks_fill(const json_t *answer, const json_t *rows, struct table *t)
+{
+    static const enum column order[] = {NAME,    STATE, MEMBER, HOLDER, SINCE,
+                                        WAITING, NEXT,  FENCE,  TTL,    LEASE};
+
+    *t = (struct table){.width_max = t->width_max,
+                        .cut_to = {[NAME] = 18, [MEMBER] = 12, [HOLDER] = 21, [NEXT] = 8},
+                        .keeps_ends = true,
+                        .spare = {LEASE, TTL, FENCE, WAITING, NEXT, SINCE, HOLDER}};
+    fill(answer, rows, order, t);
+}
+
+void locks_fill_for_scripts(const json_t *answer, const json_t *rows, struct table *t)
+{
+    static const enum column order[] = {NAME,  HOLDER, FENCE,      WAITING, TTL,
+                                        LEASE, MEMBER, FULL_SINCE, NEXT,    STATE};
+
+    fill(answer, rows, order, t);
+}
+
+/* ---- One lock ---- */
+
+static void put_states(const json_t *row, struct buf *out)
+{
+    const char *label = "state";
+
+    for (int state = 0; state < HELD; state++) {
+        if (has(row, states[state].flag)) {
+            buf_printf(out, "%-10s%s: %s\n", label, states[state].word, states[state].meaning);
+            label = "";
+        }
+    }
+    if (label[0]) {
+        buf_printf(out, "state     %s\n", states[state_of(row)].word);
+    }
+}
+
+static void put_holder(const json_t *answer, const json_t *row, struct buf *out)
+{
+    buf_put_str(out, "member    ");
+    put_member(answer, json_object_get(row, "member"), out);
+    buf_put_str(out, "\nholder    ");
+    cell_put_bytes(row, "value", out);
+    buf_printf(out, "\nfence     %" PRIu64 ", ", answer_number(row, "fence", 0));
+    if (json_object_get(row, "lease")) {
+        buf_put_str(out, "lease ");
+        cell_put_bytes(row, "lease", out);
+        buf_put_str(out, ", ");
+    }
+    buf_printf(out, "TTL %s\nwaiting   %" PRIu64 "%s",
+               human_duration_text(answer_number(row, "ttl_ms", 0)).text,
+               answer_number(row, "waiting", 0),
+               json_array_size(json_object_get(row, "waiting_members")) ? ": " : "");
+    put_line(answer, row, ", ", out);
+    buf_put_u8(out, '\n');
+}
+
+void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
+{
+    uint64_t now_ms = answer_number(answer, "now_ms", 0);
+    uint64_t since_ms = answer_number(row, "since_ms", 0);
+
+    put_states(row, out);
+    if (has(row, "flapping")) {
+        buf_printf(out, "recent    holders %" PRIu64 ", failures %" PRIu64 " in 10 minutes\n",
+                   answer_number(row, "recent_holders", 0),
+                   answer_number(row, "recent_failures", 0));
+    }
+    if (since_ms) {
+        buf_printf(out, "since     %s, %s ago%s\n", list_time(since_ms, now_ms).text,
+                   human_duration_text(now_ms > since_ms ? now_ms - since_ms : 0).text,
+                   has(row, "since_bound") ? ", or earlier" : "");
+    }
+    if (is_held(row)) {
+        put_holder(answer, row, out);
+    }
+}
+
+static void gap_cell(struct table *t, const json_t *change)
+{
+    uint64_t longest = answer_number(change, "gap_max_ms", 0);
+
+    if (longest) {
+        table_cell(t, "<=%s", human_duration_text(longest).text);
+    } else {
+        answer_duration_cell(t, change, "gap_ms");
+    }
+}
+
+enum { CHANGE_TIME, CHANGE_MEMBER, CHANGE_HOLDER, CHANGE_FENCE, CHANGE_GAP, CHANGE_REASON };
+
+void lock_fill_history(const json_t *answer, const json_t *changes, struct table *t)
+{
+    static const char *const heads[] = {"TIME", "MEMBER", "HOLDER", "FENCE", "GAP", "REASON", NULL};
+    /* As in the history of leadership, only `top` leaves out the date of today. */
+    uint64_t now_ms = json_object_get(answer, "status") ? answer_number(answer, "now_ms", 0) : 0;
+
+    *t =
+        (struct table){.width_max = t->width_max,
+                       .right = {[CHANGE_FENCE] = true, [CHANGE_GAP] = true},
+                       .cut_to = {[CHANGE_MEMBER] = 10, [CHANGE_HOLDER] = 14, [CHANGE_REASON] = 38},
+                       .keeps_ends = true,
+                       .spare = {CHANGE_FENCE, CHANGE_HOLDER, CHANGE_GAP}};
+    table_heads(t, heads);
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        table_cell(t, "%s", list_time(answer_number(change, "at_ms", 0), now_ms).text);
+        if (has(change, "held")) {
+            struct buf member = BUF_INIT;
+            put_member(answer, json_object_get(change, "member"), &member);
+            cell_take(t, &member);
+        } else {
+            table_cell(t, "none");
+        }
+        cell_bytes(t, change, "value");
+        answer_number_cell(t, change, "fence");
+        gap_cell(t, change);
+        table_cell(t, "%s", answer_or_dash(change, "reason"));
+    }
+}

@@ -1,0 +1,32 @@
+/* locks.h - locks as text: their states, their table, and the details and history of one.
+ *
+ * `answer` is an overview, or the answer to `locks` or `lock-history`. Threads: any. */
+#ifndef RAFTD_RAFTCTL_TOP_LOCKS_H
+#define RAFTD_RAFTCTL_TOP_LOCKS_H
+
+#include <jansson.h>
+
+#include "raftctl/client/terminal.h"
+
+/* A new array of the locks with and without a holder. Each row gains the field "state", a number
+ * that is lower for a lock that needs more attention. */
+json_t *locks_rows(const json_t *answer);
+
+/* Has a service lost all its holders, or does the lock flap? */
+bool lock_is_in_trouble(const json_t *row);
+
+/* Append the exact bytes of the name. */
+void lock_put_name(const json_t *row, struct buf *out);
+
+/* Append "mail has no holder; 3 are flapping", or nothing. */
+void locks_put_troubles(const json_t *answer, struct buf *out);
+
+/* Append lines with labels. `row` is one of locks_rows(). */
+void lock_put_details(const json_t *answer, const json_t *row, struct buf *out);
+
+/* Fill an empty table. Scripts cut columns, so for them new columns are at the end. */
+void locks_fill(const json_t *answer, const json_t *rows, struct table *t);
+void locks_fill_for_scripts(const json_t *answer, const json_t *rows, struct table *t);
+void lock_fill_history(const json_t *answer, const json_t *changes, struct table *t);
+
+#endif
