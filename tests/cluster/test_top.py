@@ -63,7 +63,8 @@ def test_a_hand_over_and_a_loss_of_quorum(trio, terminal, size):
     terminal.resize(*size)
     terminal.enter(top(node))
     terminal.shows(r"^health +healthy: 3 voters", r"^\* +1 +n1 ", "LAG +CONTACT +ANSWERS +DISK +VERSION",
-                   r"^mailer +held +\S+ +host-a ", rf"^{lease} +10m00s +1 +mailer +host-a", rf"^-- Locks.{{{size[0] - 9}}}-$")
+                   r"^mailer +held +\S+ +host-a ", rf"^{lease} +10m00s +1 +mailer +host-a",
+                   rf"^-- Locks.{{{size[0] - 9}}}-$")
 
     def handed_over():
         target = trio.others(trio.leader())[0]
