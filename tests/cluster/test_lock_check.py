@@ -59,7 +59,8 @@ def test_a_check_does_not_outlive_raftctl(node, start, number):
     wait_until(lambda: not processes(job) and not leases(node), 10, "nothing is left")
 
 
-def test_a_check_that_hangs_delays_no_renewal(node, start):
+def test_a_check_that_hangs_delays_no_renewal(make_cluster, start):
+    node = make_cluster(1).formed()[1]
     job = holding(start(node, "--ttl", "4s", *PATIENT, "--check", HANGS), 4)
     seen = [0]
 

@@ -294,8 +294,8 @@ static bool await_program(void)
         return false;
     }
     (void)snprintf(text, sizeof text, "%d", pid);
-    return setenv("RAFTD_COMMAND_PID", text, 1) ==
-           0; /* NOLINT(concurrency-mt-unsafe): one thread */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    return setenv("RAFTD_COMMAND_PID", text, 1) == 0;
 }
 
 _Noreturn void checker_run(const struct checker_task *task, const struct spawn *how, int socket)

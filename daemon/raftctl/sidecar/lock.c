@@ -79,7 +79,8 @@ static enum deadline_verdict take_entry(struct holder *h, const json_t *answer)
     return DEADLINE_NONE;
 }
 
-/* A contestant whose lease is gone begins again at the end of the line. */
+/* A contestant begins again at the end of the line. It tries its lease first, because a transfer that
+ * passes it removes only its key. */
 static enum deadline_verdict take_loss(struct holder *h, const char *why)
 {
     (void)snprintf(h->where, sizeof h->where, "%.*s", (int)sizeof h->where - 1, why);
@@ -88,7 +89,8 @@ static enum deadline_verdict take_loss(struct holder *h, const char *why)
         deadline_lose(&h->deadline);
         return DEADLINE_LOST;
     }
-    h->lock.lease = h->lock.entered = 0;
+    h->lock.lease = h->lock.entered ? h->lock.lease : 0;
+    h->lock.entered = 0;
     h->has_to_wait = false;
     return DEADLINE_NONE;
 }
@@ -169,7 +171,7 @@ static int ask(struct holder *h, struct ctl_error *e)
                   .key = lock->name,
                   .lease = lock->lease,
                   .yields = true,
-                  .runs = lock->runs && lock->is_awaited},
+                  .runs = lock->runs},
     };
     struct admin_request *question = &questions[step_of(lock)];
 
