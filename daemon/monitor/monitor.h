@@ -52,7 +52,8 @@ struct monitor_ops {
     void (*put_metrics)(void *server, struct buf *out);
     void (*put_overview)(void *server, struct buf *out);
     void (*put_history)(void *server, struct buf *out);
-    uint64_t (*overview_mark)(void *server); /* changes with leader, verdict and links */
+    bool (*put_lock_history)(void *server, struct cursor name, struct buf *out); /* false: hidden */
+    uint64_t (*overview_mark)(void *server); /* changes with leader, verdict, links and locks */
     /* monitor_answer() answers it, once, now or later. */
     void (*status)(void *server, struct monitor_call *call);
     void (*members)(void *server, struct monitor_call *call);

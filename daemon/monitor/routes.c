@@ -213,8 +213,27 @@ static void run_overview(struct monitor *m, struct monitor_call *call)
 
 static void run_history(struct monitor *m, struct monitor_call *call)
 {
-    m->ops.put_history(m->ops.server, &m->body);
-    monitor_reply_json(call, 200);
+    const char *rest = http_query(call->request);
+    struct buf key = BUF_INIT, name = BUF_INIT;
+    bool has_lock = false;
+
+    while (!has_lock && http_query_next(&rest, &key, &name)) {
+        has_lock = strcasecmp(buf_str(&key), "lock") == 0;
+    }
+    if (!has_lock) {
+        m->ops.put_history(m->ops.server, &m->body);
+        monitor_reply_json(call, 200);
+    } else if (name.size == 0) {
+        monitor_reply_error(call, 400, "invalid", "lock: the name of a lock, as in lock=mail");
+    } else if (m->ops.put_lock_history(m->ops.server, cursor_over(name.data, name.size),
+                                       &m->body)) {
+        monitor_reply_json(call, 200);
+    } else {
+        monitor_reply_error(call, 403, "permission_denied",
+                            "this port shows no locks: see show_locks in [http]");
+    }
+    buf_done(&key);
+    buf_done(&name);
 }
 
 static void run_status(struct monitor *m, struct monitor_call *call)
@@ -286,7 +305,8 @@ static const struct monitor_route routes[] = {
     {"/v1/overview", run_overview,
      "What the page and `raftctl top` show, as JSON. It never has a claim."},
     {"/v1/history", run_history,
-     "The last changes of leadership that this node saw, with their reasons, as JSON."},
+     "The last changes of leadership that this node saw, with their reasons, as JSON. With "
+     "`?lock=NAME` the changes of that lock's holder; 403 if show_locks is no."},
     {"/metrics", run_metrics,
      "Metrics as text for Prometheus, listed below."},
 };

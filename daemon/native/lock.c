@@ -67,6 +67,20 @@ void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease)
     }
 }
 
+void lock_put_since(struct jw *j, const struct lock_history *history, const struct state_kv *holder)
+{
+    const struct lock_record *record = lock_history_of(history, holder);
+
+    if (!record) {
+        jw_null(j, "since_ms");
+        return;
+    }
+    jw_u64(j, "since_ms", record->since_ms);
+    if (record->cause == LOCK_CAUSE_UNSEEN) {
+        jw_bool(j, "since_bound", true);
+    }
+}
+
 void lock_put_fields(struct jw *j, const struct node *node, const struct blob *name,
                      const struct state_kv *holder)
 {
@@ -76,6 +90,7 @@ void lock_put_fields(struct jw *j, const struct node *node, const struct blob *n
         native_report_lease_id(j, "lease", holder->lease);
         jw_u64(j, "fence", holder->create_revision);
         lock_put_marks(j, node, holder->lease);
+        lock_put_since(j, node_lock_history(node), holder);
     } else {
         jw_null(j, "value");
         jw_null(j, "lease");

@@ -7,6 +7,7 @@
 
 #include "base/jw.h"
 #include "node/contest.h"
+#include "node/lock_history.h"
 #include "node/node.h"
 #include "wire/admin.h"
 
@@ -23,6 +24,9 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
 
 /* What the marks of a contestant's lease say (state/own.h). */
 void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease);
+/* Since when this contestant holds its lock, as far as the history knows. */
+void lock_put_since(struct jw *j, const struct lock_history *history,
+                    const struct state_kv *holder);
 void lock_put_fields(struct jw *j, const struct node *node, const struct blob *name,
                      const struct state_kv *holder);
 void lock_report(struct buf *out, const struct node *node, const struct blob *name,

@@ -52,6 +52,7 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     struct node_write_slot *own = writes_find(n, e->index, &command.request);
     state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
                 checkpoint_rows(n), own ? own->found : NULL);
+    lock_history_applied(n->locks, n->state, &command, e->index > n->found.last);
     stopwatches_applied(n);
     leases_applied(n);
     keepalives_applied(n);
@@ -93,6 +94,7 @@ void apply_turn(struct node *n)
     uint32_t left = n->config.apply_max;
     uint32_t keys = 0; /* few entries with many keys are enough for a turn, too */
 
+    lock_history_catch_up(n->locks, n->state, n->wall_ms);
     raft_view_get(n->raft, &view);
     while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {
         raft_index behind = view.commit - state_index(n->state);
@@ -108,6 +110,17 @@ void apply_turn(struct node *n)
         }
         left -= count;
     }
+}
+
+void apply_free(struct node *n)
+{
+    lock_history_done(n->locks);
+    mem_free(n->locks);
+}
+
+struct lock_history *node_lock_history(const struct node *n)
+{
+    return n->locks;
 }
 
 void node_compact(struct node *n, uint64_t revision)

@@ -8,5 +8,6 @@ struct node;
 
 bool apply_is_behind(const struct node *n);
 void apply_turn(struct node *n);
+void apply_free(struct node *n);
 
 #endif

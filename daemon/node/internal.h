@@ -17,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "node/lock_history.h"
 #include "node/node.h"
 #include "raft/membership.h"
 
@@ -107,6 +108,7 @@ struct node {
     struct incoming incoming;
     struct trim trim;
     struct checkpoint checkpoint;
+    struct lock_history *locks; /* apply.c */
 
     struct node_public seen;           /* as of the last turn */
     mono_ms led_at;                    /* the last turn in which this node led; 0: none */

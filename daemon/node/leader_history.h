@@ -11,7 +11,8 @@
 #include "node/types.h"
 
 enum {
-    LEADER_HISTORY_MAX = 256, /* a further change replaces the oldest one */
+    LEADER_HISTORY_MAX = 256,           /* a further change replaces the oldest one */
+    LEADER_HISTORY_FILE_MAX = 16 << 10, /* bytes of its encoding */
     LEADER_HISTORY_LEAVE_MS =
         3000, /* a disconnection this soon after a hand-over is noted with it */
 };

@@ -9,6 +9,8 @@ node_sources = files(
   'timers.c', 'stopwatches.c', 'leases.c', 'keepalives.c', 'contest.c', 'lock_end.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',
+  # The history of locks
+  'lock_verdict.c', 'lock_history.c', 'lock_history_file.c', 'lock_news.c',
   # The state
   'incoming.c', 'checkpoint.c', 'apply.c',
   # The turn, and what others see of the node

@@ -20,6 +20,7 @@ struct node *node_new(const struct node_config *config, raft_load_cb *load, void
     n->wake_by = UINT64_MAX;
     reads_init(n);
     writes_init(n);
+    n->locks = mem_zalloc(sizeof *n->locks);
     return n;
 }
 
@@ -44,6 +45,7 @@ void node_free(struct node *n)
     refusals_free(n);
     known_free(n);
     buf_done(&n->scratch);
+    apply_free(n);
     state_free(n->state);
     checkpoint_free(n);
     trim_free(n);

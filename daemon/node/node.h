@@ -410,6 +410,10 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
 /* Tells the history what the last turn has shown of the leadership. After each node_end(). */
 void node_witness(const struct node *n, struct leader_history *c);
 
+/* The node notes the changes of locks in it (lock_history.h). The caller may load it before the
+ * first turn, and takes the news from it. */
+struct lock_history *node_lock_history(const struct node *n);
+
 struct node_member_health {
     raft_id id;
     enum raft_role role;

@@ -9,7 +9,7 @@ void raftd_history_open(struct server *s)
     struct server_history *h = &s->history;
     struct buf found = BUF_INIT;
 
-    h->file = store_memo_open(s->config->data_dir, FILE_NAME, &found);
+    h->file = store_memo_open(s->config->data_dir, FILE_NAME, LEADER_HISTORY_FILE_MAX, &found);
     if (found.size &&
         !leader_history_decode(&h->leaders, &s->info.cluster, found.data, found.size)) {
         log_notice(

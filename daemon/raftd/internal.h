@@ -46,6 +46,12 @@ void raftd_history_open(struct server *s);
 void raftd_history_turn(struct server *s); /* after show_notes_turn() */
 void raftd_history_close(struct server *s);
 
+/* lock_history.c: the same for the history of locks */
+void raftd_lock_history_open(struct server *s);
+void raftd_lock_history_turn(struct server *s);
+mono_ms raftd_lock_history_due(const struct server *s); /* UINT64_MAX: nothing waits */
+void raftd_lock_history_close(struct server *s);
+
 /* key_history.c */
 void raftd_key_history_load(struct server *s); /* before node_start() */
 void raftd_key_history_save(struct server *s); /* right before store_close() */

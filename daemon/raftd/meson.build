@@ -3,12 +3,12 @@ raftd_needs = [admin, api, config, dns, health, monitor, net, node, owners, stor
 raftd_parts_lib = static_library('raftd_parts',
   'server/addresses.c', 'server/groups.c', 'server/health.c', 'server/holders.c', 'server/snapshots.c',
   'server/certainty.c', 'server/stall.c', 'server/systemd.c',
-  'show/lock_list.c', 'show/metrics.c', 'show/notes.c', 'show/overview.c', 'show/report.c', 'show/view.c',
-  'show/web.c', 'show/whereabouts.c',
+  'show/lock_changes.c', 'show/lock_list.c', 'show/lock_notes.c', 'show/metrics.c', 'show/notes.c', 'show/overview.c',
+  'show/report.c', 'show/view.c', 'show/web.c', 'show/whereabouts.c',
   'commands/answers.c', 'commands/backup.c', 'commands/claims.c', 'commands/membership.c', 'commands/requests.c',
   'commands/slots.c', 'commands/status.c',
-  'api.c', 'certs.c', 'checkpoint.c', 'evlog.c', 'history.c', 'inbox.c', 'key_history.c', 'log_disk.c', 'open.c',
-  'reload.c', 'start_progress.c', 'stop.c', 'turn.c',
+  'api.c', 'certs.c', 'checkpoint.c', 'evlog.c', 'history.c', 'inbox.c', 'key_history.c', 'lock_history.c',
+  'log_disk.c', 'open.c', 'reload.c', 'start_progress.c', 'stop.c', 'turn.c',
   include_directories: inc, dependencies: raftd_needs, c_args: warnings)
 raftd_parts = declare_dependency(link_with: raftd_parts_lib, include_directories: inc, dependencies: raftd_needs)
 raftd_exe = executable('raftd', 'main.c', dependencies: raftd_parts, c_args: warnings,

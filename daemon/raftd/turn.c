@@ -172,6 +172,7 @@ static int turn(struct server *s)
         calls_checkpoint(&s->calls);
     }
     commands_backups_turn(s);
+    raftd_lock_history_turn(s);
     raftd_certs_turn(s);
     server_health_turn(s);
     admin_flush(s->admin); /* 6 */
@@ -208,6 +209,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, owners_due(s->owners));
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, raftd_checkpoint_due(s));
+    at = mono_earlier(at, raftd_lock_history_due(s));
     at = mono_earlier(at, raftd_certs_due(s));
     at = mono_earlier(at, commands_backups_due(s));
     if (s->draining) {

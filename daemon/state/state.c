@@ -214,6 +214,28 @@ uint64_t state_changed_lease(const struct state *s, uint32_t number)
     return number < s->run->leases_count ? s->run->leases[number].id : 0;
 }
 
+/* At level 1 the changes are freed already, and there are no contestants. */
+bool state_changed_line(const struct state *s, uint32_t *at, struct cursor *name)
+{
+    while (s->level > 1 && *at < s->run->changes_count) {
+        const struct change *change = &s->run->changes[(*at)++];
+        const struct kv_item *item =
+            line_prefix_size(change->before) ? change->before : change->after;
+        uint16_t prefix_size = line_prefix_size(item);
+
+        if (prefix_size) {
+            *name = cursor_over(item->key, prefix_size - 1U);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool state_has_deleted(const struct state *s, const void *key, size_t key_size)
+{
+    return kv_find(&s->deleted, key, key_size) != NULL;
+}
+
 uint32_t state_examined(const struct state *s)
 {
     return s->run->examined;
@@ -225,7 +247,7 @@ void state_skip(struct state *s, uint64_t index, uint64_t term)
     rd_assert(term >= s->term);
     s->index = index;
     s->term = term;
-    s->run->leases_count = s->run->examined = 0;
+    s->run->changes_count = s->run->leases_count = s->run->examined = 0;
 }
 
 void state_forget(struct state *s, uint32_t node, struct state_rows *rows)
@@ -334,6 +356,15 @@ bool state_line_from(const struct state *s, const void *name, size_t name_size,
                                    .length = head.length};
     }
     return head.first != NULL;
+}
+
+struct state_line state_line(const struct state *s, const void *name, size_t name_size)
+{
+    struct state_line line;
+    bool is_found = state_line_from(s, name, name_size, &line) &&
+                    span_order(line.first.key, line.name_size, name, name_size) == 0;
+
+    return is_found ? line : (struct state_line){0};
 }
 
 static bool neighbour(const struct state *s, const struct kv_item *item, bool is_ahead,

@@ -89,6 +89,11 @@ void state_apply(struct state *s, uint64_t index, uint64_t term, const void *dat
  * 0: there are no more. */
 uint64_t state_changed_lease(const struct state *s, uint32_t number);
 uint32_t state_examined(const struct state *s); /* and how many keys it compared, read or deleted */
+/* And the names of the lines whose contestants it changed, one in each call. `at` begins with 0. A
+ * name may come again. False: there are no more. */
+bool state_changed_line(const struct state *s, uint32_t *at, struct cursor *name);
+/* Did the newest revision delete this key? Only at level 2. */
+bool state_has_deleted(const struct state *s, const void *key, size_t key_size);
 
 /* For an entry without a command (no-op, membership): only index and term change. */
 void state_skip(struct state *s, uint64_t index, uint64_t term);
@@ -160,6 +165,8 @@ uint16_t state_contestant_prefix(const struct state_kv *kv);
 /* The first line with this name or a higher one. False: there is none. */
 bool state_line_from(const struct state *s, const void *name, size_t name_size,
                      struct state_line *out);
+struct state_line state_line(const struct state *s, const void *name,
+                             size_t name_size); /* all zeros: there is none */
 /* The contestant right before the one with this key. False: none is, or the key is no contestant. */
 bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
 /* The same for the one right after it. */

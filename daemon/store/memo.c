@@ -13,6 +13,8 @@
 
 #define FILE_FLAGS (O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
 
+enum { STEP = 16 << 10 }; /* by which the file grows */
+
 struct store_memo {
     struct store_worker worker;
     struct buf path, content;
@@ -20,13 +22,13 @@ struct store_memo {
     int code; /* of the last write */
 };
 
-static void read_file(const char *path, struct buf *out)
+static void read_file(const char *path, size_t size_max, struct buf *out)
 {
     int fd = open(path, O_RDONLY | FILE_FLAGS);
 
     if (fd >= 0) {
-        buf_reserve(out, STORE_MEMO_MAX);
-        ssize_t size = read(fd, out->data + out->size, STORE_MEMO_MAX);
+        buf_reserve(out, size_max);
+        ssize_t size = read(fd, out->data + out->size, size_max);
         out->size += size > 0 ? (size_t)size : 0;
         (void)close(fd);
     }
@@ -42,7 +44,7 @@ static int write_file(void *memo, const void *job)
     if (fd < 0) {
         return -errno;
     }
-    int code = -posix_fallocate(fd, 0, STORE_MEMO_MAX);
+    int code = -posix_fallocate(fd, 0, (off_t)(content->size / STEP + 1) * STEP);
     if (code == 0) {
         ssize_t size = write(fd, content->data, content->size);
         code = size < 0 ? -errno : (size_t)size < content->size ? -ENOSPC : 0;
@@ -68,12 +70,13 @@ static void memo_free(struct store_memo *m)
     mem_free(m);
 }
 
-struct store_memo *store_memo_open(const char *data_dir, const char *name, struct buf *found)
+struct store_memo *store_memo_open(const char *data_dir, const char *name, size_t size_max,
+                                   struct buf *found)
 {
     struct store_memo *m = mem_zalloc(sizeof *m);
 
     buf_printf(&m->path, "%s/" STORE_ENV_LOG "/%s", data_dir, name);
-    read_file(buf_str(&m->path), found);
+    read_file(buf_str(&m->path), size_max, found);
     int code = store_worker_init(&m->worker, "raftd-memo", buf_str(&m->path), write_file, NULL, m);
     if (code == 0) {
         code = store_worker_start(&m->worker);

@@ -12,10 +12,12 @@
 
 struct store_memo;
 
-enum { STORE_MEMO_MAX = 16 << 10, STORE_MEMO_WAIT_MS = 1000 };
+enum { STORE_MEMO_WAIT_MS = 1000 };
 
-/* Appends what can be read of the file to `found`. NULL: there is no thread to write it. */
-struct store_memo *store_memo_open(const char *data_dir, const char *name, struct buf *found);
+/* Appends what can be read of the file to `found`, at most `size_max` bytes. NULL: there is no
+ * thread to write it. */
+struct store_memo *store_memo_open(const char *data_dir, const char *name, size_t size_max,
+                                   struct buf *found);
 bool store_memo_is_ready(struct store_memo *m); /* the last write has ended */
 void store_memo_write(struct store_memo *m, const struct buf *content); /* if it is ready. Copies */
 /* Waits until it is ready, but at most STORE_MEMO_WAIT_MS, and not again after that. */

@@ -105,7 +105,8 @@ def test_the_environment(node):
     code, out, _ = run(node, "sh", "-c", script, "sh", *node.command("holder"), name="a # b")
     words, holder, status = out.split(), json.loads(out.partition("\n")[2]), node.status()
     assert code == 0
-    assert holder == {"name": "a # b", "value": os.uname().nodename, "fence": int(words[0]), "lease": words[1]}
+    assert holder == {"name": "a # b", "value": os.uname().nodename, "fence": int(words[0]), "lease": words[1],
+                      "member": 1, "member_name": "n1", "since_ms": holder["since_ms"]}
     assert words[2:5] == [str(status["term"]), "1", status["cluster"]["id"]]
 
 
@@ -349,7 +350,7 @@ def test_clients_of_etcd_are_in_the_same_line(api_node, start):
         assert not select.select([client.connection.sock], [], [], 0)[0]
         finish(first)
         won = client.receive().obj["leader"]
-        assert api_node.ok("holder", "m") == {"name": "m", "value": "etcd", "lease": "4d", "fence": int(won["rev"])}
+        assert api_node.ok("holder", "m").items() >= {"value": "etcd", "lease": "4d", "fence": int(won["rev"])}.items()
         assert not third.commands()
         client.ok("election/resign", {"leader": won})
     assert holding(third).fence > int(won["rev"])

@@ -183,6 +183,9 @@ def test_which_clients_see_locks(make_cluster, has_users, setting, shown):
     lock = {"name": "db", "value": "holder", "fence": node.ok("get", f"db/{leases[0]}")["create_revision"],
             "ttl_ms": 600000, "waiting": 1}
     full = ask(node, "overview")
+    lock |= {field: full["locks"][0][field] for field in ("member", "since_ms", "waiting_members", "changes")}
+    assert node.get("/v1/history?lock=db").status == (200 if shown else 403)
+    assert ('lock="db"' in node.get("/metrics").text) == shown
     assert full["locks"] == [{**lock, "lease": leases[0]}]
     assert {row["lease"]: row["keys"] for row in full["leases"]} == {leases[0]: 2, leases[1]: 1}
     assert full["counts"] == {"writes": lock["fence"] + 2, "reads": 1}

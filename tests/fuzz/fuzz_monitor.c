@@ -32,6 +32,13 @@ static void op_state(void *server, struct monitor_state *out)
     *out = (struct monitor_state){.etag = room.etag, .is_known = true, .is_leader = true};
 }
 
+static bool op_put_lock_history(void *server, struct cursor name, struct buf *out)
+{
+    (void)server;
+    buf_put(out, name.data, name.left);
+    return name.left % 2;
+}
+
 static void op_put(void *server, struct buf *out)
 {
     (void)server;
@@ -68,6 +75,7 @@ static void open_room(void)
                                     .put_metrics = op_put,
                                     .put_overview = op_put,
                                     .put_history = op_put,
+                                    .put_lock_history = op_put_lock_history,
                                     .overview_mark = op_mark,
                                     .status = op_ask,
                                     .members = op_ask,

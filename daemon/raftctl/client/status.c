@@ -347,6 +347,25 @@ void status_put_troubles(const json_t *members, struct buf *out)
     }
 }
 
+/* The verdict on the cluster does not include them. */
+static void put_lock_troubles(const json_t *status, struct buf *out)
+{
+    uint64_t abandoned = answer_number(status, "abandoned_locks", 0);
+    uint64_t flapping = answer_number(status, "flapping_locks", 0);
+
+    if (abandoned == 0 && flapping == 0) {
+        return;
+    }
+    buf_put_str(out, "locks     ");
+    if (abandoned) {
+        buf_printf(out, "%" PRIu64 " without a holder%s", abandoned, flapping ? ", " : "");
+    }
+    if (flapping) {
+        buf_printf(out, "%" PRIu64 " flapping", flapping);
+    }
+    buf_put_str(out, ": see raftctl locks\n");
+}
+
 void render_status(const struct result *r, struct buf *out)
 {
     bool leads = json_is_true(json_object_get(r->answer, "is_leader"));
@@ -355,6 +374,7 @@ void render_status(const struct result *r, struct buf *out)
 
     put_cluster(r->answer, out);
     put_health(r->answer, out);
+    put_lock_troubles(r->answer, out);
     status_put_node(r->answer, out);
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
                       out);

@@ -1,5 +1,7 @@
 /* The commands that show the cluster. `status` and `members` also come over HTTP, and ask for the
  * leader's report first. Without it only its numbers are missing. */
+#include "base/err.h"
+#include "native/request.h"
 #include "raftd/commands/commands.h"
 
 enum { PROGRESS_MS = 500 }; /* how long they wait for the leader's report */
@@ -154,9 +156,26 @@ static void run_history(void *server, struct admin_call *call, struct admin_requ
     commands_query(server, call, answer_history);
 }
 
+static void run_lock_history(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct buf json = BUF_INIT;
+
+    if (show_lock_history(server, admin_call_may(call, ADMIN_CHANGE),
+                          cursor_over(r->key->data, r->key->size), &json)) {
+        admin_answer(call, 0, 0, NULL, json.data, json.size);
+    } else {
+        admin_answer(call, -RD_EPERMISSION, 0,
+                     "show_locks in [http] is no, so the history of a lock needs root, raftd's own "
+                     "user or a member of [admin] group",
+                     NULL, 0);
+    }
+    buf_done(&json);
+}
+
 const struct admin_command commands_overview_table[] = {
     {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, run_overview, NULL},
     {"locks", ADMIN_ASK, ADMIN_ONCE, NULL, run_locks, NULL},
     {"history", ADMIN_ASK, ADMIN_ONCE, NULL, run_history, NULL},
+    {"lock-history", ADMIN_ASK, ADMIN_ONCE, native_check_name, run_lock_history, NULL},
     {0},
 };

@@ -13,6 +13,7 @@
 #include "dns/dns.h"
 #include "monitor/monitor.h"
 #include "net/net.h"
+#include "node/lock_news.h"
 #include "node/node.h"
 #include "owners/owners.h"
 #include "raftd/server/certainty.h"
@@ -57,10 +58,20 @@ struct server_history {
     uint64_t saved;          /* leaders.edits as of the last write */
 };
 
+struct server_lock_history { /* the node has the history itself */
+    struct lock_news news;
+    struct store_memo *file; /* may be NULL */
+    uint64_t saved;          /* the history's edits as of the last write */
+    mono_ms save_at;         /* no write begins earlier */
+    uint64_t shown;          /* its edits as of the last overview that they hastened */
+    mono_ms show_at;         /* they hasten none earlier */
+};
+
 struct server_lock_list {
     struct buf json;
     raft_index index; /* of the state that it shows */
-    mono_ms until;    /* it is reused until then, even if the state changes */
+    mono_ms made;
+    mono_ms until; /* it is reused until then, even if the state changes */
 };
 
 struct server_silence { /* a member does not answer */
@@ -168,6 +179,7 @@ struct server {
     struct buf json;            /* the reply being written */
     struct server_shown shown;
     struct server_history history;
+    struct server_lock_history lock_history;
     struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
 };
 

@@ -5,14 +5,18 @@
 #define RAFTD_RAFTD_SHOW_LOCK_LIST_H
 
 #include "base/jw.h"
-#include "state/state.h"
+#include "node/node.h"
 
 enum {
     LOCK_LIST_ROWS_MAX = 100,       /* of each list */
-    LOCK_LIST_BYTES_MAX = 24 << 10, /* no lock is added to a longer list */
-    LOCK_LIST_VALUE_MAX = 100,      /* bytes; a longer value is cut */
-    LOCK_LIST_STEPS_MAX = 8000,     /* after so many leases and keys, no keys are counted */
-    LOCK_LIST_KEYS_MAX = 2000,      /* of one lease; above it, their number is unknown */
+    LOCK_LIST_BYTES_MAX = 48 << 10, /* only a lock in trouble is added to a longer list */
+    LOCK_LIST_CHOSEN_MAX = 20,      /* free locks, and held ones in trouble */
+    LOCK_LIST_WAITING_MAX = 8,      /* members of one line */
+    LOCK_LIST_CHANGES = 400,        /* the locks of the overview share them, */
+    LOCK_LIST_CHANGES_MIN = 4,      /* within these bounds */
+    LOCK_LIST_CHANGES_MAX = 32,
+    LOCK_LIST_STEPS_MAX = 8000, /* after so many leases and keys, no keys are counted */
+    LOCK_LIST_KEYS_MAX = 2000,  /* of one lease; above it, their number is unknown */
 };
 
 enum lock_list_access {
@@ -21,10 +25,21 @@ enum lock_list_access {
     LOCK_LIST_ALL,
 };
 
+struct lock_view {
+    const struct node *node;
+    enum lock_list_access access;
+    uint64_t now_ms; /* wall clock */
+};
+
 /* Appends fields of an object, without braces. Returns the number of steps that it took. */
-uint32_t lock_list_put(struct buf *out, const struct state *state, enum lock_list_access access);
-/* Only the locks, from this name on. If there are more, the field `next` has the next name. */
-void lock_list_put_page(struct jw *j, const struct state *state, enum lock_list_access access,
-                        struct cursor from);
+uint32_t lock_list_put(struct buf *out, const struct lock_view *v);
+/* Only the locks, from this name on, and without their changes. If there are more, the field `next`
+ * has the next name. */
+void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor from);
+
+struct lock_troubles {
+    uint64_t abandoned, flapping;
+};
+struct lock_troubles lock_list_troubles(const struct lock_view *v);
 
 #endif

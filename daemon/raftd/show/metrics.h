@@ -6,6 +6,7 @@
 #define RAFTD_RAFTD_SHOW_METRICS_H
 
 #include "raftd/server/server.h"
+#include "raftd/show/lock_list.h"
 #include "raftd/show/report.h"
 
 struct metrics_view {
@@ -18,6 +19,7 @@ struct metrics_view {
     uint64_t watches_cancelled; /* these three of the admin socket */
     uint32_t watches, holders;
     uint64_t group_leases, group_revocations;
+    struct lock_view locks;
     double started_s, cpu_s; /* wall clock time of the start; CPU time used */
 };
 

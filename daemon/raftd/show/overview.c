@@ -1,20 +1,31 @@
 /* `overview`, `locks` and `history`, on the admin socket and over HTTP. They answer from what this node
  * knows, and have no claim: a successor never waits because of them. */
 #include "base/crc.h"
+#include "raftd/show/lock_changes.h"
 #include "raftd/show/lock_list.h"
 #include "raftd/show/show.h"
 
 /* Any client may ask at any rate. So a lock list is reused for a time that grows with its cost. */
 enum { LOCK_LIST_FREE_STEPS = 200, LOCK_LIST_STEPS_PER_MS = 8 };
+enum { LOCK_LIST_AGE_MS = 500 }; /* its verdicts also change with the time */
+
+static struct lock_view view_of(const struct server *s, enum lock_list_access access)
+{
+    return (struct lock_view){s->node, access, mono_wall_ms()};
+}
 
 static const struct buf *lock_list(struct server *s, enum lock_list_access access)
 {
     const struct state *state = node_state(s->node);
     struct server_lock_list *c = &s->lock_lists[access == LOCK_LIST_ALL];
+    bool is_old = c->index != state_index(state) || s->now >= c->made + LOCK_LIST_AGE_MS;
 
-    if (c->json.size == 0 || (c->index != state_index(state) && s->now >= c->until)) {
+    if (c->json.size == 0 || (is_old && s->now >= c->until)) {
+        const struct lock_view view = view_of(s, access);
+
         c->json.size = 0;
-        uint32_t steps = lock_list_put(&c->json, state, access);
+        uint32_t steps = lock_list_put(&c->json, &view);
+        c->made = s->now;
         c->index = state_index(state);
         c->until = s->now + (steps > LOCK_LIST_FREE_STEPS ? steps / LOCK_LIST_STEPS_PER_MS : 0);
     }
@@ -55,12 +66,12 @@ void show_overview_all(struct server *s, struct buf *out)
 void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out)
 {
     struct jw j = jw_begin(out);
+    const struct lock_view locks = view_of(s, has_rights ? LOCK_LIST_ALL : public_access(s));
     struct node_public view;
 
     node_public_get(s->node, s->now, &view);
     jw_object(&j, NULL);
-    lock_list_put_page(&j, node_state(s->node), has_rights ? LOCK_LIST_ALL : public_access(s),
-                       cursor_over(from ? from->data : NULL, from ? from->size : 0));
+    lock_list_put_page(&j, &locks, cursor_over(from ? from->data : NULL, from ? from->size : 0));
     jw_bool(&j, "leader_known", view.leader != 0);
     jw_object_end(&j);
 }
@@ -72,11 +83,38 @@ void show_history(void *server, struct buf *out)
     report_history(out, &s->history.leaders, mono_wall_ms());
 }
 
+bool show_lock_history(const struct server *s, bool has_rights, struct cursor name, struct buf *out)
+{
+    if (!has_rights && public_access(s) == LOCK_LIST_NOTHING) {
+        return false;
+    }
+    lock_changes_report(out, s->node, name, mono_wall_ms());
+    return true;
+}
+
+bool show_lock_history_public(void *server, struct cursor name, struct buf *out)
+{
+    return show_lock_history(server, false, name, out);
+}
+
+/* Each overview with many locks is large, so their changes hasten only a few in a second. */
+static uint64_t locks_mark(struct server *s)
+{
+    struct server_lock_history *h = &s->lock_history;
+    uint64_t edits = node_lock_history(s->node)->edits;
+
+    if (s->config->http_show_locks && edits != h->shown && s->now >= h->show_at) {
+        h->shown = edits;
+        h->show_at = s->now + LOCK_LIST_AGE_MS;
+    }
+    return h->shown;
+}
+
 uint64_t show_overview_mark(void *server)
 {
-    const struct server *s = server;
-    const uint64_t own[] = {s->history.leaders.edits, s->seen.state, s->seen.leader,
-                            s->seen.is_leader, s->seen_membership};
+    struct server *s = server;
+    const uint64_t own[] = {s->history.leaders.edits, s->seen.state,      s->seen.leader,
+                            s->seen.is_leader,        s->seen_membership, locks_mark(s)};
     struct node_health health;
 
     node_health_get(s->node, s->now, &health);

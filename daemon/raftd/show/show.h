@@ -25,6 +25,13 @@ uint64_t show_overview_mark(void *server);
 void show_overview_all(struct server *s, struct buf *out); /* for a client with rights */
 /* One page of the locks. `from` is the first name, or NULL. */
 void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out);
+/* False: the locks are hidden from this client. */
+bool show_lock_history(const struct server *s, bool has_rights, struct cursor name,
+                       struct buf *out);
+bool show_lock_history_public(void *server, struct cursor name, struct buf *out);
+
+/* lock_notes.c: after each turn. */
+void show_lock_notes(struct server *s);
 
 /* notes.c: once at the start, and after each turn. */
 void show_notes_begin(struct server *s);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "raft/membership.h"
+#include "raftd/show/lock_list.h"
 #include "raftd/show/show.h"
 
 /* What a member says of itself in its hello, or what this node knows of itself. */
@@ -337,6 +338,16 @@ static void view_groups(const struct server *s, struct report_status *out)
     }
 }
 
+static void view_locks(const struct server *s, struct report_status *out)
+{
+    const struct lock_troubles troubles =
+        lock_list_troubles(&(struct lock_view){.node = s->node, .now_ms = mono_wall_ms()});
+
+    out->locks = state_lines(node_state(s->node));
+    out->abandoned_locks = troubles.abandoned;
+    out->flapping_locks = troubles.flapping;
+}
+
 void show_status(struct server *s, struct report_status *out)
 {
     const struct process_view *process = view_process(s->now);
@@ -361,6 +372,7 @@ void show_status(struct server *s, struct report_status *out)
     view_raft(s, out);
     view_disk(s, out);
     view_data(s, out);
+    view_locks(s, out);
     view_groups(s, out);
     show_certs(s, &out->tls);
     view_verdict(s, out);

@@ -198,6 +198,8 @@ static void put_metrics(void *server, struct buf *out)
         .holders = holders_alive(&s->holders, s->now),
         .group_leases = owners_leases(s->owners, NULL),
         .group_revocations = owners_revoked(s->owners),
+        .locks = {s->node, s->config->http_show_locks ? LOCK_LIST_LOCKS : LOCK_LIST_NOTHING,
+                  mono_wall_ms()},
         .started_s = started_s(s),
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };
@@ -219,5 +221,6 @@ struct monitor_ops show_web_ops(struct server *s)
                                 .put_metrics = put_metrics,
                                 .put_overview = show_overview,
                                 .put_history = show_history,
+                                .put_lock_history = show_lock_history_public,
                                 .overview_mark = show_overview_mark};
 }

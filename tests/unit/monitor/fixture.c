@@ -64,6 +64,13 @@ static void op_put_metrics(void *server, struct buf *out)
     buf_put_str(out, "metric 1\n");
 }
 
+static bool op_put_lock_history(void *server, struct cursor name, struct buf *out)
+{
+    (void)server;
+    buf_put(out, name.data, name.left);
+    return name.data[0] != '-'; /* such a lock is hidden */
+}
+
 static void op_put_overview(void *server, struct buf *out)
 {
     struct fixture *f = server;
@@ -166,6 +173,7 @@ int fixture_setup(void **state)
                                   .put_metrics = op_put_metrics,
                                   .put_overview = op_put_overview,
                                   .put_history = op_put_overview,
+                                  .put_lock_history = op_put_lock_history,
                                   .overview_mark = op_mark,
                                   .status = op_ask,
                                   .members = op_ask};

@@ -8,23 +8,33 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "node/internal.h"
 #include "raftd/show/lock_list.h"
 #include "state/txn.h"
 
+static struct node *node;
 static struct state *s;
 static struct buf json;
 
 static int setup(void **state)
 {
     (void)state;
-    s = state_new();
+    node = node_new(&(struct node_config){.raft = {.id = 1,
+                                                   .election_timeout_ms = 3,
+                                                   .heartbeat_ms = 1,
+                                                   .append_entries_max = 1,
+                                                   .inflight_msgs_max = 1},
+                                          .apply_max = 1},
+                    NULL, NULL);
+    s = node->state;
+    lock_history_catch_up(node->locks, s, 0);
     return 0;
 }
 
 static int teardown(void **state)
 {
     (void)state;
-    state_free(s);
+    node_free(node);
     buf_done(&json);
     return 0;
 }
@@ -32,13 +42,15 @@ static int teardown(void **state)
 static void apply(struct state_op op)
 {
     struct blob *txn = state_txn_of(NULL, &op);
+    const struct state_command command = {
+        .time_ms = 5, .quota = 1 << 30, .txn = txn->data, .txn_size = txn->size};
     struct buf entry = BUF_INIT;
     struct state_result result;
 
-    state_command_encode(
-        &(struct state_command){.quota = 1 << 30, .txn = txn->data, .txn_size = txn->size}, &entry);
+    state_command_encode(&command, &entry);
     state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
     assert_int_equal(result.code, 0);
+    lock_history_applied(node->locks, s, &command, true);
     buf_done(&entry);
     blob_unref(txn);
 }
@@ -68,13 +80,19 @@ static void put(const char *name, uint64_t lease, const char *value)
 static const char *lock_list(enum lock_list_access access)
 {
     json.size = 0;
-    assert_true(lock_list_put(&json, s, access) <=
-                LOCK_LIST_STEPS_MAX + LOCK_LIST_KEYS_MAX + 2 * LOCK_LIST_ROWS_MAX);
+    assert_true(lock_list_put(&json, &(struct lock_view){node, access, 5}) <=
+                LOCK_LIST_STEPS_MAX + LOCK_LIST_KEYS_MAX + 2 * LOCK_LIST_ROWS_MAX +
+                    LOCK_HISTORY_NAMES);
     for (size_t i = 0; i < json.size; i++) {
         json.data[i] = json.data[i] == '"' ? '\'' : json.data[i];
     }
     return buf_str(&json);
 }
+
+#define MORE                                                                                       \
+    "'member':null,'since_ms':5,'waiting_members':[null],"                                         \
+    "'changes':[{'at_ms':5,'held':true,'member':null,'cause':'acquired'}]"
+#define NONE_FREE "'free_locks':[],'free_locks_count':0"
 
 static void test_each_access(void **state)
 {
@@ -84,16 +102,17 @@ static void test_each_access(void **state)
     assert_string_equal(
         lock_list(LOCK_LIST_ALL),
         "'locks':[{'name':'db','value':'first','fence':2,'lease':'b0','ttl_ms':9000,"
-        "'waiting':1}],'locks_count':1,'locks_partial':false,'leases':["
+        "'waiting':1," MORE "}],'locks_count':1,'locks_partial':false," NONE_FREE ",'leases':["
         "{'lease':'a','ttl_ms':9000,'keys':1},{'lease':'b0','ttl_ms':9000,'keys':1}],"
         "'leases_count':2");
     assert_string_equal(
         lock_list(LOCK_LIST_LOCKS),
-        "'locks':[{'name':'db','value':'first','fence':2,'ttl_ms':9000,'waiting':1}],"
-        "'locks_count':1,'locks_partial':false,'leases':null,'leases_count':2");
+        "'locks':[{'name':'db','value':'first','fence':2,'ttl_ms':9000,'waiting':1," MORE "}],"
+        "'locks_count':1,'locks_partial':false," NONE_FREE ",'leases':null,'leases_count':2");
     assert_string_equal(lock_list(LOCK_LIST_NOTHING),
                         "'locks':null,'locks_count':null,"
-                        "'locks_partial':false,'leases':null,'leases_count':2");
+                        "'locks_partial':false,'free_locks':null,'free_locks_count':null,'leases':"
+                        "null,'leases_count':2");
 }
 
 static void test_other_keys_are_never_shown(void **state)
@@ -109,8 +128,8 @@ static void test_other_keys_are_never_shown(void **state)
     put("db/", 0xa, "outer");
     assert_null(strstr(lock_list(LOCK_LIST_ALL), "secret"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
-                           "[{'name':'db','value':'outer','fence':9,'ttl_ms':9000,'waiting':0},"
-                           "{'name':'db/b','value':'inner'"));
+                           "[{'name':'db','value':'outer','fence':9,'ttl_ms':9000,'waiting':0,"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "},{'name':'db/b','value':'inner'"));
 }
 
 static void test_a_value_is_cut_between_characters(void **state)
@@ -118,7 +137,7 @@ static void test_a_value_is_cut_between_characters(void **state)
     char value[200];
 
     (void)state;
-    (void)snprintf(value, sizeof value, "%*s\xe2\x82\xac", LOCK_LIST_VALUE_MAX - 2, "end");
+    (void)snprintf(value, sizeof value, "%*s\xe2\x82\xac", LOCK_HISTORY_VALUE_MAX - 2, "end");
     put("db/", 1, value);
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), " end','fence'"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'value_cut':true"));
@@ -138,7 +157,9 @@ static void test_100000_leases(void **state)
     assert_non_null(strstr(lock_list(LOCK_LIST_ALL), "'locks_count':50001,'locks_partial':false"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
                            "[{'name':'0','value':'v','fence':3,"
-                           "'ttl_ms':9000,'waiting':49999},{'name':'1','value':'v'"));
+                           "'ttl_ms':9000,'waiting':49999,'member':null,'since_ms':5,"
+                           "'waiting_members':[null,null,null,null,null,null,null,null],"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "},{'name':'1','value':'v'"));
     assert_true(json.size < LOCK_LIST_BYTES_MAX);
 }
 
@@ -155,7 +176,7 @@ static void test_no_lock_is_lost_among_100000_leases(void **state)
     put("jobs/", 100001, "second");
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
                            "[{'name':'jobs','value':'first','fence':100002,'ttl_ms':9000,"
-                           "'waiting':1}],'locks_count':1,'locks_partial':false"));
+                           "'waiting':1," MORE "}],'locks_count':1,'locks_partial':false"));
 }
 
 static void test_pages_continue_at_the_next_name(void **state)
@@ -169,10 +190,10 @@ static void test_pages_continue_at_the_next_name(void **state)
     }
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "next"));
     struct jw j = jw_begin(&json);
-    lock_list_put_page(&j, s, LOCK_LIST_LOCKS, cursor_over(NULL, 0));
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5}, cursor_over(NULL, 0));
     assert_non_null(strstr(buf_str(&json), "\"next\":\"100\""));
     json.size = 0;
-    lock_list_put_page(&j, s, LOCK_LIST_LOCKS, cursor_over("100", 3));
+    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5}, cursor_over("100", 3));
     assert_non_null(strstr(buf_str(&json), "[{\"name\":\"100\""));
     assert_null(strstr(buf_str(&json), "next"));
 }
@@ -187,11 +208,37 @@ static void test_one_lease_with_many_long_names(void **state)
         put(name, 1, "");
     }
     put("db/", 2, "v");
-    assert_non_null(
-        strstr(lock_list(LOCK_LIST_ALL),
-               "'locks_partial':false,'leases':[{'lease':'1','ttl_ms':9000,'keys':null}"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_ALL),
+                           "'locks_partial':false," NONE_FREE
+                           ",'leases':[{'lease':'1','ttl_ms':9000,'keys':null}"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "[{'name':'db','value':'v'"));
     assert_true(json.size < LOCK_LIST_BYTES_MAX + 1000);
+}
+
+static void test_locks_in_trouble_are_among_the_first_100(void **state)
+{
+    char name[32];
+
+    (void)state;
+    for (unsigned i = 0; i < 3 * LOCK_HISTORY_NAMES; i++) {
+        (void)snprintf(name, sizeof name, "%03u/", i);
+        put(name, 1, "v");
+    }
+    for (unsigned lease = 2; lease < 10; lease++) {
+        put("gone/", lease, "v");
+        put("zzz/", lease, "v");
+    }
+    put("zzz/", 10, "v");
+    for (unsigned lease = 2; lease < 10; lease++) {
+        apply((struct state_op){.type = STATE_OP_REVOKE, .lease = lease});
+    }
+    const char *list = lock_list(LOCK_LIST_LOCKS);
+    assert_non_null(strstr(list, "{'name':'098'"));
+    assert_null(strstr(list, "{'name':'099'"));
+    assert_non_null(strstr(strstr(list, "{'name':'zzz'"),
+                           "'flapping':true,'recent_holders':9,'recent_failures':8"));
+    assert_non_null(strstr(list, "'free_locks':[{'name':'gone','since_ms':5,'cause':'expired','"
+                                 "previous':null,'abandoned':true"));
 }
 
 int main(void)
@@ -204,6 +251,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_lock_is_lost_among_100000_leases, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pages_continue_at_the_next_name, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_lease_with_many_long_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_locks_in_trouble_are_among_the_first_100, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -277,8 +277,9 @@ static void connect_as_another_user(struct process *p)
 
 static bool is_for_every_user(const char *command)
 {
-    static const char *const names[] = {"status",    "members", "overview", "history", "leader",
-                                        "is-leader", "hold",    "release",  "watch",   "locks"};
+    static const char *const names[] = {"status", "members",   "overview",    "history",
+                                        "leader", "is-leader", "hold",        "release",
+                                        "watch",  "locks",     "lock-history"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(names[i], command) == 0) {
@@ -293,7 +294,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
     static const char refusal[] = "error permission_denied: ";
     static const char before[] = "this raftd knows ";
     struct process *p = *state;
-    char names[512];
+    char names[1024];
     char *rest = NULL;
     size_t count = 0;
 

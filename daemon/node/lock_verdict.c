@@ -1,0 +1,143 @@
+#include "node/lock_verdict.h"
+
+#include <inttypes.h>
+
+enum {
+    MINUTE_MS = 60 * 1000,
+    HOUR_MS = 60 * MINUTE_MS,
+    DAY_MS = 24 * HOUR_MS,
+    WEEK_MS = 7 * DAY_MS,
+    JOB_RELEASES = 2,
+};
+
+/* The clocks of two leaders may differ. */
+static uint64_t since(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
+static uint64_t at_most(uint64_t value, uint64_t most)
+{
+    return value < most ? value : most;
+}
+
+/* ---- Words ---- */
+
+static const struct {
+    const char *word, *reason;
+    const char *place; /* leads to the member of the previous holder; NULL: it is not named */
+} causes[LOCK_CAUSES] = {
+    [LOCK_END_RELEASED] = {"released", "released by the holder", "on"},
+    [LOCK_END_DIED] = {"died", "the holder died", "on"},
+    [LOCK_END_CHECK_FAILED] = {"check_failed", "the check failed", "on"},
+    [LOCK_END_EXPIRED] = {"expired", "the lease expired", "on"},
+    [LOCK_END_MOVED] = {"moved", "the lock was moved", "from"},
+    [LOCK_END_EVICTED] = {"evicted", "the holder was evicted", "from"},
+    [LOCK_CAUSE_ACQUIRED] = {"acquired", "the lock was free", NULL},
+    [LOCK_CAUSE_UNSEEN] = {"unseen", "this node did not see the change", NULL},
+};
+
+const char *lock_verdict_word(const struct lock_change *change)
+{
+    return causes[change->cause].word;
+}
+
+void lock_verdict_put_reason(const struct lock_change *change, const char *name, struct buf *out)
+{
+    const char *place = change->previous ? causes[change->cause].place : NULL;
+
+    buf_put_str(out, causes[change->cause].reason);
+    if (place && name[0]) {
+        buf_printf(out, " %s %s", place, name);
+    } else if (place) {
+        buf_printf(out, " %s node %" PRIu32, place, change->previous);
+    }
+}
+
+/* ---- Service or job ---- */
+
+bool lock_verdict_is_failure(const struct lock_change *change)
+{
+    return change->cause == LOCK_END_DIED || change->cause == LOCK_END_EXPIRED ||
+           change->cause == LOCK_END_CHECK_FAILED;
+}
+
+/* Its holders usually end by themselves, and it was free for longer than it has now been held. */
+static bool is_job(const struct lock_log *log, uint64_t busy_ms)
+{
+    uint32_t releases = 0;
+    uint64_t gap_ms = 0;
+
+    for (uint32_t i = 0; log && i < log->count; i++) {
+        const struct lock_change *c = &log->changes[i];
+
+        releases += !c->fence && c->cause == LOCK_END_RELEASED;
+        gap_ms = c->cause == LOCK_CAUSE_ACQUIRED ? c->gap_ms : gap_ms;
+    }
+    return releases >= JOB_RELEASES && gap_ms > busy_ms;
+}
+
+bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change)
+{
+    uint64_t busy_ms = since(r->busy_ms + change->ttl_ms, change->at_ms);
+
+    switch (change->cause) {
+    case LOCK_END_RELEASED:
+        return !r->says_why && r->had_waiter && busy_ms >= HOUR_MS;
+    case LOCK_END_DIED:
+    case LOCK_END_EXPIRED:
+    case LOCK_END_EVICTED:
+        return (r->had_waiter || busy_ms >= MINUTE_MS || (r->log && r->log->is_abandoned)) &&
+               !is_job(r->log, busy_ms);
+    default:
+        return change->cause != LOCK_CAUSE_UNSEEN;
+    }
+}
+
+bool lock_verdict_is_abandoned(const struct lock_record *r, uint64_t now_ms)
+{
+    return !r->fence && r->log->is_abandoned && since(r->since_ms, now_ms) < DAY_MS;
+}
+
+bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms)
+{
+    return r->fence || since(r->since_ms, now_ms) < HOUR_MS || lock_verdict_is_abandoned(r, now_ms);
+}
+
+/* The time for which the name has been in use. The log of a single holder says little more than its
+ * record, so that time counts only in part. A lock in use is worth more than a short one that is over. */
+uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
+{
+    const struct lock_log *log = r->log;
+    bool is_abandoned = lock_verdict_is_abandoned(r, now_ms);
+    bool had_several = log->count > (r->fence ? 1U : 2U) || log->is_cut;
+
+    if (r->fence || is_abandoned) {
+        bool is_wanted = is_abandoned || r->had_waiter;
+
+        return at_most(since(log->first_ms, now_ms),
+                       had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +
+               (is_wanted ? HOUR_MS : MINUTE_MS);
+    }
+    if (since(r->since_ms, now_ms) > WEEK_MS) {
+        return 0;
+    }
+    return at_most(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
+}
+
+struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms)
+{
+    struct lock_flaps flaps = {0};
+
+    for (uint32_t i = r->log->count; i-- > 0;) {
+        const struct lock_change *c = &r->log->changes[i];
+
+        if (since(c->at_ms, now_ms) >= LOCK_FLAP_MS) {
+            break;
+        }
+        flaps.holders += c->fence != 0;
+        flaps.failures += lock_verdict_is_failure(c);
+    }
+    flaps.is_flapping = flaps.holders >= LOCK_FLAP_HOLDERS || flaps.failures >= LOCK_FLAP_FAILURES;
+    return flaps;
+}

@@ -1,0 +1,148 @@
+#include "raftd/show/lock_changes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "node/lock_verdict.h"
+
+static void put_known(struct jw *j, const char *key, bool is_known, uint64_t value)
+{
+    if (is_known) {
+        jw_u64(j, key, value);
+    } else {
+        jw_null(j, key);
+    }
+}
+
+static void put_if(struct jw *j, const char *key, bool is_true)
+{
+    if (is_true) {
+        jw_bool(j, key, true);
+    }
+}
+
+void lock_changes_put_member(struct jw *j, const char *key, raft_id member)
+{
+    put_known(j, key, member != 0, member);
+}
+
+void lock_changes_put_names(struct jw *j, const struct node *node)
+{
+    const struct raft_membership *m = raft_membership(node_raft(node));
+
+    jw_object(j, "member_names");
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        const char *name = node_member_name(node, m->members[i].id);
+        char id[16];
+
+        if (name[0]) {
+            (void)snprintf(id, sizeof id, "%" PRIu32, m->members[i].id);
+            jw_str(j, id, name);
+        }
+    }
+    jw_object_end(j);
+}
+
+/* A record without a log still knows its last change, which goes to `memory`. */
+static struct lock_log log_of(const struct lock_record *r, struct lock_change *memory)
+{
+    if (!r || r->log) {
+        return r ? *r->log : (struct lock_log){0};
+    }
+    *memory = lock_history_last(r, NULL);
+    return (struct lock_log){.changes = memory, .count = 1, .is_cut = true};
+}
+
+static void put_flaps(struct jw *j, const struct lock_record *r, uint64_t now_ms)
+{
+    const struct lock_flaps flaps =
+        r && r->log ? lock_verdict_flaps(r, now_ms) : (struct lock_flaps){0};
+
+    if (flaps.is_flapping) {
+        jw_bool(j, "flapping", true);
+        jw_u64(j, "recent_holders", flaps.holders);
+        jw_u64(j, "recent_failures", flaps.failures);
+    }
+}
+
+static void open_change(struct jw *j, const struct lock_change *c)
+{
+    jw_object(j, NULL);
+    jw_u64(j, "at_ms", c->at_ms);
+    jw_bool(j, "held", c->fence != 0);
+    lock_changes_put_member(j, "member", c->member);
+    jw_str(j, "cause", lock_verdict_word(c));
+}
+
+void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,
+                             uint64_t now_ms)
+{
+    struct lock_change memory;
+    const struct lock_log log = log_of(r, &memory);
+    uint32_t first = log.count > most ? log.count - most : 0;
+
+    put_flaps(j, r, now_ms);
+    if (most == 0) {
+        return;
+    }
+    jw_array(j, "changes");
+    for (uint32_t i = first; i < log.count; i++) {
+        open_change(j, &log.changes[i]);
+        jw_object_end(j);
+    }
+    jw_array_end(j);
+    put_if(j, "changes_cut", log.is_cut || first > 0);
+}
+
+static void put_change(struct jw *j, const struct node *node, const struct lock_change *c)
+{
+    bool has_gap = c->gap_ms != LOCK_HISTORY_NO_GAP;
+    struct buf reason = BUF_INIT;
+
+    open_change(j, c);
+    if (c->fence) {
+        jw_strn(j, "value", c->value, c->value_size);
+    } else {
+        jw_null(j, "value");
+    }
+    put_if(j, "value_cut", c->is_value_cut);
+    put_known(j, "fence", c->fence != 0, c->fence);
+    lock_changes_put_member(j, "previous", c->previous);
+    lock_verdict_put_reason(c, node_member_name(node, c->previous), &reason);
+    jw_str(j, "reason", buf_str(&reason));
+    put_known(j, "gap_ms", has_gap, c->gap_ms);
+    if (has_gap && c->ttl_ms) {
+        jw_u64(j, "gap_max_ms", c->gap_ms + c->ttl_ms);
+    }
+    jw_object_end(j);
+    buf_done(&reason);
+}
+
+void lock_changes_report(struct buf *out, const struct node *node, struct cursor name,
+                         uint64_t now_ms)
+{
+    const struct lock_history *h = node_lock_history(node);
+    const struct lock_record *r = lock_history_find(h, name.data, name.left);
+    const struct state_line line = state_line(node_state(node), name.data, name.left);
+    struct lock_change memory;
+    const struct lock_log log = log_of(r, &memory);
+    struct jw j = jw_begin(out);
+
+    if (r && !r->log && lock_history_of(h, &line.first)) {
+        memory = lock_history_last(r, &line.first);
+    }
+    jw_object(&j, NULL);
+    jw_bytes(&j, "name", name.data, name.left);
+    jw_u64(&j, "now_ms", now_ms);
+    jw_u64(&j, "since_ms", log.count ? log.changes[0].at_ms : now_ms);
+    jw_bool(&j, "abandoned", r && r->log && lock_verdict_is_abandoned(r, now_ms));
+    put_flaps(&j, r, now_ms);
+    lock_changes_put_names(&j, node);
+    jw_array(&j, "changes");
+    for (uint32_t i = 0; i < log.count; i++) {
+        put_change(&j, node, &log.changes[i]);
+    }
+    jw_array_end(&j);
+    put_if(&j, "changes_cut", log.is_cut);
+    jw_object_end(&j);
+}

@@ -1,0 +1,18 @@
+/* lock_changes.h - the history of a lock (node/lock_history.h) as JSON. Threads: that of the node. */
+#ifndef RAFTD_RAFTD_SHOW_LOCK_CHANGES_H
+#define RAFTD_RAFTD_SHOW_LOCK_CHANGES_H
+
+#include "base/jw.h"
+#include "node/lock_history.h"
+#include "node/node.h"
+
+void lock_changes_put_member(struct jw *j, const char *key, raft_id member); /* 0: null */
+void lock_changes_put_names(struct jw *j, const struct node *node);          /* of the members */
+/* Fields for a row of a list: whether the lock flaps, and the last `most` changes in short. `r` may
+ * be NULL. */
+void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,
+                             uint64_t now_ms);
+void lock_changes_report(struct buf *out, const struct node *node, struct cursor name,
+                         uint64_t now_ms);
+
+#endif

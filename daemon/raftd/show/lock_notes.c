@@ -1,0 +1,65 @@
+/* The lines of the log about the holders of locks. node/lock_news.h limits their rate. */
+
+#include "base/log.h"
+#include "base/units.h"
+#include "node/lock_verdict.h"
+#include "raftd/show/show.h"
+
+enum { LATE_MS = 2000, TEXT_SIZE = 32 };
+
+static struct log_field number_if(const char *key, uint64_t value)
+{
+    return value ? LOG_U64(key, value) : LOG_STR(key, NULL);
+}
+
+/* The text would end at a zero byte. */
+static const char *text_of(const uint8_t *bytes, size_t size, struct buf *out)
+{
+    for (size_t i = 0; i < size; i++) {
+        buf_put(out, bytes[i] ? bytes + i : (const uint8_t *)"\\0", bytes[i] ? 1 : 2);
+    }
+    return buf_str(out);
+}
+
+static void note_change(void *server, const struct lock_record *r, const struct lock_change *c,
+                        uint32_t left_out)
+{
+    const struct server *s = server;
+    uint64_t now_ms = mono_wall_ms();
+    bool is_newest = c == &r->log->changes[r->log->count - 1];
+    bool is_bad = lock_verdict_is_failure(c) || (is_newest && lock_verdict_is_abandoned(r, now_ms));
+    char gap[TEXT_SIZE] = "", gap_max[TEXT_SIZE] = "", ago[TEXT_SIZE] = "";
+    struct buf name = BUF_INIT, why = BUF_INIT;
+
+    if (c->gap_ms != LOCK_HISTORY_NO_GAP) {
+        units_duration_text(c->gap_ms, gap, sizeof gap);
+    }
+    if (c->gap_ms != LOCK_HISTORY_NO_GAP && c->ttl_ms) {
+        units_duration_text(c->gap_ms + c->ttl_ms, gap_max, sizeof gap_max);
+    }
+    if (now_ms > c->at_ms + LATE_MS) {
+        units_duration_text((now_ms - c->at_ms) / 1000 * 1000, ago, sizeof ago);
+    }
+    lock_verdict_put_reason(c, node_member_name(s->node, c->previous), &why);
+    log_write(is_bad ? LOG_WARNING : LOG_NOTICE, "raftd",
+              c->fence ? "a lock has a new holder" : "a lock has no holder",
+              LOG_STR("lock", text_of(r->name, r->name_size, &name)),
+              number_if("member", c->member), number_if("fence", c->fence),
+              LOG_STR("cause", lock_verdict_word(c)), LOG_STR("why", buf_str(&why)),
+              LOG_STR("gap", gap), LOG_STR("gap_max", gap_max), LOG_STR("ago", ago),
+              number_if("suppressed", left_out), LOG_END);
+    buf_done(&name);
+    buf_done(&why);
+}
+
+void show_lock_notes(struct server *s)
+{
+    struct lock_history *h = node_lock_history(s->node);
+
+    lock_news_tell(&s->lock_history.news, h, s->now, note_change, s);
+    uint64_t left_out = lock_news_left_out(&s->lock_history.news, h, s->now);
+    if (left_out) {
+        log_notice("raftd", "too many locks change to log each one",
+                   LOG_U64("suppressed", left_out));
+    }
+}
