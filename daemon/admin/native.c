@@ -138,11 +138,13 @@ void admin_native_run(struct admin_call *call, const struct method *method, stru
     }
     struct admin_conn *c = call->conn;
     struct blob *cgroup = blob_take(&r->cgroup);
+    uint32_t linger_ms = r->linger_ms;
 
     call->native =
         native_call(c->admin->ops.entrance, method, r, &(struct native_options){0}, &sink, call);
     if (cgroup) {
-        owners_check_named(c->admin->ops.owners, call->native, &c->origin, c->who.pid, cgroup);
+        owners_check_named(c->admin->ops.owners, call->native, &c->origin, c->who.pid, cgroup,
+                           linger_ms);
         blob_unref(cgroup);
     }
     call->native->outlasts_leader = method == &native_methods[NATIVE_WATCH];

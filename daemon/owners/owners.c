@@ -40,6 +40,8 @@ struct group {
     struct tcp_end end;
     mono_ms verified_at;  /* when the group last listed the process */
     mono_ms astray_since; /* the witness exists outside the group; 0: it does not */
+    mono_ms linger_ms;    /* the longest that the client has named */
+    mono_ms revoke_at;    /* if it has ended */
     uint32_t logged;
 };
 
@@ -167,6 +169,8 @@ static void examine(struct group *g)
     if (witness_is_gone(g)) {
         g->astray_since = 0;
         if (is_empty) {
+            /* Not the time of the turn: the client may have worked after that was read. */
+            g->revoke_at = g->linger_ms ? mono_after(mono_now_ms(), g->linger_ms) : 0;
             settle(g, ENDED);
         }
     } else if (g->astray_since && now_of(g->all) >= g->astray_since + ASTRAY_MS) {
@@ -227,7 +231,7 @@ static struct group *verify(struct owners *o, const struct origin *origin, const
 }
 
 void owners_check_named(struct owners *o, struct call *call, struct origin *origin, pid_t pid,
-                        const struct blob *path)
+                        const struct blob *path, uint32_t linger_ms)
 {
     if (!o->mount || pid <= 0 || !may_tie(call) || memchr(path->data, 0, path->size)) {
         return;
@@ -248,6 +252,7 @@ void owners_check_named(struct owners *o, struct call *call, struct origin *orig
     buf_done(&text);
     if (g) {
         origin->number = g->number;
+        g->linger_ms = mono_later(g->linger_ms, linger_ms);
         call_set_owner(call, &g->owner);
     }
 }
@@ -405,7 +410,9 @@ static bool visit(struct group *g, bool is_tick)
     if (is_tick || g->astray_since) {
         examine(g);
     }
-    if (g->fate == ENDED) {
+    if (g->fate == ENDED && now_of(g->all) < g->revoke_at) {
+        g->all->poll_at = mono_earlier(g->all->poll_at, g->revoke_at);
+    } else if (g->fate == ENDED) {
         revocations_start(g->all->entrance, owner, log_revoked);
         g->all->has_backlog = g->all->has_backlog || owner->ties_count > 0;
     }
@@ -418,7 +425,7 @@ static bool visit(struct group *g, bool is_tick)
         return false;
     }
     if (g->astray_since) {
-        g->all->poll_at = now_of(g->all) + ASTRAY_POLL_MS;
+        g->all->poll_at = mono_earlier(g->all->poll_at, now_of(g->all) + ASTRAY_POLL_MS);
     }
     return g->astray_since || g->fate != WATCHED;
 }

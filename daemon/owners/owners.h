@@ -36,9 +36,10 @@ void owners_set_list(struct owners *o, const char *const *paths, uint32_t count)
 bool owners_has_list(const struct owners *o);
 
 /* For transports, before calls_start(). A call that neither grants nor renews costs nothing. */
-/* The client with this process id has named its group. */
+/* The client with this process id has named its group. Its work may go on for `linger_ms` after the
+ * group has ended, as a floating address does, and its leases are not revoked before. */
 void owners_check_named(struct owners *o, struct call *call, struct origin *origin, pid_t pid,
-                        const struct blob *path);
+                        const struct blob *path, uint32_t linger_ms);
 /* The client at the other end of the TCP or Unix socket `fd` may be in a group of the list. */
 void owners_check_listed(struct owners *o, struct call *call, struct origin *origin, int fd);
 

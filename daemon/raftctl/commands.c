@@ -1,5 +1,6 @@
 #include "raftctl/commands.h"
 
+#include "raftctl/address/address.h"
 #include "raftctl/bench/bench.h"
 #include "raftctl/client/batch.h"
 #include "raftctl/client/changes.h"
@@ -195,15 +196,17 @@ const struct command command_table[] = {
      .args_max = 2,
      .takes_rest = true,
      .usage_status = EXEC_FAILED,
-     .options = OPTIONS(OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS, OPT_END),
+     .options = OPTIONS(OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS,
+                        OPT_FLOATING, OPT_INTERFACE, OPT_END),
      .needs = NEEDS_OPERATOR,
      .help = "run a command only while it holds a lock",
      .details = lock_details,
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
                  "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
+                 "  raftctl lock web --address 10.0.0.100/24 --interface eth0 -- ./server\n"
                  "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",
-     .run = lock_run},
+     .run = address_lock_run},
     {.name = "holder",
      .group = GROUP_LOCKS,
      .args = "NAME",

@@ -12,6 +12,9 @@ raftctl_sources = files(
   'sidecar/hook_list.c', 'sidecar/job.c', 'sidecar/deadline.c', 'sidecar/relay.c', 'sidecar/round.c', 'sidecar/spawn.c',
   'sidecar/leadership.c', 'sidecar/lock.c', 'sidecar/stream.c',
   'sidecar/check.c', 'sidecar/check_plan.c', 'sidecar/checker.c', 'sidecar/details.c',
+  # the floating address of a lock
+  'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/lifetime.c',
+  'address/netlink.c', 'address/timely.c',
   # top, locks and history
   'top/cells.c', 'top/details.c', 'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/locks.c', 'top/picture.c',
   'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
@@ -20,7 +23,7 @@ raftctl_sources = files(
   'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, health, raft, state, node, wire, store, jansson, libmd, ncurses],
+  include_directories: inc, dependencies: [base, health, raft, state, node, wire, store, jansson, libmd, libmnl, ncurses],
   c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
   dependencies: [base, health, raft, state, node, wire, store, jansson])

@@ -48,6 +48,7 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
                   {"from", m->from.len, STATE_KEY_MAX},
                   {"lock", m->lock.len, STATE_KEY_MAX},
                   {"cgroup", m->cgroup.len, ADMIN_CGROUP_MAX},
+                  {"lingering_cgroup", m->lingering_cgroup.len, ADMIN_CGROUP_MAX},
                   {"the value", value_size, STATE_VALUE_MAX}};
 
     if (!field_is_text(&m->command) || !field_is_text(&m->address) || !field_is_text(&m->text) ||
@@ -114,8 +115,10 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     if (r->lock) {
         m.lock = field_view(r->lock->data, r->lock->size);
     }
-    if (r->cgroup) {
-        m.cgroup = field_view(r->cgroup->data, r->cgroup->size);
+    m.linger_ms = r->linger_ms;
+    if (r->cgroup) { /* a raftd that does not know `linger_ms` must not learn of the group */
+        *(r->linger_ms ? &m.lingering_cgroup : &m.cgroup) =
+            field_view(r->cgroup->data, r->cgroup->size);
     }
     int err = request_check(&m, value_size, &(struct admin_request){0});
     if (err < 0) {
@@ -132,6 +135,8 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
 static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
                           struct admin_request *out)
 {
+    const ProtobufCBinaryData *cgroup = m->linger_ms ? &m->lingering_cgroup : &m->cgroup;
+
     *out = (struct admin_request){
         .id = m->id,
         .timeout_ms = m->timeout_ms,
@@ -145,7 +150,8 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .keys_only = m->keys_only != 0,
         .from = m->from.len ? blob_copy(m->from.data, m->from.len) : NULL,
         .lock = m->lock.len ? blob_copy(m->lock.data, m->lock.len) : NULL,
-        .cgroup = m->cgroup.len ? blob_copy(m->cgroup.data, m->cgroup.len) : NULL,
+        .cgroup = cgroup->len ? blob_copy(cgroup->data, cgroup->len) : NULL,
+        .linger_ms = m->linger_ms,
         .lease = m->lease,
         .ttl_ms = m->ttl_ms,
         .prefix = m->prefix != 0,

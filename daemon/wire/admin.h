@@ -48,6 +48,7 @@ struct admin_request {
     uint64_t lease;        /* 0: none */
     uint64_t ttl_ms;       /* of a new lease; 0: none */
     struct blob *cgroup;   /* the client's control group, whose end ends the lease; NULL: none */
+    uint32_t linger_ms;    /* from the end of that group to the end of the lease */
     bool prefix, progress; /* watch-key */
     bool yields, runs;     /* of a contestant */
     uint32_t reason;       /* remove-lease: enum lock_end */

@@ -34,8 +34,9 @@ const struct option option_table[OPT_COUNT] = {
     [OPT_FENCE] = {"fence", 0, OPTION_NUMBER, "N", 1, UINT64_MAX, NULL,
                    "only while the leader's term is N; for a lock, while its holder has fence N"},
     [OPT_LOCK] = {"lock", 0, OPTION_TEXT, "NAME", 0, 0, NULL, "the lock that --fence belongs to"},
-    [OPT_VALUE] = {"value", 0, OPTION_TEXT, "V", 0, 0, NULL,
-                   "what holder shows, such as an address (default: the name of this host)"},
+    [OPT_VALUE] =
+        {"value", 0, OPTION_TEXT, "V", 0, 0, NULL,
+         "what holder shows, such as an address (default: --address, or this host's name)"},
     [OPT_WATCH] = {"watch", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "also print each change, until interrupted"},
     [OPT_STALE] = {"stale", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -86,6 +87,10 @@ const struct option option_table[OPT_COUNT] = {
                 "the id of the node (default: that of the node that made the backup)"},
     [OPT_ADDRESS] = {"address", 0, OPTION_TEXT, "HOST:PORT", 0, 0, NULL,
                      "the address that other members connect to (default: as in the backup)"},
+    [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS]", 0, 0, NULL,
+                      "a floating address, which this host has only while it holds the lock"},
+    [OPT_INTERFACE] = {"interface", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
+                       "the interface for --address (default: the one that has its subnet)"},
     [OPT_HOOK] = {"hook", 0, OPTION_TEXT, "DIR|CMD", 0, 0, NULL,
                   "a directory whose executable files run in the order of their names, or one "
                   "executable file; they get no arguments"},
@@ -250,10 +255,12 @@ static void take_value(struct parser *p, enum option_id id, char *typed)
     }
 }
 
-static enum option_id find_long(const char *name, size_t size)
+/* Options of different commands may have the same name. */
+static enum option_id find_long(const struct command *command, const char *name, size_t size)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (strlen(option_table[i].name) == size && memcmp(option_table[i].name, name, size) == 0) {
+        if (strlen(option_table[i].name) == size && memcmp(option_table[i].name, name, size) == 0 &&
+            option_applies(command, (enum option_id)i)) {
             return (enum option_id)i;
         }
     }
@@ -313,7 +320,7 @@ static void take_long(struct parser *p, char *word)
     char *equals = strchr(word, '=');
     size_t size = equals ? (size_t)(equals - word) - 2 : strlen(word) - 2;
 
-    take_option(p, find_long(word + 2, size), word, equals ? equals + 1 : NULL);
+    take_option(p, find_long(p->inv->command, word + 2, size), word, equals ? equals + 1 : NULL);
 }
 
 /* -q, -s PATH, -sPATH, -qs PATH */
@@ -383,7 +390,8 @@ static void check_complete(struct parser *p)
         MISTAKE(p, "a command is missing");
         return;
     }
-    if (inv->args_count < inv->command->args_min) {
+    /* A floating address can take the place of CMD. */
+    if (inv->args_count + inv->set[OPT_FLOATING] < inv->command->args_min) {
         MISTAKE(p, "an argument is missing: %s", inv->command->args);
     }
     for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {

@@ -48,6 +48,8 @@ enum option_id {
     OPT_TERM,
     OPT_ID,
     OPT_ADDRESS,
+    OPT_FLOATING,
+    OPT_INTERFACE,
     OPT_HOOK,
     OPT_HOOK_TIMEOUT,
     OPT_WAIT_TIMEOUT,

@@ -18,6 +18,9 @@ enum {
 struct addon;
 
 struct addon_kind {
+    /* While raftctl waits for a lock, several times a second. If it returns a reason why this host
+     * could not do the work, raftctl stays out of the line. NULL: it could. */
+    const char *(*why_unfit)(struct addon *a);
     /* The program is about to start, and its environment is set. It is not started after
      * deadline_term_at(). `how` has no argv. Returns 0, ADDON_SKIP, or an error. */
     int (*won)(struct addon *a, struct holder *h, const struct spawn *how, struct ctl_error *e);
@@ -39,9 +42,10 @@ struct
     addon { /* the first field of the add-on's own state. It may change the last three at any time */
     const struct addon_kind *kind;
     struct addon *next;
-    int fd;           /* -1: none */
-    uint64_t due;     /* 0: never */
-    bool is_starting; /* the program does not count as running yet */
+    uint32_t linger_ms; /* for how long its work can outlast all processes */
+    int fd;             /* -1: none */
+    uint64_t due;       /* 0: never */
+    bool is_starting;   /* the program does not count as running yet */
 };
 
 #endif

@@ -64,6 +64,9 @@ static enum deadline_verdict begin(struct deadline *d, const struct deadline_ans
     if (now >= deadline_term_at(d)) { /* the program would get SIGTERM as soon as it runs */
         return DEADLINE_NONE;
     }
+    if (now + d->least_ms > d->ends_at) {
+        return DEADLINE_NONE;
+    }
     d->fence = a->fence;
     return DEADLINE_BEGINS;
 }

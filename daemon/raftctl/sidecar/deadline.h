@@ -36,6 +36,7 @@ enum deadline_verdict {
 
 struct deadline {
     uint64_t grace_ms;   /* the time that the program may take to stop */
+    uint64_t least_ms;   /* the program starts only while so much of a claim is left */
     uint64_t fence;      /* of the leadership that is held; 0: none */
     uint64_t longest_ms; /* the longest claim with this fence */
     uint64_t ends_at;    /* end of the claims: the program must not run after it */

@@ -54,4 +54,9 @@ const char lock_details[] =
     "default at most 8s after CMD has frozen. /bin/sh runs the check with the environment of CMD "
     "and RAFTD_COMMAND_PID. Only the last line of its output is shown, if it fails. Processes that "
     "it leaves behind are killed. Until the first success, checks are more frequent, and step-down "
-    "waits for it. Checks end when raftctl passes SIGTERM on.";
+    "waits for it. Checks end when raftctl passes SIGTERM on.\n\nWith --address, the host has that "
+    "IPv4 or IPv6 address from before the start of CMD until after its end. Without CMD, raftctl "
+    "holds the address until it gets a signal, and exits with 0. The kernel removes the address "
+    "before the lease ends, even if all processes are killed or frozen. This needs a --ttl of at "
+    "least 3s, CAP_NET_ADMIN and CAP_NET_RAW. While the interface has no carrier, raftctl stays "
+    "out of the line. raftctl(1) has more.";

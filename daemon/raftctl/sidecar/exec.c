@@ -25,12 +25,13 @@
 
 enum {
     GRACE_MS_DEFAULT = 2000,
-    TTL_MS_DEFAULT = 10000,
     RETRY_MS_MIN = 50,
     POLL_MS_MAX = 60000,
     LOOK_MS_MIN = 10, /* between two looks at the control groups of the program */
     LOOK_MS_MAX = 2000,
-    SLOW_MS = 2000, /* after this time without an answer, a note says so */
+    FITNESS_MS = 250, /* between two calls of `why_unfit` */
+    PREPARE_MS = 250, /* for an add-on that needs its linger time of the lease to begin */
+    SLOW_MS = 2000,   /* after this time without an answer, a note says so */
 };
 
 static const char why_asked[] = "its holder was asked to step down";
@@ -53,6 +54,7 @@ struct exec {
 
     uint64_t began, give_up_at; /* of the wait */
     bool tries_once;
+    const char *unfit; /* why raftctl stays out of the line; NULL: it does not */
     uint64_t retry_at, retry_ms;
     bool told_missing; /* a note says that raftd is missing; reset when it answers */
     bool told_waiting; /* a note says that the program has to wait */
@@ -167,7 +169,34 @@ static const char *why_waiting(const struct exec *x)
 {
     const char *last = x->missing[0] ? x->missing : x->holder.where;
 
+    if (x->unfit) {
+        return x->unfit;
+    }
     return last[0] ? last : x->holder.kind->silence;
+}
+
+/* Returns when to look again. */
+static uint64_t look_at_fitness(struct exec *x)
+{
+    uint64_t due = UINT64_MAX;
+    const char *why = NULL;
+
+    for (struct addon *a = x->addons; a && !why; a = a->next) {
+        if (a->kind->why_unfit) {
+            why = a->kind->why_unfit(a);
+            due = ctl_deadline(FITNESS_MS);
+        }
+    }
+    if (why && !x->unfit) {
+        ctl_note(x->ctl, "raftctl: %s: waiting outside the line: %s", x->name, why);
+        lock_leave(&x->holder);
+        x->missing[0] = 0;
+        x->told_waiting = false;
+        x->told = true;
+    }
+    x->unfit = why;
+    x->retry_at = why ? due : x->retry_at;
+    return due;
 }
 
 /* Warns about a missing program when the wait begins, and not only when it ends. The program may
@@ -204,8 +233,9 @@ static int waited_enough(const struct exec *x, struct ctl_error *e)
 static int wait_to_start(struct exec *x, struct ctl_error *e)
 {
     for (;;) {
-        enum deadline_verdict verdict;
-        int code = converse(x, &verdict, e);
+        enum deadline_verdict verdict = DEADLINE_NONE;
+        uint64_t look_at = look_at_fitness(x);
+        int code = x->unfit ? 0 : converse(x, &verdict, e);
         if (verdict == DEADLINE_BEGINS && (code == 0 || x->holder.kind->outlasts_connection)) {
             return 0;
         }
@@ -213,7 +243,7 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
             return code;
         }
         bool is_down = code == -RD_EDAEMON && !x->holder.lock.lease;
-        if (x->tries_once && (is_down || (has_to_wait(x) && x->holder.is_taken))) {
+        if (x->tries_once && (is_down || x->unfit || (has_to_wait(x) && x->holder.is_taken))) {
             return waited_enough(x, e);
         }
         guard_place(x);
@@ -222,7 +252,7 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
             return waited_enough(x, e);
         }
         uint64_t due = mono_earlier(converse_due(x), x->told ? UINT64_MAX : x->began + SLOW_MS);
-        doze(x, -1, mono_earlier(due, x->give_up_at));
+        doze(x, -1, mono_earlier(mono_earlier(due, look_at), x->give_up_at));
         int number = relay_next(&x->relay);
         if (number) {
             holder_release(&x->holder);
@@ -597,6 +627,12 @@ static int run_as(const struct holder *holder, struct addon *addons, struct ctl_
     }
     deadline_init(&x.holder.deadline,
                   inv->set[OPT_GRACE] ? inv->number[OPT_GRACE] : GRACE_MS_DEFAULT);
+    for (const struct addon *a = addons; a; a = a->next) {
+        if (a->linger_ms > x.holder.lock.linger_ms) {
+            x.holder.lock.linger_ms = a->linger_ms;
+            x.holder.deadline.least_ms = a->linger_ms + PREPARE_MS;
+        }
+    }
     return run(&x, e);
 }
 
@@ -629,7 +665,7 @@ int lock_run_with(struct ctl *ctl, const struct invocation *inv, struct addon *a
 
     (void)gethostname(host, sizeof host);
     holder.lock.value = blob_copy(value, strlen(value));
-    holder.lock.ttl_ms = inv->set[OPT_TTL] ? inv->number[OPT_TTL] : TTL_MS_DEFAULT;
+    holder.lock.ttl_ms = inv->set[OPT_TTL] ? inv->number[OPT_TTL] : LOCK_TTL_MS_DEFAULT;
     int code = lock_name_read(inv->args[0], &holder.lock.name, e);
     code = code ? code : run_as(&holder, addons, e);
     blob_unref(holder.lock.name);

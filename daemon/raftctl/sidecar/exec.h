@@ -11,6 +11,8 @@ enum { /* exit statuses, see raftctl(1); spawn_status() gives 126 and 127 */
        EXEC_FAILED = 125,
 };
 
+enum { LOCK_TTL_MS_DEFAULT = 10000 };
+
 run_fn exec_run, lock_run;
 
 struct addon;

@@ -28,12 +28,14 @@ extern const struct holder_kind holder_of_leadership, holder_of_lock;
 struct holder_lock {
     struct blob *name, *value; /* borrowed; NULL: it holds the leadership */
     uint64_t ttl_ms;
-    uint64_t lease;    /* 0: none yet */
-    uint64_t entered;  /* the revision at which it wrote its key; 0: not yet */
-    bool is_asked;     /* to step down */
-    bool is_awaited;   /* a step-down waits until the program runs */
-    bool runs;         /* the program */
-    enum lock_end end; /* the reason for the release */
+    uint64_t lease;     /* 0: none yet */
+    uint64_t entered;   /* the revision at which it wrote its key; 0: not yet */
+    bool is_asked;      /* to step down */
+    bool is_awaited;    /* a step-down waits until the program runs */
+    bool runs;          /* the program */
+    enum lock_end end;  /* the reason for the release */
+    uint32_t linger_ms; /* the longest of the add-ons */
+    bool is_replaced;   /* the lock is lost, and the next holder may be starting */
     char cgroup[ADMIN_CGROUP_MAX +
                 1]; /* has raftctl and all processes of the program; "": none has */
 };
@@ -69,6 +71,9 @@ void holder_release(struct holder *h);
 
 /* The program runs. raftd hears of it if a step-down waits for that. */
 void lock_set_running(struct holder *h);
+
+/* Leave the line. The next question enters it again. */
+void lock_leave(struct holder *h);
 
 /* Add the lock to RAFTD_HELD, so that a raftctl inside the program does not wait for it. False: errno
  * says why it failed. */

@@ -180,6 +180,7 @@ static int ask(struct holder *h, struct ctl_error *e)
         return holder_open(h, e);
     }
     question->cgroup = cgroup_of(h);
+    question->linger_ms = lock->linger_ms;
     int code = holder_send(h, question, &h->hold_id, e);
     blob_unref(question->cgroup);
     if (code == 0 && lock->entered && !h->watch_id) {
@@ -217,6 +218,7 @@ static int take_answer(struct holder *h, const struct admin_reply *reply,
         return reply->code;
     }
     if (*out == DEADLINE_LOST && !is_eviction(reply)) {
+        h->lock.is_replaced = true;
         h->deadline.ends_at = mono_earlier(
             h->deadline.ends_at, ctl_deadline(REPLACED_MS + deadline_margin_ms(&h->deadline)));
     }
@@ -270,6 +272,13 @@ static void release(struct holder *h)
         ctl_warn("lock", "the next holder may have to wait until lease %" PRIx64 " expires: %s",
                  h->lock.lease, e.message);
     }
+}
+
+void lock_leave(struct holder *h)
+{
+    holder_release(h);
+    h->lock.lease = h->lock.entered = 0;
+    h->has_to_wait = h->is_taken = false;
 }
 
 /* This may be long after the lease has ended. So the request names the key, which a later lease with

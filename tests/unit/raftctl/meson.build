@@ -14,3 +14,8 @@ foreach file : ['commands', 'changes', 'client', 'batch', 'watch', 'bench', 'exe
       dependencies: [raftctl, libmd, cmocka], include_directories: inc, c_args: warnings),
     args: [raftctl_exe, raftctl_fake], timeout: 120)
 endforeach
+
+# The test pauses the code after its look at the clock.
+test('raftctl/address',
+  executable('test_raftctl_address', 'test_address.c', dependencies: [raftctl, cmocka],
+    include_directories: inc, c_args: warnings, link_args: '-Wl,--wrap=mono_now_ms'))

@@ -32,6 +32,7 @@ void sample_request(struct prng *p, struct admin_request *out)
     sample_text(p, out->text, sizeof out->text);
     out->replaces = (uint32_t)prng_next(p);
     out->from = prng_chance(p, 500000) ? sample_blob(p, 1, STATE_KEY_MAX + 1) : NULL;
+    out->linger_ms = prng_chance(p, 500000) ? 2250 : 0;
     out->cgroup = prng_chance(p, 500000) ? sample_blob(p, 1, STATE_KEY_MAX + 1) : NULL;
     out->lock = prng_chance(p, 500000) ? sample_blob(p, 1, STATE_KEY_MAX + 1) : NULL;
     out->lease = sample_number(p);
@@ -83,6 +84,7 @@ void assert_request_equal(const struct admin_request *a, const struct admin_requ
     assert_blob_equal(a->from, b->from);
     assert_blob_equal(a->lock, b->lock);
     assert_blob_equal(a->cgroup, b->cgroup);
+    assert_int_equal(a->linger_ms, b->linger_ms);
     assert_int_equal(a->lease, b->lease);
     assert_int_equal(a->ttl_ms, b->ttl_ms);
     assert_int_equal(a->keys_only, b->keys_only);

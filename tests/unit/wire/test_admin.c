@@ -427,6 +427,20 @@ static void test_golden_leases_and_watches(void **arg)
     buf_done(&b);
 }
 
+/* A raftd that reads field 25 and not `linger_ms` would release a lock whose address is still there. */
+static void test_golden_lingering_cgroup(void **arg)
+{
+    struct admin_request in = {
+        .id = 1, .command = "c", .cgroup = blob_copy("/", 1), .linger_ms = 5};
+    struct buf b = BUF_INIT;
+
+    (void)arg;
+    assert_int_equal(admin_request_encode(&in, &b), 0);
+    assert_bytes(&b, "10000000 01 00 0c00 0801 1201 63 f201012f f80105");
+    admin_request_done(&in);
+    buf_done(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -443,6 +457,7 @@ int main(void)
         cmocka_unit_test(test_damage),
         cmocka_unit_test(test_unknown_fields),
         cmocka_unit_test(test_golden_leases_and_watches),
+        cmocka_unit_test(test_golden_lingering_cgroup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

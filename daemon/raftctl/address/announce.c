@@ -1,0 +1,97 @@
+#include "raftctl/address/announce.h"
+
+#include <errno.h>
+#include <netinet/icmp6.h>
+#include <netinet/if_ether.h>
+#include <netpacket/packet.h>
+#include <string.h>
+
+#include "raftctl/address/timely.h"
+
+int announce_open(const struct cidr *c)
+{
+    const int hops = 255; /* receivers accept no other value */
+    struct icmp6_filter nothing;
+    int fd = c->family == AF_INET ? socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0)
+                                  : socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6);
+
+    if (fd < 0) {
+        return -errno;
+    }
+    if (c->family == AF_INET6) {
+        ICMP6_FILTER_SETBLOCKALL(&nothing);
+        (void)setsockopt(fd, IPPROTO_ICMPV6, ICMP6_FILTER, &nothing, sizeof nothing);
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &hops, sizeof hops);
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_LOOP, &(int){0}, sizeof(int));
+    }
+    return fd;
+}
+
+static int send_arp(int fd, const struct cidr *c, const struct link *link, uint64_t by)
+{
+    struct ether_arp arp = {.ea_hdr = {.ar_hrd = htons(ARPHRD_ETHER),
+                                       .ar_pro = htons(ETH_P_IP),
+                                       .ar_hln = ETH_ALEN,
+                                       .ar_pln = sizeof arp.arp_spa,
+                                       .ar_op = htons(ARPOP_REQUEST)}};
+    struct sockaddr_ll all = {.sll_family = AF_PACKET,
+                              .sll_protocol = htons(ETH_P_ARP),
+                              .sll_ifindex = (int)link->index,
+                              .sll_halen = ETH_ALEN};
+    struct iovec body = {&arp, sizeof arp};
+    const struct msghdr message = {
+        .msg_name = &all, .msg_namelen = sizeof all, .msg_iov = &body, .msg_iovlen = 1};
+
+    memset(all.sll_addr, 0xff, ETH_ALEN);
+    memcpy(arp.arp_sha, link->mac, ETH_ALEN);
+    memcpy(arp.arp_spa, c->bytes, sizeof arp.arp_spa);
+    memcpy(arp.arp_tpa, c->bytes, sizeof arp.arp_tpa);
+    return timely_send(fd, &message, by);
+}
+
+/* Its source is the address itself, because the link-local one is unusable for a second after the
+ * interface comes up. The kernel fills in the checksum. */
+static int send_advertisement(int fd, const struct cidr *c, const struct link *link, bool is_router,
+                              uint64_t by)
+{
+    struct {
+        struct nd_neighbor_advert head;
+        struct nd_opt_hdr option;
+        uint8_t mac[ETH_ALEN];
+    } advert = {.option = {.nd_opt_type = ND_OPT_TARGET_LINKADDR, .nd_opt_len = 1}};
+    struct sockaddr_in6 all = {.sin6_family = AF_INET6,
+                               .sin6_addr.s6_addr = {0xff, 0x02, [15] = 1},
+                               .sin6_scope_id = link->index};
+    struct in6_pktinfo source = {.ipi6_ifindex = link->index};
+    union {
+        struct cmsghdr head;
+        char bytes[CMSG_SPACE(sizeof source)];
+    } control = {.bytes = {0}};
+    struct iovec body = {&advert, sizeof advert};
+    const struct msghdr message = {.msg_name = &all,
+                                   .msg_namelen = sizeof all,
+                                   .msg_iov = &body,
+                                   .msg_iovlen = 1,
+                                   .msg_control = &control,
+                                   .msg_controllen = sizeof control};
+
+    advert.head.nd_na_type = ND_NEIGHBOR_ADVERT;
+    advert.head.nd_na_flags_reserved = ND_NA_FLAG_OVERRIDE | (is_router ? ND_NA_FLAG_ROUTER : 0);
+    memcpy(&advert.head.nd_na_target, c->bytes, sizeof c->bytes);
+    memcpy(advert.mac, link->mac, ETH_ALEN);
+    source.ipi6_addr = advert.head.nd_na_target;
+    control.head.cmsg_len = CMSG_LEN(sizeof source);
+    control.head.cmsg_level = IPPROTO_IPV6;
+    control.head.cmsg_type = IPV6_PKTINFO;
+    memcpy(control.bytes + CMSG_LEN(0), &source, sizeof source);
+    return timely_send(fd, &message, by);
+}
+
+int announce(int fd, const struct cidr *c, const struct link *link, bool is_router, uint64_t by)
+{
+    if (!link->has_neighbours) {
+        return 0;
+    }
+    return c->family == AF_INET ? send_arp(fd, c, link, by)
+                                : send_advertisement(fd, c, link, is_router, by);
+}

@@ -1,0 +1,13 @@
+/* announce.h - tells the neighbours that an address is on this host: by a gratuitous ARP request
+ * (RFC 5227), or an unsolicited neighbour advertisement (RFC 4861). Threads: one. */
+#ifndef RAFTD_RAFTCTL_ADDRESS_ANNOUNCE_H
+#define RAFTD_RAFTCTL_ADDRESS_ANNOUNCE_H
+
+#include "raftctl/address/netlink.h"
+
+int announce_open(const struct cidr *c); /* a socket that receives nothing, or -errno */
+
+/* The interface has the address. `is_router`: it forwards IPv6. Returns as timely_send(). */
+int announce(int fd, const struct cidr *c, const struct link *link, bool is_router, uint64_t by);
+
+#endif

@@ -1,0 +1,127 @@
+#include "raftctl/address/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <linux/capability.h>
+
+#include "raftctl/address/announce.h"
+#include "raftctl/address/lifetime.h"
+
+bool host_ipv6_has(const struct link *link, const char *name)
+{
+    char path[128], first = '0';
+
+    (void)snprintf(path, sizeof path, "/proc/sys/net/ipv6/conf/%s/%s", link->name, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)!read(fd, &first, 1);
+        (void)close(fd);
+    }
+    return first != '0';
+}
+
+/* ---- The address and its interface ---- */
+
+static int refuse_socket(int code, struct ctl_error *e)
+{
+    if (code == -EPERM || code == -EACCES) {
+        return ctl_fail(
+            e, -RD_EPERMISSION,
+            "--address needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW. Run raftctl "
+            "as root, or put AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW into its unit");
+    }
+    return ctl_fail(
+        e, -RD_EINVALID, "--address: cannot use the network of this host: %s%s", err_text(code),
+        code == -EAFNOSUPPORT ? ". If the unit has RestrictAddressFamilies, add AF_NETLINK, "
+                                "and AF_PACKET for IPv4 or AF_INET6 for IPv6"
+                              : "");
+}
+
+static int find_link(const struct cidr *c, const char *interface, struct link *link,
+                     struct survey *s, struct ctl_error *e)
+{
+    int code = interface ? netlink_link(0, interface, link) : 0;
+
+    if (code == -ENODEV) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--interface: this host has no interface '%s'. ip link lists them",
+                        interface);
+    }
+    code = code ? code : netlink_survey(c, interface ? link->index : 0, s);
+    if (code || interface) {
+        return code ? refuse_socket(code, e) : 0;
+    }
+    if (!s->found_on && (!s->subnet_on || s->is_ambiguous)) {
+        return ctl_fail(
+            e, -RD_EINVALID, "--address: %s a subnet that contains %s. Name one with --interface",
+            s->subnet_on ? "several interfaces have" : "no interface has", cidr_text(c).text);
+    }
+    code = netlink_link(s->subnet_on && !s->is_ambiguous ? s->subnet_on : s->found_on, NULL, link);
+    return code ? refuse_socket(code, e) : 0;
+}
+
+int host_find(const char *address, const char *interface, struct cidr *c, struct link *link,
+              struct ctl_error *e)
+{
+    struct survey s = {0};
+    struct link other = {0};
+
+    if (!cidr_parse(address, c)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--address: '%s' is not an IP address, as in 10.0.0.100/24 or fd00::100/64",
+                        address);
+    }
+    int code = find_link(c, interface, link, &s, e);
+    if (code) {
+        return code;
+    }
+    if (!c->prefix) {
+        c->prefix = s.subnet_on ? s.subnet_prefix : (uint8_t)(8 * cidr_size(c));
+    }
+    if (!cidr_is_for_host(c)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--address: %s/%u is not the address of a host. Choose an unused one in "
+                        "the subnet",
+                        cidr_text(c).text, c->prefix);
+    }
+    if (s.found_s > LIFETIME_SECONDS_MAX) {
+        (void)netlink_link(s.found_on, NULL, &other);
+        return ctl_fail(e, -RD_EINVALID,
+                        "--address: %s is configured on %s already, so it cannot move. Choose an "
+                        "unused address, or remove this one from the host's network configuration",
+                        cidr_text(c).text, other.name);
+    }
+    if (c->family == AF_INET6 && host_ipv6_has(link, "disable_ipv6")) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--address: IPv6 is disabled on %s. Set net.ipv6.conf.%s.disable_ipv6 to 0",
+                        link->name, link->name);
+    }
+    return 0;
+}
+
+/* ---- Capabilities ---- */
+
+/* A capability that is not inheritable is not ambient either. This process keeps it. */
+static void keep_from_programs(void)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
+
+    if (syscall(SYS_capget, &header, sets) == 0) {
+        sets[0].inheritable &= ~(1U << CAP_NET_ADMIN | 1U << CAP_NET_RAW);
+        (void)syscall(SYS_capset, &header, sets);
+    }
+}
+
+int host_open(const struct cidr *c, struct ctl_error *e)
+{
+    int code = netlink_may_change();
+    int fd = code ? code : announce_open(c);
+
+    keep_from_programs();
+    return fd < 0 ? refuse_socket(fd, e) : fd;
+}

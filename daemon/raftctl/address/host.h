@@ -1,0 +1,20 @@
+/* host.h - what a floating address needs of this host and this process. Threads: one. */
+#ifndef RAFTD_RAFTCTL_ADDRESS_HOST_H
+#define RAFTD_RAFTCTL_ADDRESS_HOST_H
+
+#include "raftctl/address/netlink.h"
+#include "raftctl/client/error.h"
+
+/* Reads --address and --interface, which may be NULL, and completes them from the subnets of this
+ * host. Refuses an address that the host has in another way. 0, or the error. */
+int host_find(const char *address, const char *interface, struct cidr *c, struct link *link,
+              struct ctl_error *e);
+
+/* Checks that this process may change and announce addresses, and keeps its programs from inheriting
+ * the capabilities for that. Returns a socket for announce(), or the error. */
+int host_open(const struct cidr *c, struct ctl_error *e);
+
+/* Is this switch in /proc/sys/net/ipv6/conf on? */
+bool host_ipv6_has(const struct link *link, const char *name);
+
+#endif

@@ -1,0 +1,271 @@
+#include "raftctl/address/netlink.h"
+
+#include <errno.h>
+#include <libmnl/libmnl.h>
+#include <netinet/if_ether.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <linux/ip.h>
+#include <linux/rtnetlink.h>
+
+#include "raftctl/address/lifetime.h"
+#include "raftctl/address/timely.h"
+
+enum {
+    ANSWER_SIZE = 32768,  /* the most that the kernel puts into one part of a list */
+    LIST_ATTEMPTS = 8,    /* a list is interrupted by each change of an address */
+    ROUTE_METRIC = 65535, /* so that it replaces no other route, and is used last */
+};
+
+/* ---- Requests ---- */
+
+struct request {
+    union {
+        struct nlmsghdr head;
+        char bytes[256];
+    };
+    uint64_t by;   /* 0: no deadline */
+    mnl_cb_t take; /* for each message of the answer; may be NULL */
+    void *arg;
+};
+
+/* Returns the header of the family, all zeros. */
+static void *begin(struct request *r, uint16_t type, uint16_t flags, size_t header_size)
+{
+    struct nlmsghdr *head = mnl_nlmsg_put_header(r->bytes);
+
+    head->nlmsg_type = type;
+    head->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK | flags;
+    return mnl_nlmsg_put_extra_header(head, header_size);
+}
+
+static int exchange(const struct mnl_socket *s, struct request *r)
+{
+    static _Alignas(struct nlmsghdr) char answer[ANSWER_SIZE];
+    struct iovec all = {r->bytes, r->head.nlmsg_len};
+    const struct msghdr message = {.msg_iov = &all, .msg_iovlen = 1};
+    int fd = mnl_socket_get_fd(s), state = MNL_CB_OK;
+    int code = r->by ? timely_send(fd, &message, r->by) : sendmsg(fd, &message, 0) < 0 ? -errno : 0;
+
+    while (code == 0 && state == MNL_CB_OK) {
+        ssize_t size = mnl_socket_recvfrom(s, answer, sizeof answer);
+
+        state = size < 0 ? MNL_CB_ERROR : mnl_cb_run(answer, (size_t)size, 0, 0, r->take, r->arg);
+        code = state == MNL_CB_ERROR ? -errno : 0;
+    }
+    return code;
+}
+
+static int ask(struct request *r)
+{
+    struct mnl_socket *s = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+
+    if (!s) {
+        return -errno;
+    }
+    int code = exchange(s, r);
+    (void)mnl_socket_close(s);
+    return code;
+}
+
+/* The payload of an attribute that has at least this size, or NULL. */
+static const void *attribute(const struct nlmsghdr *m, size_t header_size, uint16_t type,
+                             size_t size)
+{
+    const char *end = mnl_nlmsg_get_payload_tail(m);
+
+    for (const struct nlattr *a = mnl_nlmsg_get_payload_offset(m, header_size);
+         mnl_attr_ok(a, (int)(end - (const char *)a)); a = mnl_attr_next(a)) {
+        if (mnl_attr_get_type(a) == type && mnl_attr_get_payload_len(a) >= size) {
+            return mnl_attr_get_payload(a);
+        }
+    }
+    return NULL;
+}
+
+/* ---- Interfaces ---- */
+
+static int take_link(const struct nlmsghdr *m, void *arg)
+{
+    const struct ifinfomsg *info = mnl_nlmsg_get_payload(m);
+    const char *name = attribute(m, sizeof *info, IFLA_IFNAME, 1);
+    const void *mac = attribute(m, sizeof *info, IFLA_ADDRESS, ETH_ALEN);
+    struct link *out = arg;
+
+    *out = (struct link){.index = (uint32_t)info->ifi_index,
+                         .is_up = info->ifi_flags & IFF_UP,
+                         .has_carrier = info->ifi_flags & IFF_RUNNING};
+    (void)snprintf(out->name, sizeof out->name, "%s", name ? name : "");
+    if (mac && info->ifi_type == ARPHRD_ETHER) {
+        out->has_neighbours = true;
+        memcpy(out->mac, mac, ETH_ALEN);
+    }
+    return MNL_CB_OK;
+}
+
+int netlink_link(uint32_t index, const char *name, struct link *out)
+{
+    struct request r = {.take = take_link, .arg = out};
+    struct ifinfomsg *info = begin(&r, RTM_GETLINK, 0, sizeof *info);
+
+    info->ifi_index = (int)index;
+    if (!index && strlen(name) >= IFNAMSIZ) {
+        return -ENODEV;
+    }
+    if (!index) {
+        mnl_attr_put_strz(&r.head, IFLA_IFNAME, name);
+    }
+    mnl_attr_put_u32(&r.head, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    return ask(&r);
+}
+
+int netlink_keep_secondaries(uint32_t index)
+{
+    static const uint16_t path[] = {IFLA_AF_SPEC, AF_INET, IFLA_INET_CONF};
+    struct nlattr *nests[sizeof path / sizeof *path];
+    struct request r = {0};
+    struct ifinfomsg *info = begin(&r, RTM_SETLINK, 0, sizeof *info);
+    size_t depth = 0;
+
+    info->ifi_index = (int)index;
+    for (; depth < sizeof path / sizeof *path; depth++) {
+        nests[depth] = mnl_attr_nest_start(&r.head, path[depth]);
+    }
+    mnl_attr_put_u32(&r.head, IPV4_DEVCONF_PROMOTE_SECONDARIES, 1);
+    while (depth > 0) {
+        mnl_attr_nest_end(&r.head, nests[--depth]);
+    }
+    return ask(&r);
+}
+
+/* ---- The addresses of the host ---- */
+
+struct search {
+    const struct cidr *wanted;
+    uint32_t index;
+    struct survey *out;
+};
+
+static void note_subnet(struct survey *s, uint32_t index, uint8_t prefix)
+{
+    if (prefix > s->subnet_prefix) {
+        s->subnet_on = index;
+        s->subnet_prefix = prefix;
+        s->is_ambiguous = false;
+    } else if (prefix == s->subnet_prefix && index != s->subnet_on) {
+        s->is_ambiguous = true;
+    }
+}
+
+/* If there is an IFA_LOCAL, IFA_ADDRESS may be the other end of a tunnel. */
+static int take_address(const struct nlmsghdr *m, void *arg)
+{
+    const struct search *s = arg;
+    const struct ifaddrmsg *info = mnl_nlmsg_get_payload(m);
+    struct cidr c = {.family = info->ifa_family, .prefix = info->ifa_prefixlen};
+    const struct ifa_cacheinfo *times = attribute(m, sizeof *info, IFA_CACHEINFO, sizeof *times);
+    const void *bytes = attribute(m, sizeof *info, IFA_LOCAL, cidr_size(&c));
+    uint32_t seconds = times ? times->ifa_valid : UINT32_MAX;
+
+    bytes = bytes ? bytes : attribute(m, sizeof *info, IFA_ADDRESS, cidr_size(&c));
+    if (!bytes) {
+        return MNL_CB_OK;
+    }
+    memcpy(c.bytes, bytes, cidr_size(&c));
+    if (cidr_is_same(&c, s->wanted)) {
+        if (seconds >= s->out->found_s) {
+            s->out->found_on = info->ifa_index;
+            s->out->found_s = seconds;
+        }
+    } else if (seconds > LIFETIME_SECONDS_MAX && cidr_contains(&c, s->wanted) &&
+               (!s->index || s->index == info->ifa_index)) {
+        note_subnet(s->out, info->ifa_index, c.prefix);
+    }
+    return MNL_CB_OK;
+}
+
+int netlink_survey(const struct cidr *c, uint32_t index, struct survey *out)
+{
+    struct search search = {c, index, out};
+    struct request r = {.take = take_address, .arg = &search};
+    struct ifaddrmsg *info = begin(&r, RTM_GETADDR, NLM_F_DUMP, sizeof *info);
+    int code = -EINTR;
+
+    info->ifa_family = c->family;
+    for (int i = 0; i < LIST_ATTEMPTS && code == -EINTR; i++) {
+        *out = (struct survey){0};
+        code = ask(&r);
+    }
+    return code;
+}
+
+/* ---- The floating address ---- */
+
+static void begin_address(struct request *r, uint16_t type, uint16_t flags, const struct cidr *c,
+                          uint32_t index)
+{
+    struct ifaddrmsg *info = begin(r, type, flags, sizeof *info);
+
+    *info =
+        (struct ifaddrmsg){.ifa_family = c->family, .ifa_prefixlen = c->prefix, .ifa_index = index};
+    mnl_attr_put(&r->head, IFA_LOCAL, cidr_size(c), c->bytes);
+    mnl_attr_put(&r->head, IFA_ADDRESS, cidr_size(c), c->bytes);
+}
+
+/* The kernel checks the capability first, and then finds that the request names no address. */
+int netlink_may_change(void)
+{
+    struct request r = {0};
+    struct ifaddrmsg *info = begin(&r, RTM_NEWADDR, 0, sizeof *info);
+
+    info->ifa_family = AF_INET;
+    int code = ask(&r);
+    return code == -EINVAL ? 0 : code;
+}
+
+/* An IPv6 address is not preferred, so that other programs do not choose it as their source. It has
+ * no route, because a kernel may give its lifetime to the host's own route to that subnet. */
+int netlink_put(const struct cidr *c, uint32_t index, uint32_t seconds, bool replaces, uint64_t by)
+{
+    const struct ifa_cacheinfo times = {.ifa_valid = seconds,
+                                        .ifa_prefered = c->family == AF_INET ? seconds : 0};
+    struct request r = {.by = by ? by : 1};
+
+    begin_address(&r, RTM_NEWADDR, NLM_F_CREATE | (replaces ? NLM_F_REPLACE : NLM_F_EXCL), c,
+                  index);
+    mnl_attr_put(&r.head, IFA_CACHEINFO, sizeof times, &times);
+    if (c->family == AF_INET6) {
+        mnl_attr_put_u32(&r.head, IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
+    }
+    return ask(&r);
+}
+
+/* -ENXIO: the interface has no IPv6 any more. */
+int netlink_remove(const struct cidr *c, uint32_t index)
+{
+    struct request r = {0};
+
+    begin_address(&r, RTM_DELADDR, 0, c, index);
+    int code = ask(&r);
+    return code == -EADDRNOTAVAIL || code == -ENODEV || code == -ENXIO ? 0 : code;
+}
+
+/* If the route exists, the kernel takes the new lifetime, and answers EEXIST. */
+int netlink_put_route(const struct cidr *c, uint32_t index, uint32_t seconds)
+{
+    struct request r = {0};
+    struct rtmsg *route = begin(&r, RTM_NEWROUTE, NLM_F_CREATE, sizeof *route);
+
+    *route = (struct rtmsg){.rtm_family = c->family,
+                            .rtm_dst_len = c->prefix,
+                            .rtm_table = RT_TABLE_MAIN,
+                            .rtm_protocol = RTPROT_STATIC,
+                            .rtm_type = RTN_UNICAST};
+    mnl_attr_put(&r.head, RTA_DST, cidr_size(c), c->bytes);
+    mnl_attr_put_u32(&r.head, RTA_OIF, index);
+    mnl_attr_put_u32(&r.head, RTA_PRIORITY, ROUTE_METRIC);
+    mnl_attr_put_u32(&r.head, RTA_EXPIRES, seconds);
+    int code = ask(&r);
+    return code == -EEXIST ? 0 : code;
+}

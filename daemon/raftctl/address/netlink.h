@@ -1,0 +1,47 @@
+/* netlink.h - the interfaces and addresses of this host (rtnetlink(7)).
+ *
+ * Each call has a socket of its own, so it also works in the guardian. Each returns 0 or -errno.
+ * `by` is a deadline as in timely.h, with -ETIME. Threads: one. */
+#ifndef RAFTD_RAFTCTL_ADDRESS_NETLINK_H
+#define RAFTD_RAFTCTL_ADDRESS_NETLINK_H
+
+#include <sys/socket.h>
+
+#include <linux/if.h>
+#include <linux/if_ether.h>
+
+#include "raftctl/address/cidr.h"
+
+struct link {
+    uint32_t index;
+    char name[IFNAMSIZ];
+    bool is_up, has_carrier;
+    bool has_neighbours; /* it is an Ethernet, with `mac` */
+    uint8_t mac[ETH_ALEN];
+};
+
+/* By its index, or by its name if that is 0. -ENODEV: there is none. */
+int netlink_link(uint32_t index, const char *name, struct link *out);
+
+struct survey {         /* of the addresses of this host, for one address and one interface */
+    uint32_t found_on;  /* an interface that has the address; 0: none */
+    uint32_t found_s;   /* the rest of its lifetime; UINT32_MAX: it has no end */
+    uint32_t subnet_on; /* the interface with the smallest subnet that contains it; 0: none */
+    uint8_t subnet_prefix;
+    bool is_ambiguous; /* another interface has that subnet, too */
+};
+
+/* Only subnets of the interface `index` count, unless that is 0. Floating addresses have none. */
+int netlink_survey(const struct cidr *c, uint32_t index, struct survey *out);
+
+int netlink_may_change(void); /* changes nothing. -EPERM: CAP_NET_ADMIN is missing */
+/* -EEXIST: the interface has the address, and `replaces` is false. */
+int netlink_put(const struct cidr *c, uint32_t index, uint32_t seconds, bool replaces, uint64_t by);
+int netlink_remove(const struct cidr *c, uint32_t index); /* 0 also if it was not there */
+/* IPv6: a route to the subnet, which netlink_put() does not add. It ends by its lifetime. */
+int netlink_put_route(const struct cidr *c, uint32_t index, uint32_t seconds);
+/* IPv4: sets promote_secondaries. Without it, the first address of a subnet takes all others with it
+ * when it is removed. */
+int netlink_keep_secondaries(uint32_t index);
+
+#endif

@@ -1,0 +1,231 @@
+"""raftctl lock --address. Two hosts and a client are network namespaces on one bridge, and share one raftd."""
+import contextlib
+import os
+import re
+import resource
+import signal
+import subprocess
+import sys
+
+import cgroups
+import pytest
+from exec_jobs import FAILED, LOST, Exec
+from harness import new_network, wait_until
+from shaped import can_make_namespaces
+from test_lock import LONG, holding, waiting
+
+pytestmark = pytest.mark.skipif(not can_make_namespaces(), reason="this user cannot make network namespaces")
+
+V4, V6 = "10.9.0.100", "fd09::100"
+SHORT = ("--ttl", "3s")
+SLEEP = ("sleep", "1d")
+BINDS = ("import os, socket, sys; socket.socket(socket.AF_INET6 if ':' in sys.argv[1] else socket.AF_INET)"
+         ".bind((sys.argv[1], 80)); print('bound', flush=True); os.execlp('sleep', 'sleep', '1d')")
+
+
+def ip(words, inside=()):
+    return subprocess.check_output([*inside, "ip", *words.split()], text=True)
+
+
+class Host:
+    """Its interface is ethN, and the other end of that is portN of the bridge."""
+
+    def __init__(self, stack, number):
+        self.interface, self.port, self.mac = f"eth{number}", f"port{number}", f"02:00:00:00:00:0{number}"
+        keeper = stack.enter_context(subprocess.Popen(["unshare", "--net", "sh", "-c", "echo && exec cat"],
+                                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        keeper.stdout.readline()
+        self.inside = ["nsenter", f"--net=/proc/{keeper.pid}/ns/net"]
+        ip(f"link add {self.port} up master lan type veth peer name {self.interface} address {self.mac} netns {keeper.pid}")
+        self.ip(f"link set {self.interface} up")
+        self.ip(f"address add 10.9.0.{number}/24 dev {self.interface}")
+        self.ip(f"address add fd09::{number}/64 dev {self.interface} nodad")
+        wait_until(lambda: "state UP" in self.ip("link") and "state UP" in ip(f"link show {self.port}"), 30, "a carrier")
+
+    def ip(self, words):
+        return ip(words, self.inside)
+
+    def has(self, address):
+        return f" {address}/" in self.ip("address")
+
+
+class Lan:
+    """This thread is the client. It gets the changes of the addresses of all hosts, in their order."""
+
+    def __init__(self, stack, node):
+        self.stack, self.node, self.marks = stack, node, 0
+        stack.enter_context(new_network())
+        ip("link add lan up type bridge")
+        ip("address add 10.9.0.9/24 dev lan")
+        ip("address add fd09::9/64 dev lan nodad")
+        self.a, self.b = Host(stack, 1), Host(stack, 2)
+        self.log = node.dir / "addresses"
+        with self.log.open("w") as log:
+            monitor = stack.enter_context(subprocess.Popen(["ip", "-o", "monitor", "address", "all-nsid"], stdout=log))
+        stack.callback(monitor.kill)
+        self.read_log()
+
+    def read_log(self):
+        self.marks += 1
+        mark = f"192.0.2.{self.marks}/32"
+        wait_until(lambda: ip(f"address replace {mark} dev lo") or mark in self.log.read_text(), 30, "ip monitor")
+        return self.log.read_text()
+
+    def stays(self, address):
+        """The hosts that have had the address, one for each time that it was added. No two had it at once."""
+        stays, present = [], None
+        for nsid, deleted in re.findall(rf"\[nsid (\d)](Deleted)?.* {re.escape(address)}/", self.read_log()):
+            assert present in (None, nsid), f"two hosts have {address}"
+            stays += [] if present else [(self.a, self.b)[int(nsid)]]
+            present = None if deleted else nsid
+        return stays
+
+    def until_neighbour_is(self, address, host):
+        wait_until(lambda: host.mac in ip(f"neighbour show {address}"), 30, f"{address} is announced")
+
+    def lock(self, host, address, *options, command=SLEEP, prefix=(), name="m"):
+        return self.stack.enter_context(Exec(self.node, *command, options=("--address", address, *(options or LONG)),
+                                             lock=name, prefix=[*prefix, *host.inside]))
+
+    def pair(self, address, *options, prefix=()):
+        return holding(self.lock(self.a, address, *options, prefix=prefix)), waiting(self.lock(self.b, address, *options))
+
+
+@pytest.fixture(name="lan")
+def _lan(make_cluster):
+    node = make_cluster(1).formed()[1]
+    with contextlib.ExitStack() as stack:
+        yield Lan(stack, node)
+
+
+@pytest.fixture(name="group")
+def _group():
+    if reason := cgroups.why_unavailable():
+        pytest.skip(reason)
+    with cgroups.Group() as group:
+        yield group
+
+
+def misdirect(address):
+    ip(f"neighbour replace {address} dev lan lladdr 02:00:00:00:00:99 nud stale")
+
+
+@pytest.mark.parametrize("address", [V4, V6])
+def test_it_moves_with_the_lock(lan, address):
+    ends = [lambda job: job.signal(signal.SIGTERM), lambda job: job.signal(signal.SIGKILL),
+            lambda job: os.kill(job.commands()[0].pid, signal.SIGKILL), lambda job: os.kill(job.guardian, signal.SIGKILL),
+            lambda job: lan.node.ok("evict", "m"), lambda job: lan.node.ok("step-down", "--lock", "m")]
+    hosts, routes = [lan.a, lan.b] * 3 + [lan.a], lan.a.ip("-6 route")
+    misdirect(address)
+    job = lan.lock(lan.a, address, command=(sys.executable, "-S", "-c", BINDS, address))
+    wait_until(lambda: job.out, 30, "the program has bound the address")
+    assert lan.node.ok("holder", "m")["value"] == address
+    for end, host in zip(ends, hosts[1:]):
+        following = waiting(lan.lock(host, address))
+        end(job)
+        job = holding(following)
+        lan.until_neighbour_is(address, host)
+    misdirect(address)  # as if the announcement had been lost
+    lan.until_neighbour_is(address, lan.a)
+    assert lan.stays(address) == hosts
+    assert lan.a.ip("-6 route") == routes and "src fd09::1 " in lan.a.ip("route get fd09::9")
+
+
+def test_without_a_command_and_beside_a_waiting_place(lan):
+    job = lan.lock(lan.a, f"{V4}/24", "--interface", "eth1", "--value", "v", command=())
+    wait_until(lambda: lan.a.has(V4), 30, "the address")
+    waiting(lan.lock(lan.a, V4)).signal(signal.SIGKILL)
+    wait_until(lambda: len(lan.node.ok("leases")["leases"]) == 1, 30, "its guardian has left the line")
+    rival = lan.lock(lan.a, V4, name="other")
+    assert rival.wait() == LOST and "one lock for each address" in rival.err
+    assert lan.a.has(V4) and lan.node.ok("holder", "m")["value"] == "v"
+    job.signal(signal.SIGTERM)
+    assert job.wait() == 0 and not lan.a.has(V4) and lan.stays(V4) == [lan.a]
+
+
+def test_raftd_waits_for_the_kernel_after_a_kill_of_all(group, lan):
+    _, second = lan.pair(V4, prefix=group.command())
+    group.kill()
+    holding(second)
+    assert lan.stays(V4) == [lan.a, lan.b]
+
+
+def test_a_frozen_holder_loses_it_in_time_and_for_good(group, lan):
+    first, second = lan.pair(V6, *SHORT, prefix=group.command())
+    group.freeze()
+    holding(second)
+    group.freeze(False)
+    assert first.wait() == LOST and lan.stays(V6) == [lan.a, lan.b]
+
+
+def test_a_failed_removal_delays_the_release(lan):
+    first, second = lan.pair(V4)
+    resource.prlimit(first.pid, resource.RLIMIT_NOFILE, (5, 5))  # no new socket
+    first.signal(signal.SIGTERM)
+    holding(second)
+    assert lan.stays(V4) == [lan.a, lan.b] and "could not remove" in first.err
+
+
+def test_a_removed_lease_takes_it_before_the_program_ends(lan):
+    job = holding(lan.lock(lan.a, V4, command=("sh", "-c", "trap '' TERM; exec sleep 1d")))
+    lan.node.ok("remove-lease", lan.node.ok("holder", "m")["lease"])
+    wait_until(lambda: not lan.a.has(V4), 30, "the address is gone")
+    assert job.commands()
+
+
+def test_it_outlasts_raftd_and_comes_back_but_needs_a_carrier(lan):
+    first, second = lan.pair(V4)
+    lan.node.stop()
+    puts = lan.read_log().count(V4)
+    wait_until(lambda: lan.read_log().count(V4) >= puts + 2, 30, "it is refreshed without raftd")
+    lan.node.start()
+    assert lan.stays(V4) == [lan.a]
+    lan.a.ip(f"address del {V4}/24 dev eth1")
+    wait_until(lambda: lan.a.has(V4), 30, "it is back")
+    ip("link set port2 down")
+    second.said("waiting outside the line: the interface eth2 has no carrier", 30)
+    lan.a.ip("link set eth1 down")
+    assert first.wait(30) == LOST and "eth1 is down" in first.err
+    assert not lan.node.ok("leases")["leases"]
+    ip("link set port2 up")
+    holding(second)
+    assert lan.stays(V4) == [lan.a, lan.a, lan.b]
+
+
+def test_in_a_subnet_of_its_own(lan):
+    jobs = [holding(lan.lock(lan.a, each, "--interface", "eth1", name=each[:2])) for each in ("10.8.0.1/24", "fd08::1/64")]
+    assert "dev eth1" in lan.a.ip("route get fd08::2")
+    lan.a.ip("address add 10.8.0.2/24 dev eth1")
+    jobs[0].signal(signal.SIGTERM)
+    jobs[0].wait()
+    assert lan.a.has("10.8.0.2") and not lan.a.has("10.8.0.1")
+
+
+def test_the_program_inherits_only_other_capabilities(lan):
+    three = "+net_admin,+net_raw,+net_bind_service"
+    prefix = ["setpriv", "--securebits=+noroot", f"--inh-caps={three}", f"--ambient-caps={three}"]
+    lan.a.inside += prefix
+    job = lan.lock(lan.a, V4, command=("grep", "CapEff", "/proc/self/status"))
+    assert job.wait() == 0 and int(job.out.split()[1], 16) == 1 << 10, job.err
+
+
+def test_refusals_come_before_the_line(lan):
+    def refusal(*options):
+        job = lan.lock(lan.a, *options)
+        assert job.wait() == FAILED
+        return job.err
+
+    revision = lan.node.status()["revision"]
+    assert "Use --ttl 3s or more" in refusal(V4, "--ttl", "2s")
+    assert "is not an IP address" in refusal("10.9.0.100:80")
+    assert "not the address of a host" in refusal("10.9.0.255")
+    assert "no interface 'eth7'" in refusal(V4, "--interface", "eth7")
+    assert "no interface has a subnet" in refusal("10.1.1.1/24")
+    assert "configured on eth1 already" in refusal("10.9.0.1") and "already" in refusal("fd09::1/64")
+    lan.a.ip("address add 10.9.0.7/24 dev lo")
+    assert "several interfaces" in refusal(V4)
+    inside = lan.a.inside
+    for missing in ("net_admin", "net_raw"):
+        lan.a.inside = [*inside, "setpriv", f"--bounding-set=-{missing}"]
+        assert "AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW" in refusal(V6)
+    assert lan.node.status()["revision"] == revision
