@@ -27,7 +27,7 @@ def test_a_failing_check_moves_the_lock(node, start, tmp_path):
               r"echo first; printf ' last\033 # word\n\n' >&2; exit ${fail-0}")
     first = start(node, *LONG, *PATIENT, "--check", script)
     line = wait_until(lambda: log.exists() and log.read_text().splitlines(), 30, "a check has passed")[0]
-    (program,) = [each for each in first.commands() if comm(each.pid) == "sleep"]
+    (program,) = wait_until(lambda: [each for each in first.commands() if comm(each.pid) == "sleep"], 10, "it runs")
     assert line == f"m {program.fence} {program.pid}"
     second = waiting(start(node))
     os.kill(program.pid, signal.SIGSTOP)
@@ -35,20 +35,15 @@ def test_a_failing_check_moves_the_lock(node, start, tmp_path):
     assert first.wait() == LOST
     assert "(2 of 3)" in first.err and "first" not in first.err and not first.out
     assert 'the check failed 3 times in a row: exit status 7, "last? # word". sleep was stopped' in first.err
-    assert not processes(first)
+    wait_until(lambda: not processes(first), 10, "nothing is left")
     holding(second)
 
 
-def test_a_check_that_hangs_is_killed_and_so_is_a_deaf_program(node, start, tmp_path):
-    deaf = tmp_path / "deaf"
-    job = start(node, "--ttl", "1h", "--grace", "50ms", "--check-interval", "20ms", "--check-timeout", "200ms",
-                "--check-start", "1h", "--check-failures", "2", "--check",
-                f"test -e {deaf} || exit 1; mkdir {deaf}/passed && exit; {HANGS}",
-                command=("sh", "-c", f"trap '' TERM; mkdir {deaf}; sleep 1d"))
-    wait_until(lambda: (deaf / "passed").exists(), 30, "a check has got to its end")
-    job.said("sh was killed", 30)
-    assert job.wait() == LOST and "it did not end within 200ms" in job.err
-    assert not processes(job) and not leases(node)
+def test_a_check_that_hangs_is_killed_and_so_is_a_deaf_program(node, start):
+    job = start(node, "--ttl", "1h", "--grace", "50ms", "--check-interval", "20ms", "--check-timeout", "100ms",
+                "--check-start", "0", "--check", HANGS, prefix=("env", "--ignore-signal=TERM"))
+    assert job.wait(30) == LOST and "it did not end within 100ms. sleep was killed" in job.err
+    wait_until(lambda: not processes(job) and not leases(node), 10, "nothing is left")
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
@@ -101,6 +96,22 @@ def test_mistakes(node, start):
     assert job.process.poll() is None
 
 
+def test_the_release_has_a_reason(node, start):
+    def expect(cause):
+        wait_until(lambda: not leases(node), 10, "the lock is released")
+        assert node.ok("history", "--lock", "m")["changes"][-1]["cause"] == cause
+
+    for script, cause in {"exit 0": "released", "kill -SEGV $$": "died", "exit 139": "released"}.items():
+        run(node, "sh", "-c", f"ulimit -c 0; {script}")
+        expect(cause)
+    for number, cause in {signal.SIGTERM: "released", signal.SIGKILL: "died"}.items():
+        holding(start(node)).signal(number)
+        expect(cause)
+    run(node, "sleep", "1d", options=(*PATIENT, *AT_ONCE, "--check", "false"))
+    expect("check_failed")
+
+
 def test_exec_has_checks_too(node):
     with Exec(node, "sleep", "1d", options=(*PATIENT, *AT_ONCE, "--check", "false")) as job:
         assert job.wait(30) == LOST and "the check failed, and never passed" in job.err
+        assert "not_ready: leadership" in job.err

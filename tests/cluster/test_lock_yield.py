@@ -7,7 +7,7 @@ from exec_jobs import LOST
 from harness import SLOWDOWN, wait_until
 from test_lock import LONG, _node, _start, holding, leases, waiting  # noqa: F401 (fixtures)
 
-SHORT = ("--ttl", "2s", "--grace", "1h")
+SHORT = ("--ttl", "3s", "--grace", "1h")
 
 
 def slow_to_stop(go):

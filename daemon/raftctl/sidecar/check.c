@@ -8,7 +8,7 @@
 
 #include "raftctl/sidecar/checker.h"
 
-enum { END_MS = 500 }; /* for the checker to kill the last check */
+enum { END_MS = 2000 }; /* for the checker to kill the last check */
 
 struct check {
     struct addon addon; /* its fd is the socket while reports matter */
@@ -83,13 +83,16 @@ static int ended(struct addon *a, struct holder *h, const struct job *j, int res
 {
     struct check *c = (struct check *)a;
 
-    (void)h, (void)j, (void)e;
+    (void)j;
     end_checks(c);
     (void)kill(c->checker, SIGCONT);
     (void)poll(&(struct pollfd){.fd = c->socket}, 1, END_MS);
     (void)kill(c->checker, SIGKILL);
     (void)waitpid(c->checker, NULL, 0);
     (void)close(c->socket);
+    if (result < 0 && h->lock.end == LOCK_END_CHECK_FAILED) { /* nothing was lost */
+        e->code = result = -RD_ENOT_READY;
+    }
     return result;
 }
 
