@@ -19,6 +19,7 @@ struct native { /* the `own` of each call */
     uint64_t told;   /* the revision that the client of a stream knows, or its lock_mark() */
     mono_ms beat_at; /* the next heartbeat */
 };
+_Static_assert(sizeof(struct native) <= CALL_OWN_MAX, "call_own() has room for it");
 
 /* steps.c */
 struct native *native_of(const struct call *call);
@@ -43,6 +44,7 @@ call_step native_lock, native_unlock, native_enter, native_hold;        /* locks
 call_step native_holder, native_watch_holder, native_evict;
 /* With the fence of the request, if it has one. False: there is none, and the call has ended. */
 bool native_find_holder(struct call *call, struct state_kv *holder);
-call_step native_move; /* moves.c */
+call_step native_move;                                                          /* moves.c */
+call_step native_last_run, native_begin_run, native_end_run, native_forget_run; /* once.c */
 
 #endif

@@ -24,6 +24,10 @@ enum native_op {
     NATIVE_WATCH_HOLDER,
     NATIVE_EVICT,
     NATIVE_MOVE,
+    NATIVE_LAST_RUN, /* these four are for `raftctl once` */
+    NATIVE_BEGIN_RUN,
+    NATIVE_END_RUN,
+    NATIVE_FORGET_RUN,
     NATIVE_OPS,
 };
 extern const struct method native_methods[NATIVE_OPS];

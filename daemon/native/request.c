@@ -95,6 +95,24 @@ const char *native_check_contestant(const struct admin_request *r)
     return wrong ? wrong : native_check_lease(r);
 }
 
+const char *native_check_any_name(const struct admin_request *r)
+{
+    return r->key ? check_name(r->key) : NULL;
+}
+
+const char *native_check_run(const struct admin_request *r)
+{
+    const uint64_t time_max = UINT64_C(1) << 52U;
+
+    if (r->run.every_ms < ADMIN_EVERY_MS_MIN || r->run.every_ms > ADMIN_EVERY_MS_MAX) {
+        return "run: every_ms is required, 1 second to 366 days";
+    }
+    if (!r->run.id || r->run.fired_ms > time_max || r->run.elapsed_ms > time_max) {
+        return "run: an id is required, and times are at most 2^52";
+    }
+    return check_name(r->key);
+}
+
 /* ---- Transactions ---- */
 
 struct span native_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX])

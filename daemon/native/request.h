@@ -18,6 +18,8 @@ const char *native_check_watch(const struct admin_request *r);
 const char *native_check_write(const struct admin_request *r); /* a put, with or without a lease */
 const char *native_check_name(const struct admin_request *r);  /* `key` names a lock */
 const char *native_check_contestant(const struct admin_request *r); /* and it has a lease */
+const char *native_check_any_name(const struct admin_request *r);   /* or there is no `key` */
+const char *native_check_run(const struct admin_request *r);
 
 /* One key, or all with a prefix, which may be NULL. The span borrows `key` and `end`. */
 struct span native_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX]);

@@ -27,6 +27,7 @@
 #include "raftctl/sidecar/details.h"
 #include "raftctl/sidecar/exec.h"
 #include "raftctl/sidecar/follow.h"
+#include "raftctl/sidecar/once.h"
 #include "raftctl/top/top.h"
 
 /* What to do if no answer came. */
@@ -176,8 +177,7 @@ const struct command command_table[] = {
      .options = OPTIONS(OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS, OPT_END),
      .help = "run a command only while this node leads",
      .details = exec_details,
-     .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n"
-                 "  raftctl exec --wait-timeout 5s -- ./nightly || test $? = 124\n",
+     .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n",
      .run = exec_run},
     {.name = "follow",
      .group = GROUP_SIDECAR,
@@ -204,9 +204,23 @@ const struct command command_table[] = {
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
                  "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
-                 "  raftctl lock web --address 10.0.0.100/24 --interface eth0 -- ./server\n"
-                 "  raftctl lock nightly --wait-timeout 0 -- ./nightly || test $? = 124\n",
+                 "  raftctl lock web --address 10.0.0.100/24 --interface eth0 -- ./server\n",
      .run = address_lock_run},
+    {.name = "once",
+     .group = GROUP_LOCKS,
+     .args = "[NAME] [-- CMD...]",
+     .args_max = 2,
+     .takes_rest = true,
+     .usage_status = EXEC_FAILED,
+     .options = OPTIONS(OPT_EVERY, OPT_RETRY, OPT_FORGET, OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT,
+                        OPT_GRACE, OPT_END),
+     .needs = NEEDS_OPERATOR,
+     .help = "run a timer's job on one host in each period",
+     .details = once_details,
+     .examples = "  raftctl once nightly --every 24h -- ./nightly\n"
+                 "  raftctl once report --every 7d --retry -- ./report --weekly\n"
+                 "  raftctl once nightly\n",
+     .run = once_run},
     {.name = "holder",
      .group = GROUP_LOCKS,
      .args = "NAME",

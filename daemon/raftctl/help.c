@@ -96,6 +96,9 @@ void help_usage_line(const struct command *command, struct buf *out)
     }
     buf_printf(out, "Usage: raftctl %s", command->name);
     const char *rest = command->takes_rest ? strstr(command->args, "--") : NULL;
+    if (rest && rest > command->args && rest[-1] == '[') {
+        rest--;
+    }
     if (command->args[0] && rest != command->args) {
         buf_printf(out, " %.*s", rest ? (int)(rest - command->args) - 1 : WIDTH, command->args);
     }

@@ -15,6 +15,8 @@ raftctl_sources = files(
   # the floating address of a lock
   'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/lifetime.c',
   'address/netlink.c', 'address/timely.c',
+  # once
+  'client/runs.c', 'sidecar/once.c',
   # top, locks and history
   'top/cells.c', 'top/details.c', 'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/locks.c', 'top/picture.c',
   'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',

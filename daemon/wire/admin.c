@@ -66,9 +66,37 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
     return 0;
 }
 
+static Raftd__Admin__Run *run_view(const struct admin_run *run, Raftd__Admin__Run *m)
+{
+    raftd__admin__run__init(m);
+    m->id = run->id;
+    m->every_ms = run->every_ms;
+    m->fired_ms = run->fired_ms;
+    m->elapsed_ms = run->elapsed_ms;
+    m->retry = run->retry;
+    m->status = run->status;
+    m->not_started = run->not_started;
+    return run->id ? m : NULL;
+}
+
+static struct admin_run run_build(const Raftd__Admin__Run *m)
+{
+    if (!m || !m->id) {
+        return (struct admin_run){0};
+    }
+    return (struct admin_run){.id = m->id,
+                              .every_ms = m->every_ms,
+                              .fired_ms = m->fired_ms,
+                              .elapsed_ms = m->elapsed_ms,
+                              .retry = m->retry != 0,
+                              .status = m->status,
+                              .not_started = m->not_started != 0};
+}
+
 int admin_request_encode(const struct admin_request *r, struct buf *out)
 {
     Raftd__Admin__Request m;
+    Raftd__Admin__Run run;
     size_t value_size = r->value ? r->value->size : 0;
 
     raftd__admin__request__init(&m);
@@ -88,6 +116,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
         m.fence_presence_case = RAFTD__ADMIN__REQUEST__FENCE_PRESENCE_FENCE;
         m.fence = r->fence;
     }
+    m.run = run_view(&r->run, &run);
     m.stale = r->stale;
     m.limit = r->limit;
     m.member_id = r->member_id;
@@ -161,6 +190,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .reason = m->reason,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,
+        .run = run_build(m->run),
     };
     field_copy_text(&m->command, out->command);
     field_copy_text(&m->address, out->address);

@@ -24,6 +24,16 @@ enum {
 
 #define ADMIN_TOO_LARGE "%s has %u bytes, the limit is %u" /* a field of a request */
 
+#define ADMIN_EVERY_MS_MIN UINT64_C(1000)
+#define ADMIN_EVERY_MS_MAX (366 * UINT64_C(86400000))
+
+struct admin_run { /* of `raftctl once` */
+    uint64_t id;   /* 0: the request has no run */
+    uint64_t every_ms, fired_ms, elapsed_ms;
+    uint32_t status;
+    bool retry, not_started;
+};
+
 struct admin_request {
     /* Chosen by the client and returned in the reply; requests may be pipelined. */
     uint64_t id;
@@ -31,9 +41,8 @@ struct admin_request {
     uint32_t timeout_ms;
     struct blob *key;   /* NULL: none */
     struct blob *value; /* NULL when none */
-    bool if_revision_set;
+    bool if_revision_set, fence_set, after_set;
     uint64_t if_revision;
-    bool fence_set;
     uint64_t fence;
     struct blob *lock; /* the fence is that of its holder; NULL: the fence is a term */
     bool stale;
@@ -52,8 +61,8 @@ struct admin_request {
     bool prefix, progress; /* watch-key */
     bool yields, runs;     /* of a contestant */
     uint32_t reason;       /* remove-lease: enum lock_end */
-    bool after_set;
-    uint64_t after; /* watch-key: a revision. leases: an id */
+    uint64_t after;        /* watch-key: a revision. leases: an id */
+    struct admin_run run;
 };
 void admin_request_done(struct admin_request *r);
 

@@ -156,6 +156,19 @@ def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, ol
     cluster.settled()
 
 
+@with_each([version for version in VERSIONS if version.name == "0.2.0"])
+def test_once_is_refused_while_a_member_would_list_its_record(make_cluster, old):
+    cluster = make_cluster(3)
+    make_old([cluster[3]], old)
+    cluster.formed().linked()
+    for node, why in ((cluster[1], "upgrade all members"), (cluster[3], "older than raftctl")):
+        done = subprocess.run(node.command("once", "job", "--every", "1h", "echo", "ran", program=RAFTCTL),
+                              capture_output=True, text=True, check=False)
+        assert done.returncode == 125 and why in done.stdout
+    change_to(cluster[3], BUILD)
+    assert cluster[1].run("once", "job", "--every", "1h", "echo", "ran").stdout == b"ran\n"
+
+
 @each_version
 def test_an_old_version_skips_the_payload_of_a_no_op(make_cluster, old):
     """The new leader announces that it logs renewals, and logs one if the old version has leases."""

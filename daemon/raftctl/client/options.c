@@ -113,6 +113,12 @@ const struct option option_table[OPT_COUNT] = {
                          "failures count after the first success, or after this time (default 1m)"},
     [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
                        "exit 0 if the cluster works and tolerates N more failures"},
+    [OPT_EVERY] = {"every", 0, OPTION_DURATION, "D", ADMIN_EVERY_MS_MIN, ADMIN_EVERY_MS_MAX, NULL,
+                   "the length of a period, as in 15m, 24h or 7d"},
+    [OPT_RETRY] = {"retry", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "a run that failed or whose host died does not count"},
+    [OPT_FORGET] = {"forget", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                    "delete the record of the last run"},
 };
 
 struct parser {
@@ -178,10 +184,10 @@ static void take_duration(struct parser *p, const struct option *o, const char *
     uint64_t v = 0;
 
     if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
-        MISTAKE(p,
-                "--%s: '%s' is not a duration of %dms to %" PRIu64
-                "h with its unit, as in 500ms or 2s",
-                o->name, text, o->low > 0, o->high / 3600000);
+        MISTAKE(
+            p,
+            "--%s: '%s' is not a duration of %" PRIu64 "ms to %" PRIu64 "h with its unit, as in %s",
+            o->name, text, o->low, o->high / 3600000, o->low > 500 ? "15m or 24h" : "500ms or 2s");
         return;
     }
     *number = v;

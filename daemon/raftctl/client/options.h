@@ -60,6 +60,9 @@ enum option_id {
     OPT_CHECK_FAILURES,
     OPT_CHECK_START,
     OPT_TOLERATES,
+    OPT_EVERY,
+    OPT_RETRY,
+    OPT_FORGET,
     OPT_COUNT,
     OPT_GLOBALS = OPT_VERSION + 1,
     OPT_END = OPT_COUNT, /* ends a command's list */

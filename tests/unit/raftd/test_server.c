@@ -233,7 +233,8 @@ static void test_each_command_checks_its_request(void **state)
          "is-leader, hold, release, watch, bootstrap, add-server, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
-         "holder, evict, move-lock, enter-lock, hold-lock, watch-key, watch-holder, backup, "
+         "holder, evict, move-lock, enter-lock, hold-lock, last-run, begin-run, end-run, "
+         "forget-run, watch-key, watch-holder, backup, "
          "log-level, reload, overview, locks, history"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
@@ -314,7 +315,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 40);
+    assert_int_equal(count, 45);
 }
 
 static void test_a_member_is_named(void **state)

@@ -1,0 +1,314 @@
+/* The runs of `raftctl once`. Each request reads the record, decides, and writes on the condition that
+ * the record is the same. So a client may repeat each of them. */
+#include "base/err.h"
+#include "native/handlers.h"
+#include "native/lock.h"
+#include "native/period.h"
+
+enum { LIST_BYTES_MAX = 4 << 20 };
+
+static struct run_record record_of(const struct call *call)
+{
+    const struct blob *name = native_request(call)->key;
+
+    return runs_find(call_state(call), name->data, name->size);
+}
+
+static struct state_kv holder_of(const struct call *call, const struct run_record *r)
+{
+    struct blob *name = blob_copy(r->name, r->name_size);
+    const struct state_kv holder = lock_holder(call_state(call), name);
+
+    blob_unref(name);
+    return holder;
+}
+
+/* ---- What became of a run ---- */
+
+enum outcome { RUNNING, SUCCEEDED, FAILED, DIED, NOT_STARTED };
+
+static enum outcome outcome_of(const struct call *call, const struct run_record *r)
+{
+    if (r->phase == RUN_BEGUN) {
+        return holder_of(call, r).create_revision == r->fence ? RUNNING : DIED;
+    }
+    if (r->phase == RUN_NOT_STARTED) {
+        return NOT_STARTED;
+    }
+    return r->status ? FAILED : SUCCEEDED;
+}
+
+static void put_run(struct jw *j, const char *key, const struct call *call,
+                    const struct run_record *r)
+{
+    static const char *const names[] = {[RUNNING] = "running",
+                                        [SUCCEEDED] = "succeeded",
+                                        [FAILED] = "failed",
+                                        [DIED] = "died",
+                                        [NOT_STARTED] = "not_started"};
+
+    jw_object(j, key);
+    jw_bytes(j, "name", r->name, r->name_size);
+    jw_bytes(j, "host", r->host, r->host_size);
+    jw_u64(j, "member", r->member);
+    jw_u64(j, "fence", r->fence);
+    jw_u64(j, "every_ms", r->every_ms);
+    jw_u64(j, "began_ms", r->began_ms);
+    jw_str(j, "state", names[outcome_of(call, r)]);
+    if (r->phase == RUN_BEGUN) {
+        jw_null(j, "status");
+        jw_null(j, "took_ms");
+    } else {
+        jw_u64(j, "status", r->status);
+        jw_u64(j, "took_ms", r->took_ms);
+    }
+    jw_object_end(j);
+}
+
+/* True: the call has ended. */
+static bool lacks_record(struct call *call)
+{
+    if (call_failed(call)) {
+        return true;
+    }
+    if (record_of(call).revision) {
+        return false;
+    }
+    call_fail(call, -RD_ENOT_FOUND, "no run is recorded under this name");
+    return true;
+}
+
+static void reply_last(struct call *call)
+{
+    if (!lacks_record(call)) {
+        const struct run_record last = record_of(call);
+        struct jw json = jw_begin(call_text(call));
+
+        put_run(&json, NULL, call, &last);
+        native_reply(call);
+    }
+}
+
+struct listing {
+    const struct call *call;
+    struct jw json;
+    bool has_more;
+};
+
+static bool list_run(void *listing, const struct run_record *r)
+{
+    struct listing *l = listing;
+
+    l->has_more = l->json.out->size > LIST_BYTES_MAX;
+    if (!l->has_more) {
+        put_run(&l->json, NULL, l->call, r);
+    }
+    return !l->has_more;
+}
+
+static void reply_all(struct call *call)
+{
+    if (call_failed(call)) {
+        return;
+    }
+    struct listing l = {.call = call, .json = jw_begin(call_text(call))};
+    jw_object(&l.json, NULL);
+    jw_array(&l.json, "runs");
+    runs_each(call_state(call), list_run, &l);
+    jw_array_end(&l.json);
+    jw_bool(&l.json, "more", l.has_more);
+    jw_object_end(&l.json);
+    native_reply(call);
+}
+
+void native_last_run(struct call *call)
+{
+    call_read(call, native_request(call)->key ? reply_last : reply_all);
+}
+
+/* ---- Writes ---- */
+
+static void written(struct call *call)
+{
+    if (call->code == -RD_ECONFLICT) {
+        call->method->run(call);
+    } else if (!call_failed(call)) {
+        native_of(call)->write(call);
+    }
+}
+
+/* `holder` may be NULL. */
+static void write_record(struct call *call, const struct run_record *r, enum state_op_type type,
+                         const struct state_kv *holder, call_step *next)
+{
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    if (holder) {
+        contest_require(holder, &txn);
+    }
+    native_of(call)->write = next;
+    call_write(call, runs_txn(r, type, &txn), written);
+}
+
+static void reply_name(struct call *call)
+{
+    const struct blob *name = native_request(call)->key;
+    struct jw json = jw_begin(call_text(call));
+
+    jw_object(&json, NULL);
+    jw_bytes(&json, "name", name->data, name->size);
+    jw_object_end(&json);
+    native_reply(call);
+}
+
+/* ---- The start ---- */
+
+enum verdict { DONE, DUE, WAIT, OTHER_CLOCK };
+
+static enum verdict judge(const struct call *call, const struct run_record *last,
+                          struct run_times *next)
+{
+    const struct admin_run *asked = &native_request(call)->run;
+    const enum verdict if_begun[] = {[RUNNING] = asked->retry ? WAIT : DONE,
+                                     [SUCCEEDED] = DONE,
+                                     [FAILED] = asked->retry ? DUE : DONE,
+                                     [DIED] = asked->retry ? DUE : DONE,
+                                     [NOT_STARTED] = DUE};
+
+    if (last->id == asked->id) { /* the client has missed the answer */
+        *next = last->times;
+        return last->phase == RUN_BEGUN ? DUE : DONE;
+    }
+    const enum verdict verdicts[] = {[PERIOD_DONE] = DONE,
+                                     [PERIOD_DUE] = DUE,
+                                     [PERIOD_DUE_AGAIN] = if_begun[outcome_of(call, last)],
+                                     [PERIOD_OTHER_CLOCK] = OTHER_CLOCK};
+    return verdicts[period_judge(last->revision ? &last->times : NULL, asked->every_ms,
+                                 asked->fired_ms, next)];
+}
+
+static void reply_verdict(struct call *call, enum verdict verdict)
+{
+    static const char *const names[] = {
+        [DONE] = "done", [DUE] = "due", [WAIT] = "wait", [OTHER_CLOCK] = "other_clock"};
+    const struct run_record last = record_of(call);
+    const struct state_kv holder = holder_of(call, &last);
+    struct jw json = jw_begin(call_text(call));
+
+    jw_object(&json, NULL);
+    jw_str(&json, "verdict", names[verdict]);
+    jw_bool(&json, "held", holder.lease != 0);
+    if (verdict == OTHER_CLOCK) {
+        put_run(&json, "last", call, &last);
+    }
+    jw_object_end(&json);
+    native_reply(call);
+}
+
+static void reply_begun(struct call *call)
+{
+    reply_verdict(call, DUE);
+}
+
+static void reply_other_clock(struct call *call)
+{
+    reply_verdict(call, OTHER_CLOCK);
+}
+
+static void begin(struct call *call, struct run_record record)
+{
+    const struct admin_request *r = native_request(call);
+    const struct state_kv holder = holder_of(call, &record);
+
+    if (!lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
+        call_fail(call, -RD_ESTALE_FENCE, call->why);
+        return;
+    }
+    record.host = holder.value;
+    record.host_size =
+        (uint8_t)(holder.value_size < RUNS_HOST_MAX ? holder.value_size : RUNS_HOST_MAX);
+    record.phase = RUN_BEGUN;
+    record.id = r->run.id;
+    record.fence = r->fence;
+    record.member = call->calls->config.id;
+    record.every_ms = r->run.every_ms;
+    record.began_ms = r->run.fired_ms + r->run.elapsed_ms;
+    write_record(call, &record, STATE_OP_PUT, &holder, reply_begun);
+}
+
+static void decide(struct call *call)
+{
+    struct run_times next;
+
+    if (call_failed(call)) {
+        return;
+    }
+    if (!node_hides_own_keys(call->calls->config.node)) {
+        call_fail(call, -RD_EINVALID,
+                  "a member runs raftd 0.2.0, which would show the record of the last run as a "
+                  "key: upgrade all members first");
+        return;
+    }
+    struct run_record record = record_of(call);
+    const enum verdict verdict = judge(call, &record, &next);
+    const bool begins_to_wait = verdict == OTHER_CLOCK && next.waits != record.times.waits;
+
+    record.times = next;
+    if (verdict == DUE && native_request(call)->fence_set) {
+        begin(call, record);
+    } else if (begins_to_wait) {
+        write_record(call, &record, STATE_OP_PUT, NULL, reply_other_clock);
+    } else {
+        reply_verdict(call, verdict);
+    }
+}
+
+void native_begin_run(struct call *call)
+{
+    call_read(call, decide);
+}
+
+/* ---- The end. It needs no lock: the record has this id until the next run begins ---- */
+
+static void end(struct call *call)
+{
+    const struct admin_run *asked = &native_request(call)->run;
+
+    if (lacks_record(call)) {
+        return;
+    }
+    struct run_record record = record_of(call);
+    if (record.id != asked->id) {
+        call_fail(call, -RD_ESTALE_FENCE, "another run has begun meanwhile");
+        return;
+    }
+    const uint64_t ended_ms = asked->fired_ms + asked->elapsed_ms;
+    record.phase = asked->not_started ? RUN_NOT_STARTED : RUN_ENDED;
+    record.status = asked->status;
+    record.took_ms = ended_ms > record.began_ms ? ended_ms - record.began_ms : 0;
+    write_record(call, &record, STATE_OP_PUT, NULL, reply_name);
+}
+
+void native_end_run(struct call *call)
+{
+    call_read(call, end);
+}
+
+static void forget(struct call *call)
+{
+    if (lacks_record(call)) {
+        return;
+    }
+    const struct run_record record = record_of(call);
+    if (outcome_of(call, &record) == RUNNING) {
+        call_fail(call, -RD_ECONFLICT, "the job is running: try again when it has ended");
+    } else {
+        write_record(call, &record, STATE_OP_DELETE, NULL, reply_name);
+    }
+}
+
+void native_forget_run(struct call *call)
+{
+    call_read(call, forget);
+}

@@ -1,0 +1,102 @@
+#include "raftctl/client/runs.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/holders.h"
+#include "raftctl/client/output.h"
+
+static void bytes_cell(struct table *t, const json_t *run, const char *field)
+{
+    struct buf bytes = BUF_INIT, text = BUF_INIT;
+
+    (void)answer_bytes(run, field, &bytes);
+    terminal_escaped(&text, bytes.data, bytes.size);
+    table_cell(t, "%s", text.size ? buf_str(&text) : "-");
+    buf_done(&bytes);
+    buf_done(&text);
+}
+
+/* In UTC, as the periods are. */
+static void time_cell(struct table *t, const json_t *run)
+{
+    const time_t seconds = (time_t)(answer_number(run, "began_ms", 0) / 1000);
+    char text[32] = "-";
+    struct tm utc;
+
+    if (gmtime_r(&seconds, &utc)) {
+        (void)strftime(text, sizeof text, "%F %T UTC", &utc);
+    }
+    table_cell(t, "%s", text);
+}
+
+static void status_cell(struct table *t, const json_t *run)
+{
+    const char *state = answer_or_dash(run, "state");
+    const uint64_t status = answer_number(run, "status", 0);
+
+    if (strcmp(state, "died") == 0) {
+        table_cell(t, "unknown: its host or raftctl died");
+    } else if (status) {
+        table_cell(t, "%s (exit %" PRIu64 ")",
+                   strcmp(state, "not_started") == 0 ? "not started" : state, status);
+    } else {
+        table_cell(t, "%s", state);
+    }
+}
+
+static void put_row(struct table *t, const json_t *run)
+{
+    bytes_cell(t, run, "name");
+    bytes_cell(t, run, "host");
+    time_cell(t, run);
+    answer_duration_cell(t, run, "took_ms");
+    status_cell(t, run);
+}
+
+static void render(const struct result *r, struct buf *out)
+{
+    static const char *const heads[] = {"NAME", "HOST", "STARTED", "TOOK", "STATUS", NULL};
+    const json_t *runs = json_object_get(r->answer, "runs");
+    struct table t = {0};
+
+    if (r->inv->set[OPT_FORGET]) {
+        buf_put_str(out, "the last run is forgotten: the next timer runs the job\n");
+        return;
+    }
+    if (runs && json_array_size(runs) == 0) {
+        buf_put_str(out, "no run is recorded\n");
+        return;
+    }
+    table_heads(&t, heads);
+    for (size_t i = 0; i < (runs ? json_array_size(runs) : 1); i++) {
+        put_row(&t, runs ? json_array_get(runs, i) : r->answer);
+    }
+    table_end(&t, out);
+    if (json_is_true(json_object_get(r->answer, "more"))) {
+        ctl_note(r->ctl, "there are more jobs than one answer holds: ask for the others by NAME");
+    }
+}
+
+static int fill(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
+                struct ctl_error *e)
+{
+    (void)ctl;
+    (void)snprintf(req->command, sizeof req->command, "%s",
+                   inv->set[OPT_FORGET] ? "forget-run" : "last-run");
+    return inv->args_count ? lock_name_read(inv->args[0], &req->key, e) : 0;
+}
+
+int runs_show(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const struct command plain = {
+        .name = inv->command->name, .needs = inv->command->needs, .fill = fill, .render = render};
+    struct invocation asked = *inv;
+
+    asked.command = &plain;
+    return command_run(ctl, &asked, e);
+}

@@ -1,0 +1,9 @@
+/* once.h - the command `once`: one of the hosts runs a program in each period. Threads: one. */
+#ifndef RAFTD_RAFTCTL_SIDECAR_ONCE_H
+#define RAFTD_RAFTCTL_SIDECAR_ONCE_H
+
+#include "raftctl/client/command.h"
+
+run_fn once_run;
+
+#endif

@@ -1,0 +1,149 @@
+/* The handlers of `raftctl once`. */
+#include "../call/desk.h"
+#include "native/lock.h"
+#include "state/runs.h"
+
+#define DAY UINT64_C(86400000)
+#define NONE ((struct admin_request){0})
+#define RUN(...)                                                                                   \
+    ((struct admin_request){.run = {.every_ms = DAY, .fired_ms = 100 * DAY, .id = __VA_ARGS__}})
+
+static struct client c;
+
+static const struct state *state_now(void)
+{
+    return state_at(desk.rig, desk.id);
+}
+
+static struct client *ask(enum native_op op, struct admin_request request)
+{
+    desk_native(&c, desk.socket, op, "job", NULL, request, 0);
+    return &c;
+}
+
+static struct state_kv holder(void)
+{
+    struct blob *name = blob_copy("job", 3);
+    const struct state_kv kv = lock_holder(state_now(), name);
+
+    blob_unref(name);
+    return kv;
+}
+
+static struct admin_request fenced(struct admin_request request)
+{
+    request.fence_set = true;
+    request.fence = holder().create_revision;
+    return request;
+}
+
+static void acquire(void)
+{
+    desk_native(&c, desk.port, NATIVE_LOCK, "job", "db1", (struct admin_request){.ttl_ms = DAY}, 0);
+    (void)desk_answer(&c);
+}
+
+static void release(void)
+{
+    desk_native(&c, desk.port, NATIVE_REVOKE, NULL, NULL,
+                (struct admin_request){.lease = holder().lease}, 0);
+    (void)desk_answer(&c);
+}
+
+static void begin_first_run(void **state)
+{
+    desk_open(state, 3, 2);
+    acquire();
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, RUN(1))), "\"due\",\"held\":true");
+    assert_int_equal(desk_failure(ask(NATIVE_LAST_RUN, NONE)), -RD_ENOT_FOUND);
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(1)))), "\"due\"");
+}
+
+static void expect(const char *shown, const char *plain, const char *with_retry)
+{
+    assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), shown);
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, RUN(9))), plain);
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, RUN(9, .retry = true))), with_retry);
+}
+
+static void the_outcome_decides_whether_a_run_counts(void **state)
+{
+    begin_first_run(state);
+    expect("\"running\",\"status\":null", "done", "wait");
+    release();
+    expect("\"died\"", "done", "due");
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .status = 126, .not_started = true)));
+    expect("\"not_started\"", "due", "due");
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .status = 3, .elapsed_ms = 70)));
+    expect("\"failed\",\"status\":3,\"took_ms\":70", "done", "due");
+    acquire();
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(1, .retry = true)))), "done");
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(2, .retry = true)))), "due");
+    assert_int_equal(desk_failure(ask(NATIVE_END_RUN, RUN(1))), -RD_ESTALE_FENCE);
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(2)));
+    expect("\"succeeded\"", "done", "done");
+}
+
+static void a_client_that_missed_the_answer_is_still_the_runner(void **state)
+{
+    begin_first_run(state);
+    const struct admin_request first = fenced(RUN(1));
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, first)), "due");
+    release();
+    acquire();
+    assert_int_equal(desk_failure(ask(NATIVE_BEGIN_RUN, first)), -RD_ESTALE_FENCE);
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(2)))), "done");
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(1)))), "due");
+    expect("\"running\"", "done", "wait");
+}
+
+static void of_two_requests_at_once_only_one_begins(void **state)
+{
+    struct client other;
+
+    desk_open(state, 3, 2);
+    acquire();
+    desk_native(&other, desk.socket, NATIVE_BEGIN_RUN, "job", NULL, fenced(RUN(1)), 0);
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(2)))), "done");
+    assert_has(desk_answer(&other), "due");
+}
+
+static void a_wrong_clock_is_noted_once(void **state)
+{
+    struct admin_request past = RUN(2);
+
+    begin_first_run(state);
+    const uint64_t revision = state_revision(state_now());
+    for (past.run.fired_ms = DAY; past.run.fired_ms < DAY + 3; past.run.fired_ms++) {
+        assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, past)), "other_clock");
+    }
+    expect("\"running\"", "done", "wait");
+    assert_int_equal(state_revision(state_now()), revision + 1);
+    past.run.fired_ms += DAY;
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, past)), "due");
+}
+
+static void the_record_is_hidden_and_can_be_forgotten(void **state)
+{
+    begin_first_run(state);
+    assert_int_equal(desk_failure(ask(NATIVE_FORGET_RUN, NONE)), -RD_ECONFLICT);
+    release();
+    assert_int_equal(state_keys(state_now()), 0);
+    desk_native(&c, desk.socket, NATIVE_LAST_RUN, NULL, NULL, NONE, 0);
+    assert_has(desk_answer(&c), "{\"runs\":[{\"name\":\"job\",\"host\":\"db1\",\"member\":2,");
+    (void)desk_answer(ask(NATIVE_FORGET_RUN, NONE));
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, RUN(2))), "due");
+    assert_int_equal(state_bytes(state_now()), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        desk_test(the_outcome_decides_whether_a_run_counts),
+        desk_test(a_client_that_missed_the_answer_is_still_the_runner),
+        desk_test(of_two_requests_at_once_only_one_begins),
+        desk_test(a_wrong_clock_is_noted_once),
+        desk_test(the_record_is_hidden_and_can_be_forgotten),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
