@@ -1,0 +1,488 @@
+/* Tests of lock_history.h, lock_history_file.h, lock_verdict.h and lock_news.h. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/mem.h"
+#include "node/contest.h"
+#include "node/lock_history_file.h"
+#include "node/lock_news.h"
+#include "node/lock_verdict.h"
+#include "state/own.h"
+
+enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR, TTL_S = 10 };
+
+static const struct uuid cluster = {{1}};
+static struct state *s;
+static struct lock_history h;
+static struct buf text;
+static uint64_t now, requests;
+static bool is_seen, is_new, yields;
+
+static void begin_state(void)
+{
+    state_free(s);
+    s = state_new();
+    now = requests = 0;
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    begin_state();
+    is_seen = is_new = yields = true;
+    lock_history_catch_up(&h, s, now);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    lock_history_done(&h);
+    state_free(s);
+    s = NULL;
+    buf_done(&text);
+    return 0;
+}
+
+/* ---- Entries ---- */
+
+static int apply(struct blob *txn, bool by_leader)
+{
+    struct state_command command = {
+        .time_ms = now, .quota = 1 << 30, .txn = txn->data, .txn_size = txn->size};
+    struct buf entry = BUF_INIT;
+    struct state_result result;
+
+    requests++;
+    command.request = (struct request_id){!by_leader, 1, requests, requests};
+    state_command_encode(&command, &entry);
+    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
+    if (is_seen) {
+        lock_history_applied(&h, s, &command, is_new);
+    }
+    buf_done(&entry);
+    blob_unref(txn);
+    return result.code;
+}
+
+/* Its member is the last digit of the lease. */
+static void enter(const char *name, uint64_t lease)
+{
+    struct contest c;
+
+    contest_init(&c, name, strlen(name), lease);
+    c.member = (raft_id)(lease % 10);
+    c.yields = yields;
+    assert_int_equal(apply(contest_enter(&c, "v", 1, state_lease(s, lease) ? 0 : TTL_S), false), 0);
+}
+
+static void leave(uint64_t lease, enum lock_end end)
+{
+    const struct state_op revoke = {.type = STATE_OP_REVOKE, .lease = lease};
+
+    assert_int_equal(apply(lock_end_txn(&revoke, end), end == LOCK_END_EXPIRED), 0);
+}
+
+static void mark(uint64_t lease, enum own_mark which)
+{
+    struct own_key memory;
+    const struct state_op put = own_mark_op(STATE_OP_PUT, which, lease, &memory);
+
+    assert_int_equal(apply(state_txn_of(NULL, &put), false), 0);
+}
+
+static void run_for(const char *name, uint64_t ms, enum lock_end end)
+{
+    enter(name, 1);
+    now += ms;
+    leave(1, end);
+}
+
+static const char *numbered(unsigned number)
+{
+    static char name[16];
+
+    (void)snprintf(name, sizeof name, "job-%u", number);
+    return name;
+}
+
+/* ---- What the history says ---- */
+
+static const struct lock_record *record(const char *name)
+{
+    return lock_history_find(&h, name, strlen(name));
+}
+
+/* For each change: time, member or -, cause, gap, and the TTL that may add to it. */
+static const char *changes(const char *name)
+{
+    const struct lock_log *log = record(name)->log;
+
+    text.size = 0;
+    for (uint32_t i = 0; i < log->count; i++) {
+        const struct lock_change *c = &log->changes[i];
+
+        buf_printf(&text, "%s%d %c %s", i ? ", " : "", (int)c->at_ms,
+                   c->fence ? (char)('0' + c->member) : '-', lock_verdict_word(c));
+        if (c->gap_ms != LOCK_HISTORY_NO_GAP) {
+            buf_printf(&text, " %d+%d", (int)c->gap_ms, (int)c->ttl_ms);
+        }
+    }
+    return buf_str(&text);
+}
+
+static bool is_abandoned(const char *name)
+{
+    return lock_verdict_is_abandoned(record(name), now);
+}
+
+static void restart_with(const struct buf *file)
+{
+    lock_history_done(&h);
+    assert_true(lock_history_decode(&h, &cluster, file->data, file->size));
+    lock_history_catch_up(&h, s, now);
+}
+
+static void test_each_cause_and_gap(void **state)
+{
+    (void)state;
+    for (uint64_t lease = 1; lease <= 7; lease++) {
+        enter("m", lease);
+    }
+    now = 10;
+    leave(1, LOCK_END_RELEASED);
+    now = 20;
+    leave(2, LOCK_END_DIED);
+    now = 30;
+    leave(3, LOCK_END_CHECK_FAILED);
+    mark(4, OWN_ASKED);
+    now = 40;
+    leave(4, LOCK_END_RELEASED);
+    mark(5, OWN_EVICTED);
+    now = 50;
+    leave(5, LOCK_END_EXPIRED);
+    mark(6, OWN_ASKED);
+    now = 60;
+    leave(6, LOCK_END_DIED);
+    now = 70;
+    leave(7, LOCK_END_EXPIRED);
+    now = 95;
+    enter("m", 8);
+    assert_string_equal(changes("m"),
+                        "0 1 acquired, 10 2 released 0+0, 20 3 died 0+0, 30 4 check_failed 0+0, "
+                        "40 5 moved 0+0, 50 6 evicted 0+10000, 60 7 died 0+0, 70 - expired, "
+                        "95 8 acquired 25+10000");
+    assert_int_equal(record("m")->log->holders, 8);
+    assert_int_equal(record("m")->log->failures, 4);
+    text.size = 0;
+    lock_verdict_put_reason(&record("m")->log->changes[2], "", &text);
+    lock_verdict_put_reason(&record("m")->log->changes[4], "web", &text);
+    assert_string_equal(buf_str(&text), "the holder died on node 2the lock was moved from web");
+}
+
+static void test_only_a_new_holder_is_a_change(void **state)
+{
+    const struct state_op detach = {
+        .type = STATE_OP_PUT, .key = (const uint8_t *)"m/1", .key_size = 3};
+
+    (void)state;
+    enter("m", 1);
+    now = 10;
+    enter("m", 1);
+    enter("m", 2);
+    enter("m/inner", 1);
+    leave(2, LOCK_END_DIED);
+    assert_string_equal(changes("m"), "0 1 acquired");
+    assert_int_equal(apply(state_txn_of(NULL, &detach), false), 0);
+    assert_string_equal(changes("m"), "0 1 acquired, 10 - released");
+    assert_string_equal(changes("m/inner"), "10 1 acquired");
+}
+
+/* ---- Service or job ---- */
+
+static void test_a_job_is_not_abandoned(void **state)
+{
+    (void)state;
+    run_for("short", SECOND, LOCK_END_DIED);
+    assert_false(is_abandoned("short"));
+    enter("queued", 2);
+    enter("queued", 3);
+    now += 2 * HOUR;
+    leave(2, LOCK_END_RELEASED);
+    leave(3, LOCK_END_RELEASED);
+    assert_false(is_abandoned("queued"));
+    for (int night = 0; night < 4; night++, now += DAY) {
+        run_for("nightly", HOUR, night < 2 ? LOCK_END_RELEASED : LOCK_END_DIED);
+        assert_false(is_abandoned("nightly"));
+    }
+    assert_false(lock_verdict_is_visible(record("nightly"), now));
+}
+
+static void test_a_service_is_abandoned_for_a_day(void **state)
+{
+    (void)state;
+    run_for("sick", SECOND, LOCK_END_CHECK_FAILED);
+    assert_true(is_abandoned("sick"));
+    run_for("sick", SECOND, LOCK_END_DIED);
+    assert_true(is_abandoned("sick"));
+    run_for("sick", 0, LOCK_END_RELEASED);
+    assert_false(is_abandoned("sick"));
+    enter("pair", 2);
+    enter("pair", 3);
+    leave(3, LOCK_END_EXPIRED);
+    leave(2, LOCK_END_EXPIRED);
+    assert_true(is_abandoned("pair"));
+    yields = false;
+    enter("etcd", 2);
+    enter("etcd", 3);
+    now += HOUR;
+    leave(2, LOCK_END_RELEASED);
+    leave(3, LOCK_END_RELEASED);
+    assert_true(is_abandoned("etcd"));
+    run_for("alone", MINUTE, LOCK_END_DIED);
+    now += DAY - 1;
+    assert_true(is_abandoned("alone") && lock_verdict_is_visible(record("alone"), now));
+    now++;
+    assert_false(is_abandoned("alone") || lock_verdict_is_visible(record("alone"), now));
+}
+
+static void test_flapping_ends_by_itself(void **state)
+{
+    (void)state;
+    for (int i = 0; i < LOCK_FLAP_HOLDERS; i++) {
+        assert_false(i > 0 && lock_verdict_flaps(record("busy"), now).is_flapping);
+        run_for("busy", 1, LOCK_END_RELEASED);
+    }
+    for (int i = 0; i < LOCK_FLAP_FAILURES; i++) {
+        assert_false(i > 0 && lock_verdict_flaps(record("sick"), now).is_flapping);
+        run_for("sick", 1, LOCK_END_DIED);
+    }
+    assert_true(lock_verdict_flaps(record("busy"), now).is_flapping);
+    assert_true(lock_verdict_flaps(record("sick"), now).is_flapping);
+    assert_false(lock_verdict_flaps(record("sick"), now + LOCK_FLAP_MS).is_flapping);
+}
+
+/* ---- Bounds ---- */
+
+static void test_many_locks_do_not_push_out_a_service(void **state)
+{
+    (void)state;
+    enter("alone", 2);
+    run_for("gone", MINUTE, LOCK_END_DIED);
+    for (unsigned i = 0; i < 5000; i++) {
+        run_for(numbered(i), i % 50, i % 2 ? LOCK_END_RELEASED : LOCK_END_DIED);
+        run_for("flaps", 1, LOCK_END_DIED);
+    }
+    assert_null(record("job-100"));
+    assert_non_null(record("job-4999"));
+    for (unsigned i = 0; i < 100000; i++, now++) {
+        enter(numbered(i), 1);
+    }
+    assert_null(record("job-99999")->log);
+    assert_int_equal(record("job-99999")->since_ms, now - 1);
+    assert_int_equal(record("flaps")->log->count, LOCK_HISTORY_CHANGES);
+    assert_true(record("flaps")->log->is_cut);
+    now += DAY / 2;
+    enter("late", 3);
+    enter("late", 4);
+    assert_non_null(record("late")->log);
+    assert_string_equal(changes("alone"), "0 2 acquired");
+    assert_true(is_abandoned("gone"));
+    assert_int_equal(h.count, LOCK_HISTORY_NAMES);
+}
+
+/* ---- Restarts and snapshots ---- */
+
+static void three_changes(void)
+{
+    now = 10;
+    enter("m", 1);
+    enter("m", 2);
+    now = 20;
+    leave(1, LOCK_END_DIED);
+    now = 30;
+    leave(2, LOCK_END_DIED);
+}
+
+static void test_entries_that_are_applied_again_count_once(void **state)
+{
+    struct buf file = BUF_INIT;
+
+    (void)state;
+    three_changes();
+    lock_history_encode(&h, &cluster, &file);
+    begin_state(); /* the last checkpoint had none of them */
+    restart_with(&file);
+    is_new = false;
+    three_changes();
+    now = 45;
+    enter("m", 3); /* after the file was written */
+    assert_string_equal(changes("m"),
+                        "10 1 acquired, 20 2 died 0+0, 30 - died, 45 3 acquired 15+0");
+    assert_int_equal(record("m")->log->holders + record("m")->log->untold, 0);
+    buf_done(&file);
+}
+
+static void test_a_restart_keeps_the_verdict(void **state)
+{
+    struct buf file = BUF_INIT;
+
+    (void)state;
+    three_changes();
+    enter("pair", 3);
+    enter("pair", 4);
+    leave(4, LOCK_END_DIED);
+    lock_history_encode(&h, &cluster, &file);
+    now = 99;
+    restart_with(&file);
+    assert_true(is_abandoned("m"));
+    leave(3, LOCK_END_DIED);
+    assert_string_equal(changes("pair"), "30 3 acquired, 99 - died");
+    assert_true(is_abandoned("pair"));
+    buf_done(&file);
+}
+
+static void test_a_snapshot_gives_only_bounds(void **state)
+{
+    (void)state;
+    three_changes();
+    enter("same", 3);
+    enter("other", 4);
+    enter("gone", 5);
+    is_seen = false;
+    enter("other", 6);
+    leave(4, LOCK_END_DIED);
+    leave(5, LOCK_END_DIED);
+    enter("new", 7);
+    is_seen = true;
+    lock_history_catch_up(&h, s, 90);
+    now = 80;
+    leave(7, LOCK_END_RELEASED);
+    enter("m", 8);
+    assert_string_equal(changes("same"), "30 3 acquired");
+    assert_string_equal(changes("other"), "30 4 acquired, 90 6 unseen");
+    assert_string_equal(changes("gone"), "30 5 acquired, 90 - unseen");
+    assert_string_equal(changes("new"), "80 7 unseen, 80 - released");
+    assert_string_equal(changes("m"), "10 1 acquired, 20 2 died 0+0, 30 - died, 80 8 acquired");
+}
+
+static void test_the_file_is_bounded_and_checked(void **state)
+{
+    struct buf file = BUF_INIT;
+
+    (void)state;
+    three_changes();
+    lock_history_encode(&h, &cluster, &file);
+    lock_history_done(&h);
+    assert_false(lock_history_decode(&h, &(struct uuid){{2}}, file.data, file.size));
+    for (size_t i = 0; i < file.size; i++) {
+        assert_false(lock_history_decode(&h, &cluster, file.data, i));
+        file.data[i] ^= 1;
+        assert_false(lock_history_decode(&h, &cluster, file.data, file.size));
+        file.data[i] ^= 1;
+    }
+    restart_with(&file);
+    for (unsigned i = 0; i < 20 * LOCK_HISTORY_NAMES; i++) {
+        run_for(numbered(i % (LOCK_HISTORY_NAMES - 1)), 1, LOCK_END_RELEASED);
+    }
+    file.size = 0;
+    lock_history_encode(&h, &cluster, &file);
+    assert_true(file.size <= LOCK_HISTORY_FILE_MAX);
+    restart_with(&file);
+    assert_true(record("job-0")->log->is_cut);
+    assert_string_equal(changes("m"), "10 1 acquired, 20 2 died 0+0, 30 - died");
+    buf_done(&file);
+}
+
+/* ---- Lines of the log ---- */
+
+struct told {
+    const char *name;
+    unsigned lines, changes; /* of that lock */
+    unsigned all_lines, all_changes;
+    uint64_t last_ms;
+};
+
+static void count_line(void *arg, const struct lock_record *r, const struct lock_change *change,
+                       uint32_t left_out)
+{
+    struct told *t = arg;
+
+    t->all_lines++;
+    t->all_changes += 1 + left_out;
+    if (r == record(t->name)) {
+        t->lines++;
+        t->changes += 1 + left_out;
+        t->last_ms = change->at_ms;
+    }
+}
+
+static void test_a_flapping_lock_ends_with_its_last_change(void **state)
+{
+    struct lock_news news = {0};
+    struct told t = {.name = "flaps"};
+
+    (void)state;
+    for (int i = 0; i < 500; i++) {
+        run_for("flaps", 1, LOCK_END_DIED);
+        lock_news_tell(&news, &h, now, count_line, &t);
+    }
+    run_for("other", 1, LOCK_END_DIED);
+    lock_news_tell(&news, &h, now, count_line, &t);
+    assert_int_equal(t.lines, LOCK_NEWS_BURST);
+    assert_int_equal(t.all_lines, LOCK_NEWS_BURST + 2);
+    lock_news_tell(&news, &h, lock_news_due(&news, &h), count_line, &t);
+    assert_int_equal(t.changes, 1000);
+    assert_int_equal(t.last_ms, 500);
+    assert_true(lock_news_due(&news, &h) == UINT64_MAX);
+}
+
+static void test_busy_scripts_do_not_hide_a_service(void **state)
+{
+    struct lock_news news = {0};
+    struct told t = {.name = "m"};
+    uint64_t left_out = 0;
+
+    (void)state;
+    for (unsigned i = 0; i < 2000; i++) {
+        run_for(numbered(i), 0, LOCK_END_RELEASED);
+        lock_news_tell(&news, &h, now, count_line, &t);
+    }
+    assert_int_equal(t.all_lines, LOCK_NEWS_ALL_BURST);
+    three_changes();
+    lock_news_tell(&news, &h, now, count_line, &t);
+    assert_int_equal(t.lines, 3);
+    while (lock_news_due(&news, &h) != UINT64_MAX) {
+        now = lock_news_due(&news, &h) > now ? lock_news_due(&news, &h) : now;
+        lock_news_tell(&news, &h, now, count_line, &t);
+        left_out += lock_news_left_out(&news, &h, now);
+    }
+    assert_int_equal(t.all_changes + left_out, 2 * 2000 + 3);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_each_cause_and_gap),
+        TEST(test_only_a_new_holder_is_a_change),
+        TEST(test_a_job_is_not_abandoned),
+        TEST(test_a_service_is_abandoned_for_a_day),
+        TEST(test_flapping_ends_by_itself),
+        TEST(test_many_locks_do_not_push_out_a_service),
+        TEST(test_entries_that_are_applied_again_count_once),
+        TEST(test_a_restart_keeps_the_verdict),
+        TEST(test_a_snapshot_gives_only_bounds),
+        TEST(test_the_file_is_bounded_and_checked),
+        TEST(test_a_flapping_lock_ends_with_its_last_change),
+        TEST(test_busy_scripts_do_not_hide_a_service),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
