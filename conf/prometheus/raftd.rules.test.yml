@@ -179,3 +179,96 @@ tests:
             exp_annotations:
               summary: "An authority that raftd on a trusts expires in 10d 0h 0m 0s"
               description: "docs/tls.md explains how to replace it while the cluster works. If it is no longer used, remove it from [tls] ca."
+
+  - name: a service loses its holders, another one restarts, and a job ends; node c is cut off
+    interval: 30s
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x40'
+      - series: 'raftd_has_leader{job="raftd",instance="c"}'
+        values: '0x40'
+      - series: 'raftd_locks_abandoned{job="raftd",instance="a"}'
+        values: '0x3 1x10 0x26'
+      - series: 'raftd_lock_held{job="raftd",instance="a",lock="mail"}'
+        values: '1x3 0x10 1x26'
+      - series: 'raftd_lock_abandoned{job="raftd",instance="a",lock="mail"}'
+        values: '0x3 1x10 0x26'
+      - series: 'raftd_lock_abandoned{job="raftd",instance="c",lock="mail"}'
+        values: '0x40'
+      - series: 'raftd_lock_abandoned{job="raftd",instance="a",lock="web"}'
+        values: '0x7 1 0x32'
+      - series: 'raftd_lock_abandoned{job="raftd",instance="c",lock="web"}'
+        values: '1x40'
+      - series: 'raftd_lock_held{job="raftd",instance="a",lock="nightly"}'
+        values: '1x3 0x37'
+      - series: 'raftd_lock_abandoned{job="raftd",instance="a",lock="nightly"}'
+        values: '0x40'
+    alert_rule_test:
+      - {eval_time: 2m30s, alertname: RaftdLockWithoutHolder}
+      - eval_time: 4m
+        alertname: RaftdLockWithoutHolder
+        exp_alerts:
+          - exp_labels: {severity: critical, lock: mail}
+            exp_annotations:
+              summary: "The lock mail has lost all its holders"
+              description: "raftctl history --lock NAME shows why. Start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
+      - {eval_time: 10m, alertname: RaftdLockWithoutHolder}
+
+  - name: locks that flap, a job in each minute, and a node that catches up
+    interval: 30s
+    input_series:
+      - series: 'raftd_lock_held{job="raftd",instance="a",lock="mail"}'
+        values: '1x60'
+      - series: 'raftd_locks_flapping{job="raftd",instance="a"}'
+        values: '2x60'
+      - series: 'raftd_lock_failures_total{job="raftd",instance="a",lock="mail"}'
+        values: '0x4 0+1x8 8x47'
+      - series: 'raftd_lock_changes_total{job="raftd",instance="a",lock="web"}'
+        values: '0x4 60 80x55'
+      - series: 'raftd_lock_changes_total{job="raftd",instance="a",lock="minutely"}'
+        values: '0+2x60'
+      - series: 'raftd_lock_changes_total{job="raftd",instance="b",lock="minutely"}'
+        values: '0+2x60'
+      - series: 'raftd_lock_changes_total{job="raftd",instance="c",lock="minutely"}'
+        values: '0x15 900+2x45'
+    alert_rule_test:
+      - {eval_time: 2m, alertname: RaftdLockFlaps}
+      - eval_time: 10m
+        alertname: RaftdLockFlaps
+        exp_alerts:
+          - exp_labels: {severity: warning, lock: mail}
+            exp_annotations:
+              summary: "The lock mail changes its holder often"
+              description: "5 holders failed within 10 minutes, or it had 60. raftctl history --lock NAME shows the reasons."
+          - exp_labels: {severity: warning, lock: web}
+            exp_annotations:
+              summary: "The lock web changes its holder often"
+              description: "5 holders failed within 10 minutes, or it had 60. raftctl history --lock NAME shows the reasons."
+      - {eval_time: 25m, alertname: RaftdLockFlaps}
+
+  - name: the names of locks are hidden
+    interval: 30s
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x20'
+      - series: 'raftd_locks_abandoned{job="raftd",instance="a"}'
+        values: '0x4 1x16'
+      - series: 'raftd_locks_flapping{job="raftd",instance="a"}'
+        values: '0x4 1x16'
+    alert_rule_test:
+      - {eval_time: 2m, alertname: RaftdLockWithoutHolder}
+      - {eval_time: 2m, alertname: RaftdLockFlaps}
+      - eval_time: 5m
+        alertname: RaftdLockWithoutHolder
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "A lock has lost all its holders"
+              description: "raftctl history --lock NAME shows why. Start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
+      - eval_time: 5m
+        alertname: RaftdLockFlaps
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "A lock changes its holder often"
+              description: "5 holders failed within 10 minutes, or it had 60. raftctl history --lock NAME shows the reasons."

@@ -85,6 +85,27 @@ groups:
           summary: "raftd changed its leader {{ $value | humanize }} times within 15 minutes"
           description: "The logs of the nodes have the reason of each change: journalctl -u raftd -g '(role|leader) changed'."
 
+      # raftd tells a service's lock from a job's: see monitoring.md. A node that was cut off or absent may know
+      # less than the others, so half of those with a leader have to agree. If [http] show_locks is no, there are
+      # no names, and the second part of each of these two rules applies.
+      - alert: RaftdLockWithoutHolder
+        expr: avg by (lock) (raftd_lock_abandoned{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5 or (quantile(0.5, raftd_locks_abandoned{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_lock_held{job="raftd"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ with $labels.lock }}The lock {{ . }}{{ else }}A lock{{ end }} has lost all its holders"
+          description: "raftctl history --lock NAME shows why. Start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
+
+      # A lock that scripts take often on purpose needs an exception, as in raftd_lock_changes_total{lock!="queue"}.
+      - alert: RaftdLockFlaps
+        expr: quantile by (lock) (0.5, increase(raftd_lock_failures_total{job="raftd"}[10m])) >= 5 or quantile by (lock) (0.5, increase(raftd_lock_changes_total{job="raftd"}[10m])) >= 60 or (quantile(0.5, raftd_locks_flapping{job="raftd"}) > 0 unless on () raftd_lock_held{job="raftd"})
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.lock }}The lock {{ . }}{{ else }}A lock{{ end }} changes its holder often"
+          description: "5 holders failed within 10 minutes, or it had 60. raftctl history --lock NAME shows the reasons."
+
       - alert: RaftdHandOverFails
         expr: increase(raftd_handovers_failed_total{job="raftd"}[15m]) > 0
         labels:
