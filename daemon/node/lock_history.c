@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "node/lock_verdict.h"
 #include "state/own.h"
+#include "state/runs.h"
 
 enum { FLOOR_MS = 60 * 1000 };
 
@@ -281,6 +282,12 @@ static void take_holder(struct lock_record *r, const struct event *e, const stru
     r->says_why = marks.yields;
 }
 
+static bool is_run_once(const struct state *state, const struct lock_record *r)
+{
+    return r->name_size > 0 && r->name_size <= STATE_NAME_MAX &&
+           runs_find(state, r->name, r->name_size).revision != 0;
+}
+
 static void note_change(struct lock_record *r, const struct event *e, const struct state_kv *holder)
 {
     struct lock_change change = {.at_ms = e->at_ms,
@@ -298,7 +305,7 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
         begin_log(r, NULL, e->at_ms);
     }
     if (!change.fence) {
-        r->log->is_abandoned = lock_verdict_abandons(r, &change);
+        r->log->is_abandoned = lock_verdict_abandons(r, &change) && !is_run_once(e->state, r);
     }
     take_holder(r, e, holder);
     r->cause = change.cause;

@@ -65,16 +65,17 @@ bool lock_verdict_is_failure(const struct lock_change *change)
 /* Its holders usually end by themselves, and it was free for longer than it has now been held. */
 static bool is_job(const struct lock_log *log, uint64_t busy_ms)
 {
-    uint32_t releases = 0;
+    uint32_t releases = 0, others = 0; /* that left it free */
     uint64_t gap_ms = 0;
 
     for (uint32_t i = 0; log && i < log->count; i++) {
         const struct lock_change *c = &log->changes[i];
 
         releases += !c->fence && c->cause == LOCK_END_RELEASED;
+        others += !c->fence && c->cause != LOCK_END_RELEASED;
         gap_ms = c->cause == LOCK_CAUSE_ACQUIRED ? c->gap_ms : gap_ms;
     }
-    return releases >= JOB_RELEASES && gap_ms > busy_ms;
+    return releases >= JOB_RELEASES && releases > others && gap_ms > busy_ms;
 }
 
 bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change)

@@ -233,6 +233,10 @@ static void test_a_service_is_abandoned_for_a_day(void **state)
     assert_true(is_abandoned("sick"));
     run_for("sick", 0, LOCK_END_RELEASED);
     assert_false(is_abandoned("sick"));
+    run_for("sick", 0, LOCK_END_RELEASED);
+    now += DAY;
+    run_for("sick", MINUTE, LOCK_END_DIED);
+    assert_true(is_abandoned("sick"));
     enter("pair", 2);
     enter("pair", 3);
     leave(3, LOCK_END_EXPIRED);
