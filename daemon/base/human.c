@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <time.h>
 
 struct human_text human_duration_text(uint64_t ms)
 {
@@ -43,4 +44,24 @@ void human_size(struct buf *out, uint64_t bytes)
         unit++;
     }
     buf_printf(out, "%.1f %s", v, units[unit]);
+}
+
+static struct tm local_time(uint64_t ms)
+{
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm tm = {0};
+
+    (void)localtime_r(&seconds, &tm);
+    return tm;
+}
+
+struct human_text human_time_text(uint64_t at_ms, uint64_t now_ms)
+{
+    struct human_text out = {""};
+    struct tm at = local_time(at_ms);
+    struct tm now = local_time(now_ms);
+    bool today = at.tm_year == now.tm_year && at.tm_yday == now.tm_yday;
+
+    (void)strftime(out.text, sizeof out.text, today ? "%T" : "%F %T", &at);
+    return out;
 }

@@ -13,6 +13,8 @@ struct human_text {
     char text[24];
 };
 struct human_text human_duration_text(uint64_t ms);
+/* Local time: "2026-01-31 09:05:00", without the date if it is that of `now_ms`. Wall clock. */
+struct human_text human_time_text(uint64_t at_ms, uint64_t now_ms);
 /* "512 B", "1.5 MiB" */
 void human_size(struct buf *out, uint64_t bytes);
 

@@ -12,6 +12,7 @@ enum lock_end {
     LOCK_END_RELEASED,
     LOCK_END_DIED,
     LOCK_END_CHECK_FAILED,
+    LOCK_END_STOPPED, /* released, because the client was told to stop */
     LOCK_END_EXPIRED, /* a client may give only those before this one */
     LOCK_END_MOVED,
     LOCK_END_EVICTED,

@@ -28,6 +28,7 @@ static const struct {
     const char *place; /* leads to the member of the previous holder; NULL: it is not named */
 } causes[LOCK_CAUSES] = {
     [LOCK_END_RELEASED] = {"released", "released by the holder", "on"},
+    [LOCK_END_STOPPED] = {"released", "released after a stop", "on"},
     [LOCK_END_DIED] = {"died", "the holder died", "on"},
     [LOCK_END_CHECK_FAILED] = {"check_failed", "the check failed", "on"},
     [LOCK_END_EXPIRED] = {"expired", "the lease expired", "on"},

@@ -49,6 +49,7 @@ class Difference(enum.Enum):
     OLDEST_EVENTS = "etcd loses deletes and prev_kv of the compacted revision. These are not compared."
     CANCEL_HEADER = "If a watch is too old, only raftd has a revision in the header. It is not compared."
     WIDE_COMPARE = "A compare of a range around raftd's own keys can count as two of the 128. etcd is not asked."
+    MARK = "The end of a lease that has been in a line takes a revision. If it has no keys, both get one first."
     # These concern only requests that make no sense.
     NEGATIVE_LEASE = "raftd refuses a negative lease id in a grant, and in a put that does not run. etcd is not asked."
     NEGATIVE_REVISION = "raftd reads a negative revision as 0 in a transaction, and as 1 in a watch. etcd gets that."
@@ -56,7 +57,7 @@ class Difference(enum.Enum):
     TWO_FAULTS = "A request with two faults can get the error of the other one: see FAULT_ORDER."
 
 
-RARE = {Difference.WIDE_COMPARE}  # a short run may not meet them
+RARE = {Difference.WIDE_COMPARE, Difference.MARK}  # a short run may not meet them
 ONLY_IN_JSON = {Difference.BASE64, Difference.BAD_JSON}
 ALL_KEYS = {"key": b64(b"\0"), "range_end": b64(b"\0")}
 OWN_KEY = b"\0raftd/"
@@ -157,6 +158,7 @@ class Run:
         self.events = 0
         self.open: list[tuple[list[Json], Watches, Watches]] = []
         self.doing = ""
+        self.marked: set[int] = set()  # leases that have been in a line
 
     # ---- Comparing ----
 
@@ -252,6 +254,8 @@ class Run:
         state = self.reference.ok("kv/range", ALL_KEYS)
         self.draw.revision = int(state["header"]["revision"])
         self.draw.kvs = {base64.b64decode(kv["key"]): kv for kv in state.get("kvs", [])}
+        self.marked |= {int(kv["lease"]) for key, kv in self.draw.kvs.items()
+                        if "lease" in kv and key.endswith(b"/%x" % int(kv["lease"]))}
 
     def streams(self, call: str, draw: Callable[[], list[Json]]) -> tuple[list[Json], Stream, Stream]:
         while True:
@@ -265,6 +269,15 @@ class Run:
 
     def plain(self, call: str, draw: Callable[[], Json]) -> None:
         self.ask(call, draw())
+
+    def revoke(self) -> Json:
+        request = self.draw.revoke()
+        without_keys = self.marked - {int(kv.get("lease", 0)) for kv in self.draw.kvs.values()}
+        if self.differs(Difference.MARK, request.get("ID") in without_keys):
+            for side in (self.members[0], self.reference):
+                side.ok("kv/put", {"key": b64("marked"), "lease": request["ID"]})
+        self.marked.discard(request.get("ID", 0))
+        return request
 
     def all_keys(self) -> None:
         self.ask("kv/range", {"key": b"\0", "range_end": b"\0"})
@@ -389,7 +402,7 @@ class Run:
         draw = self.draw
         plain = [(18, "kv/range", draw.range), (16, "kv/put", draw.put), (3, "kv/deleterange", draw.delete),
                  (30, "kv/txn", draw.txn), (0.5, "kv/txn", draw.deep_txn), (0.5, "kv/txn", draw.long_txn),
-                 (4, "lease/grant", draw.grant), (1, "lease/revoke", draw.revoke), (1, "lease/leases", dict),
+                 (4, "lease/grant", draw.grant), (1, "lease/revoke", self.revoke), (1, "lease/leases", dict),
                  (2, "lease/timetolive", draw.timetolive), (1, "election/leader", draw.name),
                  (2, "election/proclaim", draw.proclaim), (1, "election/resign", draw.resign),
                  (1, "lock/unlock", draw.unlock)]

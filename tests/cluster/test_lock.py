@@ -2,10 +2,12 @@
 import contextlib
 import json
 import os
+import re
 import select
 import shutil
 import signal
 import subprocess
+from unittest.mock import ANY
 
 import cgroups
 import lock_rounds
@@ -20,6 +22,7 @@ from test_http import metrics
 from test_upgrade import _old, first_version, later_versions, make_old, upgraded_node  # noqa: F401 (a fixture)
 
 LONG = ("--ttl", "1h", "--grace", "1h")  # no renewal, expiry or grace time helps a test to pass
+ON_N1 = {"member": 1, "member_name": "n1", "since_ms": ANY}
 ONCE = ("--wait-timeout", "0")
 
 
@@ -105,15 +108,15 @@ def test_the_environment(node):
     code, out, _ = run(node, "sh", "-c", script, "sh", *node.command("holder"), name="a # b")
     words, holder, status = out.split(), json.loads(out.partition("\n")[2]), node.status()
     assert code == 0
-    assert holder == {"name": "a # b", "value": os.uname().nodename, "fence": int(words[0]), "lease": words[1],
-                      "member": 1, "member_name": "n1", "since_ms": holder["since_ms"]}
+    assert holder == {"name": "a # b", "value": os.uname().nodename, "fence": int(words[0]), "lease": words[1], **ON_N1}
     assert words[2:5] == [str(status["term"]), "1", status["cluster"]["id"]]
 
 
 def test_a_contestant_that_gives_up_leaves_the_line(node, start):
     first = holding(start(node, *LONG, "--value", "a\tb"))
     (lease,) = leases(node)
-    assert node.run("holder", "m", text=True).stdout == f"a\\tb\tfence {first.fence}, lease {lease}\n"
+    assert re.fullmatch(rf"a\\tb\tfence {first.fence}, lease {lease}\ton n1 since [-\d]+ [:\d]+\n",
+                        node.run("holder", "m", text=True).stdout)
     status, out, err = run(node, "echo", "ran", options=LONG + ONCE)
     assert (status, out) == (WAITED, "") and f"a?b holds m with fence {first.fence}" in err
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
@@ -350,7 +353,8 @@ def test_clients_of_etcd_are_in_the_same_line(api_node, start):
         assert not select.select([client.connection.sock], [], [], 0)[0]
         finish(first)
         won = client.receive().obj["leader"]
-        assert api_node.ok("holder", "m").items() >= {"value": "etcd", "lease": "4d", "fence": int(won["rev"])}.items()
+        assert api_node.ok("holder", "m") == {"name": "m", "value": "etcd", "lease": "4d", "fence": int(won["rev"]),
+                                              **ON_N1}
         assert not third.commands()
         client.ok("election/resign", {"leader": won})
     assert holding(third).fence > int(won["rev"])

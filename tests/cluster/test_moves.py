@@ -20,7 +20,7 @@ def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_clus
     assert b.run("transfer", "n1", "--lock", "m", text=True).stdout == "m is held on n1 already\n"
     move = b.ok("transfer", "n3", "--lock", "m", timeout="30s")
     assert (move["from"]["fence"], move["to"]["member"]) == (first.fence, 3) and third.commands()
-    assert first.wait() == LOST and a.run("holder", "m", text=True).stdout.count(", on n3") == 1
+    assert first.wait() == LOST and a.run("holder", "m", text=True).stdout.count("\ton n3 since 2") == 1
     wait_until(lambda: a.ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed contestant waits again")
     assert a.ctl("step-down", "--lock", "m", "--fence", first.fence).error == "stale_fence"
     assert a.run("step-down", "--lock", "m", timeout="30s", text=True).stdout.startswith("m moved from n3 to n2 in ")

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/human.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/output.h"
@@ -44,10 +45,33 @@ bool holder_put_member(const json_t *holder, struct buf *out)
     return id != 0;
 }
 
+/* A column of its own, so that `cut -f2` ends with the lease. */
+static void put_details(const json_t *holder, struct buf *out)
+{
+    static const char *const states[] = {"starting", "stopping", "evicted"};
+    uint64_t since_ms = answer_number(holder, "since_ms", 0);
+
+    if (!json_object_get(holder, "member")) { /* an earlier raftd */
+        return;
+    }
+    buf_put_str(out, "\ton ");
+    if (!holder_put_member(holder, out)) {
+        buf_put_str(out, "an unknown member");
+    }
+    if (since_ms) {
+        buf_printf(out, " since %s%s", human_time_text(since_ms, 0).text,
+                   json_object_get(holder, "since_bound") ? " or earlier" : "");
+    }
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        if (json_object_get(holder, states[i])) {
+            buf_printf(out, ", %s", states[i]);
+        }
+    }
+}
+
 /* The value is the first column, so `cut -f1` gives an empty line while there is no holder. */
 void render_holder(const struct result *r, struct buf *out)
 {
-    static const char *const states[] = {"starting", "stopping", "evicted"};
     const char *lease = answer_text(r->answer, "lease");
     struct buf value = BUF_INIT;
 
@@ -58,15 +82,7 @@ void render_holder(const struct result *r, struct buf *out)
     (void)answer_bytes(r->answer, "value", &value);
     terminal_escaped(out, value.data, value.size);
     buf_printf(out, "\tfence %" PRIu64 ", lease %s", answer_number(r->answer, "fence", 0), lease);
-    if (answer_number(r->answer, "member", 0)) {
-        buf_put_str(out, ", on ");
-        (void)holder_put_member(r->answer, out);
-    }
-    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
-        if (json_object_get(r->answer, states[i])) {
-            buf_printf(out, ", %s", states[i]);
-        }
-    }
+    put_details(r->answer, out);
     buf_put_u8(out, '\n');
     buf_done(&value);
 }

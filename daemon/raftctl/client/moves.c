@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/human.h"
@@ -253,7 +254,7 @@ static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin
     int code = lock_name_read(inv->text[OPT_LOCK], &req->key, e);
 
     command.unanswered = "The lock may or may not move: see raftctl holder";
-    strcpy(req->command, "move-lock");
+    (void)snprintf(req->command, sizeof req->command, "move-lock");
     req->fence_set = inv->set[OPT_FENCE];
     req->fence = inv->number[OPT_FENCE];
     json_t *move = code ? NULL : command_ask_json(ctl, &command, req, e);
