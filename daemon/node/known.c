@@ -124,7 +124,7 @@ raft_id node_member_named(const struct node *n, const char *name)
     return count == 1 ? found : 0;
 }
 
-/* 0.1.0 is never in a cluster that has leases. */
+/* Both earlier releases report this version. */
 bool node_hides_own_keys(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -132,7 +132,7 @@ bool node_hides_own_keys(const struct node *n)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct node_peer *peer = known_find(n, m->members[i].id);
 
-        if (peer && strcmp(peer->hello.version, "0.2.0") == 0) {
+        if (peer && strcmp(peer->hello.version, "0.1.0") == 0) {
             return false;
         }
     }
