@@ -66,13 +66,40 @@ def test_hostile_locks_on_a_phone(browser, single):
     for text in texts:
         contend(single[1], text, text)
     with browser.visit(f"http://{single[1].http}/"):
-        rows = browser.run("return [...locks.rows].map(row => [0, 1].map(i => row.cells[i].textContent))")
-        assert rows == [[text, text[:100] + ("…" if text[100:] else "")]
-                        for text in [*texts[:-1], "a\ufffd\ufffdevent: hb\ufffd"]]
-        assert browser.run("return document.querySelectorAll('td *').length") == 0
+        rows = browser.run("return [...locks.rows].map(row => [0, 3].map(i => row.cells[i].textContent))")
+        assert sorted(rows) == sorted([text, text[:100] + ("…" if text[100:] else "")]
+                                      for text in [*texts[:-1], "a\ufffd\ufffdevent: hb\ufffd"])
+        for row in range(len(texts)):
+            browser.run("locks.querySelectorAll('td > button')[arguments[0]].click()", row)
+            browser.shows("#lock-changes td:nth-child(5)", r"\d")  # only the history has the fence
+        assert browser.run("return document.querySelectorAll('main :is(img, script)').length") == 0
         for width in (320, 900, 1200):
             browser.emulate(width, 800)
             assert browser.run("const e = document.documentElement; return e.scrollWidth <= e.clientWidth"), width
+
+
+def test_locks_in_trouble_come_first(browser, single):
+    node = single[1]
+    for i in range(10):
+        contend(node, f"job{i}", "host-a")
+    leases = [node.ok("add-lease", "--ttl", "10m")["lease"] for _ in range(2)]
+    with browser.visit(f"http://{node.http}/"):
+        browser.shows("#locks-more", "Show 2 more")
+        assert browser.text("#troubles") == ""
+        for lease in leases:
+            node.ok("put", "--lease", lease, f"web/{lease}", "host-b")
+        browser.shows("#locks-more", "Show 3 more")
+        ActionChains(browser.driver).send_keys(Keys.TAB * 3, Keys.ENTER).perform()
+        browser.shows("#lock-facts", "Fence")
+        node.ok("evict", "web", "--no-wait")
+        browser.shows("#locks", r"web\s+evicted")
+        node.ok("remove-lease", leases[0])
+        node.ok("evict", "web", "--no-wait")
+        node.ok("remove-lease", leases[1])
+        browser.shows("#troubles", "Lock “web” has no holder")
+        browser.shows("#locks tr", r"web\s+no holder[\s\S]*evicted")
+        assert browser.run("return [document.activeElement.textContent, lock.checkVisibility()]") == ["job1", True]
+        assert "no holder" in browser.driver.title
 
 
 def test_keyboard_selection_and_a_long_history(browser, make_cluster):
@@ -81,13 +108,13 @@ def test_keyboard_selection_and_a_long_history(browser, make_cluster):
     while len(changes(node)) < 25:
         node.restart()
     with browser.visit(f"http://{node.http}/"):
-        ActionChains(browser.driver).send_keys(Keys.TAB, Keys.LEFT, Keys.TAB, Keys.ENTER).perform()
+        ActionChains(browser.driver).send_keys(Keys.TAB * 3, Keys.LEFT, Keys.TAB, Keys.ENTER).perform()
         browser.shows("#changes", "The cluster was formed")
-        browser.run("getSelection().selectAllChildren(locks.rows[0].cells[1])")
+        browser.run("getSelection().selectAllChildren(locks.rows[0].cells[3])")
         contend(node, "a", "above")
         browser.shows("#locks", "above")
         assert browser.run("return [String(getSelection()), document.activeElement.id]") == ["selected", "more"]
-        assert browser.text("label:has(:checked)") == "24h"
+        assert browser.text("#ranges label:has(:checked)") == "24h"
         assert browser.run("return changes.rows.length") == len(changes(node))
 
 

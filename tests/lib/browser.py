@@ -61,7 +61,7 @@ class Browser:
             console = [e for e in self.driver.get_log("browser") if not (requests_fail and e["source"] == "network")]
             assert not console, console
             own = {f"{url.rstrip('/')}/v1/{path}" for path in ("watch?overview", "overview", "history")}
-            others = self.requests() - own
+            others = {each.partition("?lock=")[0] for each in self.requests()} - own
             assert others == {url}, others
         finally:
             self.driver.get("about:blank")

@@ -11,7 +11,10 @@ const RATES_MAX = 61;
 const RECENT = 20;            // changes in an overview
 const CHANGES_MAX = 256;
 const CHANGES_SHOWN = 6;
+const LOCKS_SHOWN = 8;
+const SHORT_NAME = 20;        // a row may cut a longer name
 const USUAL_RANGE_MS = 6 * 3600e3;
+const RANGES = {"1m": 60e3, "15m": 900e3, "1h": 3600e3, "6h": USUAL_RANGE_MS, "24h": 86400e3, "All": 0};
 
 const VERDICTS = {
   healthy: ["Healthy", "good"],
@@ -22,6 +25,18 @@ const VERDICTS = {
   not_member: ["Not a member", "warn"],
 };
 const ABSENCES = ["started", "stopped", "paused", "removed"];  // the node does not know whether there was a leader
+
+// The first flag that a lock has gives its state: [flag, text, classes, meaning]. Locks are listed in this order.
+const LOCK_STATES = [
+  ["abandoned", "no holder", "alarm strong bad", "The last holder is gone, and no client waits."],
+  ["flapping", "flapping", "alarm strong warn", "The holder changes again and again."],
+  ["evicted", "evicted", "dot warn", "The holder was evicted, and can no longer renew its lease."],
+  ["stopping", "stopping", "dot warn", "The holder was asked to step down."],
+  ["starting", "starting", "dot warn", "The program of the new holder does not run yet."],
+  ["fence", "held", "dot good"],
+  ["name", "free", "dot muted"],
+];
+const LOCK_CAUSES = {check_failed: "check failed", unseen: "not seen here"};  // the others are words already
 
 // A proxy may serve the page under a path, with or without a slash at its end.
 const base = location.origin + location.pathname.replace(/\/?$/, "/");
@@ -66,30 +81,47 @@ function put(element, text, classes = element.className) {
   if (element.className !== classes) element.className = classes;
 }
 
+const make = (tag, properties) => Object.assign(document.createElement(tag), properties);
+const isExpanded = id => $(id).getAttribute("aria-expanded") === "true";
+
 // Gives the parent one child for each item. An item keeps its child as long as it has the same key.
 function list(parent, tag, items, fill, keyOf = (item, i) => i) {
   const keys = items.map(keyOf);
+  const focused = document.activeElement;
   for (const child of [...parent.children]) {
     if (!keys.includes(child.key)) child.remove();
   }
   items.forEach((item, i) => {
     if (parent.children[i]?.key !== keys[i]) {
-      parent.insertBefore(Object.assign(document.createElement(tag), {key: keys[i]}), parent.children[i] ?? null);
+      const child = [...parent.children].slice(i).find(later => later.key === keys[i]);
+      parent.insertBefore(child ?? make(tag, {key: keys[i]}), parent.children[i] ?? null);
     }
     fill(parent.children[i], item, i);
   });
   while (parent.children.length > items.length) parent.lastChild.remove();
+  if (document.activeElement !== focused) focused.focus({preventScroll: true});  // an element that moves loses it
 }
 
-// A cell is [text, classes, tooltip].
-function table(id, items, keyOf, cellsOf) {
-  const heads = $(id).parentNode.tHead.rows[0].cells;
-  const fillCell = (cell, [text, classes = "", tooltip], i) => {
-    put(cell, text ?? "", `${heads[i].className} ${classes}`);
+// A cell is [text, classes, tooltip]. Instead of the text, a function may fill the cell.
+function fillRow(row, cells) {
+  const heads = row.closest("table").tHead.rows[0].cells;
+  list(row, "td", cells, (cell, [text, classes = "", tooltip], i) => {
+    if (text instanceof Function) text(cell);
+    put(cell, text instanceof Function ? cell.textContent : text ?? "", `${heads[i].className} ${classes}`);
     cell.dataset.label ??= heads[i].textContent.trim();
     cell.title = tooltip ?? "";
-  };
-  list($(id), "tr", items, (row, item) => list(row, "td", cellsOf(item), fillCell), keyOf);
+  });
+}
+
+function table(id, items, keyOf, cellsOf) {
+  list($(id), "tr", items, (row, item) => fillRow(row, cellsOf(item)), keyOf);
+}
+
+// The newest changes first. The button shows the others.
+function changesTable(id, button, all, keyOf, cellsOf) {
+  table(id, all.slice(isExpanded(button) ? 0 : -CHANGES_SHOWN).reverse(), keyOf, cellsOf);
+  $(button).hidden = all.length <= CHANGES_SHOWN;
+  put($(button), isExpanded(button) ? "Show fewer" : `Show all ${all.length} changes`);
 }
 
 function drawTab(text, tone) {
@@ -110,7 +142,8 @@ function drawHead({status}) {
   put($("summary"), capital(status.health.summary.replace(new RegExp(`^${verdict}: `, "i"), "")));
   put($("facts"), [plural(status.keys, "key"), plural(status.key_leases, "lease"), `revision ${status.revision}`,
                    `raftd ${status.version}`, `up\u00a0${duration(status.process.uptime_ms)}`].join(" · "));
-  drawTab(verdict, tone);
+  put($("troubles"), lockTroubles(status));
+  drawTab(...tone !== "bad" && lockTroubles(status) ? [lockTroubles(status), "bad"] : [verdict, tone]);
 }
 
 function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms}) {
@@ -145,24 +178,6 @@ function drawMembers({status: {members, leader, health, membership}}) {
   ]);
 }
 
-function locksNote({locks, locks_count}) {
-  if (!locks) return "Hidden by show_locks in [http]";
-  if (locks.length < locks_count) return `The first ${locks.length} of ${number(locks_count)}`;
-  return locks_count ? plural(locks_count, "lock") : "No lock is held";
-}
-
-function drawLocks({locks, status}) {
-  put($("locks-note"), locksNote(overview) + (locks?.length && !status.leader ? "; may be out of date" : ""));
-  table("locks", locks ?? [], lock => lock.name, lock => [
-    [printable(lock.name), "strong long"],
-    lock.value !== null ? [printable(lock.value) + (lock.value_cut ? "…" : ""), "long"]
-                        : ["unknown: too many keys", "warn long"],
-    [number(lock.waiting)],
-    [String(lock.fence ?? "")],
-    [duration(lock.ttl_ms)],
-  ]);
-}
-
 // ---- Rates ----
 
 let sample = null;
@@ -186,6 +201,64 @@ function drawRates() {
     const points = values.map((value, i) => [60 - 60 * i / (values.length - 1 || 1), 20 - 19 * value / top]);
     $(`${name}-line`).setAttribute("points", points.join(" "));
   }
+}
+
+// ---- Timelines. A step is a change with its lane: {at_ms, key, text, tone, reason, doubt} ----
+
+function addRanges(id, draw) {
+  for (const [text, value] of Object.entries(RANGES)) {
+    $(id).appendChild(make("label")).append(make("input", {type: "radio", name: id, value}), text);
+  }
+  for (const event of ["click", "change"]) {
+    $(id).addEventListener(event, () => {
+      $(id).isChosen = true;
+      draw();
+    });
+  }
+}
+
+// Until the user chooses a range, it is all the time since `first`, within a limit.
+function rangeMs(id, first) {
+  const all = Math.max(1e3, overview.now_ms - first);
+  const inputs = [...$(id).elements];
+  const fitting = all > USUAL_RANGE_MS ? USUAL_RANGE_MS : 0;
+  if (!$(id).isChosen) inputs.find(input => Number(input.value) === fitting).checked = true;
+  return Number(inputs.find(input => input.checked).value) || all;
+}
+
+// `doubt` says why the end of a step is unknown.
+function spansOf(steps, range) {
+  const now = overview.now_ms;
+  return steps.flatMap(({at_ms, key, text, tone, reason, doubt}, i) => {
+    const start = Math.max(at_ms, now - range);
+    const end = Math.min(steps[i + 1]?.at_ms ?? now, now);
+    const title = at_ms ? `${text} from ${clock(at_ms)} ${doubt || `for ${duration(end - at_ms)}`}: ${reason}` : reason;
+    return end < start ? [] : {key, text, title, classes: tone + (doubt ? " unsure" : ""),
+                               right: `${100 * (now - end) / range}%`, width: `${100 * (end - start) / range}%`};
+  });
+}
+
+function drawTrack(parent, spans) {
+  const track = parent.querySelector(".track") ?? parent.appendChild(make("p", {className: "track"}));
+  list(track, "i", spans, (bar, {text, title, classes, right, width}) => {
+    Object.assign(bar, {className: classes, title});
+    Object.assign(bar.style, {right, width});
+    bar.dataset.text = text;
+  });
+}
+
+// `usual` has the lanes that are drawn also if they are empty, as [key, text].
+function drawLanes(id, usual, spans) {
+  const lanes = [...new Map([...usual, ...spans.map(span => [span.key, span.text])])];
+  lanes.sort(([a], [b]) => isNaN(a) - isNaN(b) || a - b);
+  list($(id), "div", lanes, (row, [key, text]) => {
+    put(row.firstChild ?? row.appendChild(make("span")), text);
+    drawTrack(row, spans.filter(span => span.key === key));
+  }, ([key]) => key);
+}
+
+function drawAxis(id, range) {
+  list($(id), "span", [4, 3, 2, 1, 0], (tick, i) => put(tick, clock(overview.now_ms - range * i / 4, range < 900e3)));
 }
 
 // ---- Leadership ----
@@ -217,61 +290,171 @@ function laneOf(change) {
   return ABSENCES.includes(change.cause) ? ["absent", "unknown", "muted"] : ["none", "no leader", "bad"];
 }
 
-let hasChosenRange = false;
-
-function rangeMs() {
-  const all = Math.max(1e3, overview.now_ms - changes[0].at_ms);
-  const inputs = [...$("ranges").elements];
-  const fitting = all > USUAL_RANGE_MS ? USUAL_RANGE_MS : 0;
-  if (!hasChosenRange) inputs.find(input => input.value * 1e3 === fitting).checked = true;
-  return inputs.find(input => input.checked).value * 1e3 || all;
+function leaderStep(change, i) {
+  const [key, text, tone] = laneOf(change);
+  const isUnsure = changes[i + 1]?.cause === "started" && key !== "absent";
+  return {...change, key, text, tone, doubt: isUnsure && "until this node ended at an unknown time"};
 }
-
-function lanesBetween(from, to) {
-  const lanes = new Map(overview.status.members.filter(member => member.role === "voter")
-    .map(member => [member.id, {text: label(member.id), spans: []}]));
-  lanes.set("none", {text: "no leader", spans: []});
-  changes.forEach((change, i) => {
-    const [key, text, tone] = laneOf(change);
-    const next = changes[i + 1];
-    const start = Math.max(change.at_ms, from);
-    const end = Math.min(next?.at_ms ?? to, to);
-    const isUnsure = next?.cause === "started" && key !== "absent";
-    const length = isUnsure ? "until this node ended at an unknown time" : `for ${duration(end - change.at_ms)}`;
-    if (end < start) return;
-    if (!lanes.has(key)) lanes.set(key, {text, spans: []});
-    lanes.get(key).spans.push({start, end, classes: tone + (isUnsure ? " unsure" : ""),
-                               title: `${text} from ${clock(change.at_ms)} ${length}: ${change.reason}`});
-  });
-  return [...lanes].sort(([a], [b]) => isNaN(a) - isNaN(b));
-}
-
-function drawTimeline() {
-  const range = rangeMs();
-  const now = overview.now_ms;
-  const fillBar = (bar, {start, end, classes, title}) => {
-    Object.assign(bar, {className: classes, title});
-    Object.assign(bar.style, {right: `${100 * (now - end) / range}%`, width: `${100 * (end - start) / range}%`});
-  };
-  list($("lanes"), "div", lanesBetween(now - range, now), (row, [, {text, spans}]) => {
-    if (!row.firstChild) row.append(document.createElement("span"), document.createElement("p"));
-    put(row.firstChild, text);
-    list(row.lastChild, "i", spans, fillBar);
-  }, ([key]) => key);
-  list($("axis"), "span", [4, 3, 2, 1, 0], (tick, i) => put(tick, clock(now - range * i / 4, range < 900e3)));
-}
-
-const showsAll = () => $("more").getAttribute("aria-expanded") === "true";
 
 function drawLeadership() {
-  drawTimeline();
-  table("changes", changes.slice(showsAll() ? 0 : -CHANGES_SHOWN).reverse(), changeKey, change => {
+  const range = rangeMs("ranges", changes[0].at_ms);
+  const voters = overview.status.members.filter(member => member.role === "voter");
+  drawLanes("lanes", [...voters.map(member => [member.id, label(member.id)]), ["none", "no leader"]],
+            spansOf(changes.map(leaderStep), range));
+  drawAxis("axis", range);
+  changesTable("changes", "more", changes, changeKey, change => {
     const [, text, tone] = laneOf(change);
     return [[clock(change.at_ms), "muted"], [text, `long ${change.leader ? "strong" : tone}`],
             [capital(change.reason), "long"], [String(change.term)], [duration(change.gap_ms)]];
   });
-  $("more").hidden = changes.length <= CHANGES_SHOWN;
-  put($("more"), showsAll() ? "Show fewer" : `Show all ${changes.length} changes`);
+}
+
+// ---- Locks ----
+
+const details = $("lock");  // it moves below the row of the open lock
+const opened = {key: null, history: null, asked: ""};
+
+const lockKey = lock => lock.name_base64 ? `/${lock.name_base64}` : `=${lock.name}`;
+const bytesOf = base64 => Uint8Array.from(atob(base64), byte => byte.charCodeAt(0));
+const lockName = lock => printable(lock.name_base64 ? new TextDecoder().decode(bytesOf(lock.name_base64)) : lock.name);
+const lockRank = lock => LOCK_STATES.findIndex(([flag]) => lock[flag]);
+const allLocks = () => [...overview.locks ?? [], ...overview.free_locks ?? []];
+const memberName = id => id ? nameOf(id) ?? `node ${id}` : "unknown";
+const valueText = ({value, value_cut}) => printable(value ?? "") + (value_cut ? "…" : "");
+const byName = new Intl.Collator("en", {numeric: true}).compare;
+
+// The verdict is about raftd alone. raftd counts all locks, but may send only some.
+function lockTroubles(status) {
+  const sentence = (count, flag, one, many) => {
+    const only = count === 1 && allLocks().find(lock => lock[flag]);
+    const subject = only ? `Lock “${lockName(only).replace(/^(.{60}).+/u, "$1…")}”` : plural(count, "lock");
+    return count ? `${subject} ${count === 1 ? one : many}.` : [];
+  };
+  return [sentence(status.abandoned_locks, "abandoned", "has no holder", "have no holder"),
+          sentence(status.flapping_locks, "flapping", "is flapping", "are flapping")].flat().join(" ");
+}
+
+function waitingText({waiting, waiting_members: line = []}) {
+  if (!line.some(Boolean)) return waiting ? plural(waiting, "client") : "";
+  return line.map(memberName).join(", ") + (waiting > line.length ? ` and ${number(waiting - line.length)} more` : "");
+}
+
+// An overview has only the cause of a change, which is about the previous holder.
+function causeText(all, i) {
+  const {cause} = all[i];
+  const before = all[i - 1]?.member;
+  const word = ["moved", "evicted"].includes(cause) ? "from" : "on";
+  const place = before && cause !== "unseen" ? ` ${word} ${memberName(before)}` : "";
+  return (LOCK_CAUSES[cause] ?? cause) + place;
+}
+
+// A lock that was released is free, as between the runs of a job. That is no fault.
+function lockSteps(lock, all) {
+  return all.map((change, i) => {
+    const isFault = all[i + 1] ? !["released", "unseen"].includes(change.cause) : lock.abandoned;
+    const holder = change.member ? [change.member, memberName(change.member)] : ["other", "unknown member"];
+    const [key, text, tone] = change.held ? [...holder, lock.flapping ? "warn" : "lead"]
+                                          : ["none", "no holder", isFault ? "bad" : "free"];
+    return {...change, key, text, tone, reason: change.reason ?? causeText(all, i),
+            doubt: all[i + 1]?.cause === "unseen" && "until an unknown time"};
+  });
+}
+
+function toggleLock(key) {
+  Object.assign(opened, {key: opened.key === key ? null : key, history: null, asked: ""});
+  details.querySelector("#lock-more").setAttribute("aria-expanded", false);
+  drawLocks();
+}
+
+function lockCells(lock, range) {
+  const [, state, classes, meaning] = LOCK_STATES[lockRank(lock)];
+  const fillName = cell => {
+    const onclick = () => toggleLock(lockKey(lock));
+    const button = cell.firstChild ?? cell.appendChild(make("button", {type: "button", onclick}));
+    put(button, lockName(lock));
+    button.setAttribute("aria-expanded", lockKey(lock) === opened.key);
+  };
+  const since = lock.since_ms ? (lock.since_bound ? "≤ " : "") + clock(lock.since_ms) : "";
+  const age = `${duration(overview.now_ms - lock.since_ms)} ago${lock.since_bound ? ", or earlier" : ""}`;
+  const older = lock.changes_cut ? [{at_ms: 0, tone: "muted", reason: "Older changes: open the lock"}] : [];
+  const whole = text => [text, "", text];  // a cell may cut its text
+  return [[fillName, "strong", lockName(lock)], [state, classes, meaning],
+          whole(lock.fence ? memberName(lock.member) : ""), whole(valueText(lock)),
+          [since, "", since && `${since}: ${age}`], whole(waitingText(lock)),
+          whole(causeText(lock.changes, lock.changes.length - 1)),
+          [cell => drawTrack(cell, spansOf([...older, ...lockSteps(lock, lock.changes)], range))]];
+}
+
+// Asks again only after a change. One request is open at a time.
+async function takeLockHistory(lock) {
+  const newest = JSON.stringify([opened.key, lock.changes.at(-1), lock.fence, lock.value]);
+  if (opened.asked === newest || opened.isAsking) return;
+  const escape = base64 => [...bytesOf(base64)].map(byte => `%${byte.toString(16).padStart(2, "0")}`).join("");
+  const name = lock.name_base64 ? escape(lock.name_base64) : encodeURIComponent(lock.name);
+  opened.isAsking = true;
+  const history = await get(`v1/history?lock=${name}`);
+  opened.isAsking = false;
+  if (!history?.changes.length || opened.key !== lockKey(lock)) return;
+  Object.assign(opened, {history, asked: newest});
+  drawLocks();
+}
+
+function drawDetails(row, lock) {
+  const history = opened.history ?? lock;
+  const steps = lockSteps(lock, history.changes);
+  const whole = Math.max(1e3, overview.now_ms - history.changes[0].at_ms);
+  const range = $("lock-ranges").isChosen ? rangeMs("lock-ranges", history.changes[0].at_ms) : whole;
+  const facts = [lock.flapping && `${plural(lock.recent_holders, "holder")} and ` +
+                                  `${plural(lock.recent_failures, "failure")} in 10 minutes`,
+                 lock.fence && `Fence ${lock.fence} · TTL ${duration(lock.ttl_ms)}`,
+                 history.changes_cut && "Older changes are not shown"];
+  if (!row.firstChild) row.appendChild(make("td", {colSpan: 8})).append(details);
+  details.hidden = false;
+  put($("lock-name"), lock.name.length > SHORT_NAME ? lockName(lock) : "");
+  put($("lock-state"), LOCK_STATES.filter(([flag]) => lock[flag]).map(state => state[3] ?? "").join(" ").trim());
+  put($("lock-facts"), facts.filter(Boolean).join(" · "));
+  drawLanes("lock-lanes", [["none", "no holder"]], spansOf(steps, range));
+  drawAxis("lock-axis", range);
+  changesTable("lock-changes", "lock-more", steps, change => [change.at_ms, change.fence].join(), change => [
+    [clock(change.at_ms), "muted"],
+    change.held ? [change.text, "long strong"] : [change.text, change.tone === "bad" ? "bad" : "muted"],
+    [capital(change.reason), "long"], [valueText(change), "long"], [String(change.fence ?? "")],
+    [change.gap_max_ms ? `≤ ${duration(change.gap_max_ms)}` : duration(change.gap_ms ?? null)],
+  ]);
+  takeLockHistory(lock);
+}
+
+function locksNote({locks, locks_count, free_locks_count, status}) {
+  if (!locks) return "Hidden by show_locks in [http]";
+  const free = free_locks_count - status.abandoned_locks;
+  const counts = [locks_count ? `${number(locks_count)} held` : "No lock is held",
+                  status.abandoned_locks && `${number(status.abandoned_locks)} with no holder`,
+                  free > 0 && `${number(free)} free`];
+  return counts.filter(Boolean).join(", ") + (allLocks().length && !status.leader ? "; may be out of date" : "");
+}
+
+// A short list shows the locks that need attention. But only trouble moves a row up: a planned move is over soon.
+function shownLocks(all) {
+  const inOrder = rank => (a, b) => rank(a) - rank(b) || byName(a.name, b.name);
+  const place = lock => lock.abandoned || lock.flapping || !lock.fence ? lockRank(lock) : LOCK_STATES.length - 2;
+  const isShown = (lock, i) => i < LOCKS_SHOWN || isExpanded("locks-more") || lockKey(lock) === opened.key;
+  return all.sort(inOrder(lockRank)).filter(isShown).sort(inOrder(place));
+}
+
+function drawLocks() {
+  const all = allLocks();
+  const shown = shownLocks(all);
+  const unlisted = overview.locks_count + overview.free_locks_count - all.length;
+  const range = rangeMs("lock-ranges", Math.min(overview.now_ms, ...shown.map(lock => lock.changes[0].at_ms)));
+  const rows = shown.flatMap(lock => lockKey(lock) === opened.key ? [[lock], [lock, "details"]] : [[lock]]);
+  const fill = (row, [lock, part]) => part ? drawDetails(row, lock) : fillRow(row, lockCells(lock, range));
+  list($("locks"), "tr", rows, fill, ([lock, part = ""]) => part + lockKey(lock));
+  drawAxis("locks-axis", range);
+  put($("locks-note"), locksNote(overview));
+  put($("locks-more"), isExpanded("locks-more") ? "Show fewer" : `Show ${all.length - shown.length} more`);
+  put($("locks-rest"), unlisted > 0 ? `${plural(unlisted, "other lock")} cannot be shown here: see raftctl locks` : "");
+  $("locks-more").hidden = !isExpanded("locks-more") && all.length === shown.length;
+  $("lock-ranges").hidden = $("locks-axis").hidden = !all.length;
 }
 
 // ---- The connection: a stream, and requests whenever the stream is silent or refused ----
@@ -382,14 +565,13 @@ function followVisibility() {
 }
 
 for (const anchor of document.querySelectorAll("nav a")) anchor.href = base + anchor.getAttribute("href");
-$("ranges").addEventListener("click", () => { hasChosenRange = true; });
-$("ranges").addEventListener("change", () => {
-  hasChosenRange = true;
-  drawTimeline();
-});
-$("more").addEventListener("click", () => {
-  $("more").setAttribute("aria-expanded", !showsAll());
-  drawLeadership();
-});
+addRanges("ranges", drawLeadership);
+addRanges("lock-ranges", drawLocks);
+for (const [id, draw] of [["more", drawLeadership], ["locks-more", drawLocks], ["lock-more", drawLocks]]) {
+  $(id).addEventListener("click", () => {
+    $(id).setAttribute("aria-expanded", !isExpanded(id));
+    draw();
+  });
+}
 document.addEventListener("visibilitychange", followVisibility);
 followVisibility();
