@@ -132,6 +132,7 @@ def test_a_user_without_rights(make_cluster, terminal):
     terminal.shows(*LIVE, " n1 +leader", "Leases: this user may not see them")
     assert "only to root" in node.run("locks", prefix=prefix, program=program, text=True).stderr
     assert node.run("history", prefix=prefix, program=program).returncode == 0
+    assert node.run("history", "--lock", "mailer", prefix=prefix, program=program).returncode != 0
 
 
 # ---- The terminal ----
@@ -140,7 +141,8 @@ def test_keys_and_sizes(node, terminal):
     hold(node, {f"job{i}": f"host{41 - i}" for i in range(1, 41)})
     terminal.enter(f"LINES=10 COLUMNS=30 {top(node)}")
     terminal.shows(*LIVE, r"Locks: 1-\d+ of 40, by state", "LEASE\njob1 ")
-    for keys, pattern in [("Down Down Down Up Enter", "^lock +job2$"), ("Escape", "Members"), ("End", "-40 of 40"),
+    for keys, pattern in [("Down Down Down Up Enter", r"^lock +job2$[\s\S]*host39 .* was free"),
+                          ("Escape", "Members"), ("End", "-40 of 40"),
                           ("Escape", "Locks: 1-"), ("s s s", "by holder.*\n.*\njob40 "),
                           ("r", "reversed.*\n.*\njob1 "), ("?", "^Keys"), ("Escape", "Members"),
                           ("Tab Right", r"\[2 locks\]"), ("C-Up NPage NPage", r"Locks: [12]\d-3\d of 40"),
@@ -227,7 +229,13 @@ def test_locks(node):
     assert re.fullmatch(rf"LOCK .*\nmailer +host-a +\d+ +0 +10m00s +{lease} +\S+ +\S+ +- +held\n",
                         node.run("locks", text=True).stdout)
     assert [lock["name"] for lock in node.ok("locks")["locks"]] == ["mailer"]
+    node.ok("remove-lease", hold(node, {"over": "host-a"}))
+    assert "over" not in node.run("locks", text=True).stdout  # for a script, each row is a holder
+    assert re.fullmatch(r"TIME +MEMBER +HOLDER +FENCE +GAP +REASON\n.* host-a .* free\n",
+                        node.run("history", "--lock", "mailer", text=True).stdout)
+    assert "no holder of the lock 'mail'" in node.run("history", "--lock", "mail", text=True).stderr
     names = sorted(f"job{i}" for i in range(210))
     hold(node, dict.fromkeys(names, "host-b"))
     every = node.ok("locks")
+    assert "next" not in every and [lock["name"] for lock in every["free_locks"]] == ["over"]
     assert ([lock["name"] for lock in every["locks"]], every["locks_count"]) == (names + ["mailer"], 211)

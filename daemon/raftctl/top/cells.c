@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/base64.h"
 #include "raftctl/client/answer.h"
 
 static struct tm local_time(uint64_t ms)
@@ -25,13 +26,27 @@ struct list_time list_time(uint64_t at_ms, uint64_t now_ms)
     return out;
 }
 
+/* If a name is not UTF-8, the field "name" has only a repaired text. */
+void cell_put_name(const json_t *row, struct buf *out)
+{
+    const char *exact = answer_text(row, "name_base64");
+
+    if (!exact || !base64_decode(exact, strlen(exact), out)) {
+        (void)answer_bytes(row, "name", out);
+    }
+}
+
 void cell_put_bytes(const json_t *row, const char *field, struct buf *out)
 {
     struct buf bytes = BUF_INIT;
     struct buf text = BUF_INIT;
     bool is_cut = strcmp(field, "value") == 0 && json_is_true(json_object_get(row, "value_cut"));
 
-    (void)answer_bytes(row, field, &bytes);
+    if (strcmp(field, "name") == 0) {
+        cell_put_name(row, &bytes);
+    } else {
+        (void)answer_bytes(row, field, &bytes);
+    }
     terminal_escaped(&text, bytes.data, bytes.size);
     terminal_safe(out, buf_str(&text));
     buf_put_str(out, is_cut ? ".." : bytes.size ? "" : "-");

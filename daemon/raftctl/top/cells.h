@@ -12,6 +12,9 @@ struct list_time {
 };
 struct list_time list_time(uint64_t at_ms, uint64_t now_ms);
 
+/* Append the exact bytes of the name of a lock. */
+void cell_put_name(const json_t *row, struct buf *out);
+
 /* Append the bytes of a field, escaped. "-": it is absent or empty. */
 void cell_put_bytes(const json_t *row, const char *field, struct buf *out);
 void cell_bytes(struct table *t, const json_t *row, const char *field);

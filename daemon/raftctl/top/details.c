@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "raftctl/client/status.h"
+#include "raftctl/top/cells.h"
 #include "raftctl/top/lists.h"
 #include "raftctl/top/locks.h"
 
@@ -12,7 +13,7 @@ static bool is_under(const struct view_cursor *cursor, const json_t *row)
 {
     struct buf name = BUF_INIT;
 
-    lock_put_name(row, &name);
+    cell_put_name(row, &name);
     bool is_same =
         name.size && name.size == cursor->size && memcmp(name.data, cursor->name, name.size) == 0;
     buf_done(&name);
@@ -40,7 +41,7 @@ static void place(struct view_cursor *cursor, const json_t *rows, int64_t row)
 
     row = row > last ? last : row;
     cursor->row = row < 0 ? 0 : (uint32_t)row;
-    lock_put_name(json_array_get(rows, cursor->row), &name);
+    cell_put_name(json_array_get(rows, cursor->row), &name);
     cursor->size = name.size < sizeof cursor->name ? name.size : sizeof cursor->name;
     memcpy(cursor->name, buf_str(&name), cursor->size);
     buf_done(&name);

@@ -14,6 +14,7 @@
 
 enum {
     ROWS_FOR_BARS = 6,     /* a lower window begins with the verdict */
+    LOCKS_PREFERRED = 8,   /* so many get their rows before the other lists grow */
     ROWS_FOR_DETAILS = 32, /* from this height on: the disk, and a blank line above each list */
 };
 
@@ -232,20 +233,26 @@ static struct section section_of(const struct list *l, const struct scene *scene
     return s;
 }
 
-/* All members come first, then two rows of each other list that fits. The rest is shared equally. */
+/* All members come first, then a row or two of each other list that fits, then more locks. The rest
+ * is shared equally. */
 static void share(struct section *sections, uint32_t space, uint32_t title_lines)
 {
     static const enum list_id by_rank[LIST_COUNT] = {LIST_MEMBERS, LIST_LOCKS, LIST_HISTORY,
                                                      LIST_LEASES};
+    struct section *locks = &sections[LIST_LOCKS];
 
     for (size_t i = 0; i < LIST_COUNT; i++) {
         struct section *s = &sections[by_rank[i]];
         uint32_t frame = title_lines + (s->rows > 0);
+        uint32_t least = by_rank[i] == LIST_LEASES ? 1 : 2;
         s->placed = s->list && space >= frame + (s->rows > 0);
         if (s->placed) {
-            s->shown = lesser(space - frame, i == 0 ? s->rows : lesser(s->rows, 2));
+            s->shown = lesser(space - frame, i == 0 ? s->rows : lesser(s->rows, least));
             space -= frame + s->shown;
         }
+    }
+    for (; locks->shown && locks->shown < lesser(locks->rows, LOCKS_PREFERRED) && space; space--) {
+        locks->shown++;
     }
     for (uint32_t before = 0; space != before;) {
         before = space;

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/base64.h"
 #include "base/human.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/top/cells.h"
@@ -71,16 +70,16 @@ json_t *locks_rows(const json_t *answer)
     return all;
 }
 
-void lock_put_name(const json_t *row, struct buf *out)
+static uint64_t count_flagged(const json_t *rows, const char *flag)
 {
-    const char *exact = answer_text(row, "name_base64");
+    uint64_t count = 0;
 
-    if (!exact || !base64_decode(exact, strlen(exact), out)) {
-        (void)answer_bytes(row, "name", out);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        count += has(json_array_get(rows, i), flag);
     }
+    return count;
 }
 
-/* raftd counts all locks, but may send only some. */
 static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
                         const char *const verbs[2], struct buf *out)
 {
@@ -94,6 +93,7 @@ static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
     buf_printf(out, " %s", verbs[count > 1]);
 }
 
+/* An overview may have only some locks, but its status counts all. */
 void locks_put_troubles(const json_t *answer, struct buf *out)
 {
     static const struct {
@@ -106,7 +106,8 @@ void locks_put_troubles(const json_t *answer, struct buf *out)
     size_t begin = out->size;
 
     for (int state = 0; state <= FLAPPING; state++) {
-        uint64_t count = answer_number(status, troubles[state].count_field, 0);
+        uint64_t listed = count_flagged(rows, states[state].flag);
+        uint64_t count = answer_number(status, troubles[state].count_field, listed);
         if (count) {
             buf_put_str(out, out->size > begin ? "; " : "");
             put_trouble(rows, states[state].flag, count, troubles[state].verbs, out);

@@ -15,9 +15,6 @@ json_t *locks_rows(const json_t *answer);
 /* Has a service lost all its holders, or does the lock flap? */
 bool lock_is_in_trouble(const json_t *row);
 
-/* Append the exact bytes of the name. */
-void lock_put_name(const json_t *row, struct buf *out);
-
 /* Append "mail has no holder; 3 are flapping", or nothing. */
 void locks_put_troubles(const json_t *answer, struct buf *out);
 

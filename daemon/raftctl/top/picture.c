@@ -24,10 +24,31 @@ void picture_take(struct picture *p, enum style style, struct buf *text)
     buf_done(text);
 }
 
+/* Break the lines that are still too long, because they have no blank. */
+static void break_words(const char *text, size_t indent, size_t columns, struct buf *out)
+{
+    for (size_t used = 0; *text;) {
+        const char *begin = text;
+        size_t width = (size_t)wcwidth(terminal_take(&text));
+        if (*begin != '\n' && columns && used > indent && used + width > columns) {
+            buf_put_u8(out, '\n');
+            terminal_fill(out, ' ', indent);
+            used = indent;
+        }
+        used = *begin == '\n' ? 0 : used + width;
+        buf_put(out, begin, (size_t)(text - begin));
+    }
+}
+
 void picture_wrap(struct picture *p, enum style style, struct buf *text, size_t indent)
 {
-    terminal_wrap(text, 0, p->columns > 3 * indent ? indent : 0, p->columns);
-    picture_take(p, style, text);
+    struct buf broken = BUF_INIT;
+
+    indent = p->columns > 3 * indent ? indent : 0;
+    terminal_wrap(text, 0, indent, p->columns);
+    break_words(buf_str(text), indent, p->columns, &broken);
+    buf_done(text);
+    picture_take(p, style, &broken);
 }
 
 void picture_copy(struct picture *p, const struct picture *from, uint32_t first, uint32_t count)

@@ -218,11 +218,18 @@ int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer
 
 static void put_for_people(const struct result *r, size_t columns, struct buf *out)
 {
+    enum { ROWS_IN_VIEW = 20 };
     json_t *locks = list_ordered(&lists[LIST_LOCKS], r->answer, 0, false);
+    struct buf troubles = BUF_INIT;
 
     if (json_array_size(locks)) {
         list_put(&lists[LIST_LOCKS], r->answer, locks, columns, out);
     }
+    locks_put_troubles(r->answer, &troubles);
+    if (troubles.size && json_array_size(locks) > ROWS_IN_VIEW) {
+        buf_printf(out, "(first in the list: %s)\n", buf_str(&troubles));
+    }
+    buf_done(&troubles);
     json_decref(locks);
 }
 
@@ -243,7 +250,7 @@ static void put_for_scripts(const struct result *r, struct buf *out)
         struct buf name = BUF_INIT;
         cell_put_bytes(lock, "name", &name);
         if (json_is_true(json_object_get(lock, "abandoned"))) {
-            ctl_note(r->ctl, "the lock %s has no holder", buf_str(&name));
+            ctl_note(r->ctl, "the lock '%s' has no holder", buf_str(&name));
         }
         buf_done(&name);
     }
@@ -303,9 +310,10 @@ static void render_lock_history(const struct result *r, const json_t *changes, s
         lock_fill_history(r->answer, changes, &t);
         table_end(&t, out);
     } else {
-        ctl_note(r->ctl,
-                 "this node remembers no holder of the lock %s; raftctl locks lists the locks",
-                 buf_str(&name));
+        ctl_note(
+            r->ctl,
+            "this node remembers no holder of the lock '%s': check the name with raftctl locks",
+            buf_str(&name));
     }
     if (json_is_true(json_object_get(r->answer, "changes_cut"))) {
         ctl_note(r->ctl, "this node no longer has the older changes");

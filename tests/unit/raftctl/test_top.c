@@ -312,6 +312,11 @@ static void the_details_of_a_lock(void **state)
                    &shown);
     assert_non_null(strstr(buf_str(&shown), "died\n1970-01-03 01:59:00  db1 "));
     json_decref(history);
+    make(1, 1, "postgres://a-host-with-a-long-name.example.org:5432/one");
+    add(json_array_get(part("locks"), 0), "{\"name_base64\":\"Yf8=\"}");
+    scene.columns = 60;
+    expect("\n", "\nlock      a\\xff\n");
+    expect("", ".example.org:543\n          2/one\n");
 }
 
 static void it_says_what_it_does_not_show(void **state)
