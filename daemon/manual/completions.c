@@ -101,10 +101,21 @@ static void put_option(struct buf *out, const struct option *o, const char *betw
 }
 
 /* All options that take a value. */
+/* Options of different commands may have the same name, and a shell wants each pattern once. */
+static bool is_first_with_value(uint32_t id)
+{
+    uint32_t first = 0;
+
+    while (strcmp(option_table[first].name, option_table[id].name) != 0) {
+        first++;
+    }
+    return first == id && option_table[id].value;
+}
+
 static void put_valued(struct buf *out, const char *before, const char *between)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (option_table[i].value) {
+        if (is_first_with_value(i)) {
             buf_put_str(out, before);
             put_option(out, &option_table[i], between);
             before = between;
@@ -129,7 +140,7 @@ static void bash_values(struct buf *out)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
         const struct option *o = &option_table[i];
-        if (!o->value) {
+        if (!is_first_with_value(i)) {
             continue;
         }
         buf_put_str(out, "    ");

@@ -36,11 +36,12 @@ class Host:
                                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         keeper.stdout.readline()
         self.inside = ["nsenter", f"--net=/proc/{keeper.pid}/ns/net"]
-        ip(f"link add {self.port} up master lan type veth peer name {self.interface} address {self.mac} netns {keeper.pid}")
+        ip(f"link add {self.port} up master lan type veth "
+           f"peer name {self.interface} address {self.mac} netns {keeper.pid}")
         self.ip(f"link set {self.interface} up")
         self.ip(f"address add 10.9.0.{number}/24 dev {self.interface}")
         self.ip(f"address add fd09::{number}/64 dev {self.interface} nodad")
-        wait_until(lambda: "state UP" in self.ip("link") and "state UP" in ip(f"link show {self.port}"), 30, "a carrier")
+        wait_until(lambda: "state UP" in self.ip("link") and "state UP" in ip(f"link show {self.port}"), 30, "a link")
 
     def ip(self, words):
         return ip(words, self.inside)
@@ -88,7 +89,8 @@ class Lan:
                                              lock=name, prefix=[*prefix, *host.inside]))
 
     def pair(self, address, *options, prefix=()):
-        return holding(self.lock(self.a, address, *options, prefix=prefix)), waiting(self.lock(self.b, address, *options))
+        first = holding(self.lock(self.a, address, *options, prefix=prefix))
+        return first, waiting(self.lock(self.b, address, *options))
 
 
 @pytest.fixture(name="lan")
@@ -113,7 +115,8 @@ def misdirect(address):
 @pytest.mark.parametrize("address", [V4, V6])
 def test_it_moves_with_the_lock(lan, address):
     ends = [lambda job: job.signal(signal.SIGTERM), lambda job: job.signal(signal.SIGKILL),
-            lambda job: os.kill(job.commands()[0].pid, signal.SIGKILL), lambda job: os.kill(job.guardian, signal.SIGKILL),
+            lambda job: os.kill(job.commands()[0].pid, signal.SIGKILL),
+            lambda job: os.kill(job.guardian, signal.SIGKILL),
             lambda job: lan.node.ok("evict", "m"), lambda job: lan.node.ok("step-down", "--lock", "m")]
     hosts, routes = [lan.a, lan.b] * 3 + [lan.a], lan.a.ip("-6 route")
     misdirect(address)
@@ -133,7 +136,7 @@ def test_it_moves_with_the_lock(lan, address):
 
 def test_without_a_command_and_beside_a_waiting_place(lan):
     job = lan.lock(lan.a, f"{V4}/24", "--interface", "eth1", "--value", "v", command=())
-    wait_until(lambda: lan.a.has(V4), 30, "the address")
+    job.said(f"holding {V4}/24 on eth1", 30)
     waiting(lan.lock(lan.a, V4)).signal(signal.SIGKILL)
     wait_until(lambda: len(lan.node.ok("leases")["leases"]) == 1, 30, "its guardian has left the line")
     rival = lan.lock(lan.a, V4, name="other")
@@ -193,7 +196,8 @@ def test_it_outlasts_raftd_and_comes_back_but_needs_a_carrier(lan):
 
 
 def test_in_a_subnet_of_its_own(lan):
-    jobs = [holding(lan.lock(lan.a, each, "--interface", "eth1", name=each[:2])) for each in ("10.8.0.1/24", "fd08::1/64")]
+    jobs = [holding(lan.lock(lan.a, each, "--interface", "eth1", name=each[:2]))
+            for each in ("10.8.0.1/24", "fd08::1/64")]
     assert "dev eth1" in lan.a.ip("route get fd08::2")
     lan.a.ip("address add 10.8.0.2/24 dev eth1")
     jobs[0].signal(signal.SIGTERM)

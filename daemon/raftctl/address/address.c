@@ -115,7 +115,7 @@ static int put(struct address *a, uint64_t ends_at)
     if (code == -EEXIST) {
         code = netlink_put(c, index, seconds, true, by);
     }
-    if (code == 0 && mono_now_ms() >= by) { /* the kernel may have begun the lifetime too late */
+    if (code == 0 && mono_now_ms() >= by + LIFETIME_PUT_MS) { /* the lifetime may end too late */
         (void)take_off(a);
         return -ETIME;
     }
@@ -167,6 +167,9 @@ static int won(struct addon *addon, struct holder *h, const struct spawn *how, s
     if (code) {
         (void)make_sure_it_is_gone(a);
         e->status = EXEC_LOST;
+    } else if (!h->inv->rest[0]) {
+        ctl_note(h->ctl, "raftctl: lock: holding %s/%u on %s", cidr_text(&a->cidr).text,
+                 a->cidr.prefix, a->link.name);
     }
     return code;
 }

@@ -14,8 +14,9 @@
 
 enum {
     /* The kernel looks for expired addresses at most once a second, and a change of any address
-     * starts that second again. The rest is for its timer and its work queue. */
+     * starts that second again. The rest is for its timer, its work queue, and the put. */
     LIFETIME_LATE_MS = 1250,
+    LIFETIME_PUT_MS = 100, /* a put may return so long after lifetime_put_by() */
     LIFETIME_SECONDS_MAX = 2,
     LIFETIME_TTL_MIN_MS = 3000,
 };

@@ -500,7 +500,7 @@ static void follow(struct exec *x)
 
 static int stopped(const struct exec *x, struct ctl_error *e)
 {
-    (void)ctl_fail(e, x->holder.kind->lost_code,
+    (void)ctl_fail(e, x->holder.lock.is_asked ? -RD_ETRANSFER : x->holder.kind->lost_code,
                    "%s with fence %" PRIu64 " %s: %s. %s was %s within %s", x->holder.kind->what,
                    x->holder.deadline.fence, x->fate, x->why_stopped.message, x->program,
                    x->job.killing || x->job.forsaken ? "killed" : "stopped",
@@ -550,7 +550,7 @@ static bool has_died(const struct exec *x)
 
 static int moved_before_start(const struct exec *x, struct ctl_error *e)
 {
-    (void)ctl_fail(e, x->holder.kind->lost_code,
+    (void)ctl_fail(e, -RD_ETRANSFER,
                    "the lock with fence %" PRIu64 " is moved on request: %s. %s was not started",
                    x->holder.deadline.fence, why_asked, x->program);
     e->status = EXEC_LOST;

@@ -61,6 +61,15 @@ static void does_not_start_with_a_short_rest_of_a_lease(void **state)
     assert_int_equal(deadline_margin_ms(&d), 20); /* nothing of the tries before counts */
 }
 
+static void waits_for_a_claim_that_leaves_time_for_an_address(void **state)
+{
+    (void)state;
+    d.least_ms = 2500;
+    assert_int_equal(ask(1000, 1501, true, 7, 3000), DEADLINE_NONE);
+    assert_int_equal(deadline_due(&d), 1750);
+    assert_int_equal(ask(1750, 1760, true, 7, 3000), DEADLINE_BEGINS);
+}
+
 static void continues_with_each_answer(void **state)
 {
     (void)state;
@@ -173,6 +182,7 @@ int main(void)
         cmocka_unit_test_setup(counts_from_when_it_was_asked, begin),
         cmocka_unit_test_setup(asks_only_when_woken_while_it_does_not_lead, begin),
         cmocka_unit_test_setup(does_not_start_with_a_short_rest_of_a_lease, begin),
+        cmocka_unit_test_setup(waits_for_a_claim_that_leaves_time_for_an_address, begin),
         cmocka_unit_test_setup(continues_with_each_answer, begin),
         cmocka_unit_test_setup(asks_at_intervals, begin),
         cmocka_unit_test_setup(is_woken_while_a_question_is_open, begin),
