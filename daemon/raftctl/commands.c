@@ -9,6 +9,7 @@
 #include "raftctl/client/import.h"
 #include "raftctl/client/keys.h"
 #include "raftctl/client/leases.h"
+#include "raftctl/client/lock_state.h"
 #include "raftctl/client/many_keys.h"
 #include "raftctl/client/moves.h"
 #include "raftctl/client/new_user.h"
@@ -47,6 +48,9 @@
 
 static int judge_leader(const json_t *answer, struct ctl_error *e)
 {
+    if (lock_state_is(answer)) {
+        return lock_state_judge(answer, e);
+    }
     if (json_is_object(json_object_get(answer, "leader"))) {
         return 0;
     }
@@ -135,37 +139,48 @@ const struct command command_table[] = {
      .render = render_members},
     {.name = "leader",
      .group = GROUP_STATE,
-     .options = OPTIONS(OPT_END),
+     .options = OPTIONS(OPT_LOCK, OPT_END),
      .in_batch = true,
      .help = "which node leads",
-     .details = "The exit status is 4 if no leader is known.",
+     .details = "The exit status is 4 if no leader is known.\n\nWith --lock it prints the value of "
+                "the lock's holder, a tab, and its fence and member. The exit status is 7 if there "
+                "is no holder, and 4 if this node is out of touch.",
+     .fill = fill_lock_state,
      .render = render_leader,
      .judge = judge_leader},
     {.name = "is-leader",
      .group = GROUP_STATE,
-     .options = OPTIONS(OPT_END),
+     .options = OPTIONS(OPT_LOCK, OPT_END),
      .in_batch = true,
      .help = "does this node lead: yes (exit 0) or no (exit 1)",
-     .details =
-         "The answer is yes only if this node may act as leader now, because its lease is valid.",
+     .details = "The answer is yes only if this node may act as leader now, because its lease is "
+                "valid.\n\nWith --lock it is yes only if the lock is held through this node, and "
+                "the holder is not starting, stopping or evicted. That answer promises no time: "
+                "the lock may move right after it.",
+     .examples = "  raftctl is-leader --lock mail && ./send-report\n",
+     .fill = fill_lock_state,
      .render = render_is_leader,
      .judge = judge_is_leader},
     {.name = "watch",
      .group = GROUP_STATE,
-     .options = OPTIONS(OPT_END),
+     .options = OPTIONS(OPT_LOCK, OPT_END),
      .help = "the current state, then each change, until interrupted",
-     .details = "One line for each state. ^C ends the command.",
+     .details = "One line for each state. ^C ends the command. With --lock, the states are those "
+                "of the lock.",
      .run = watch_run},
     {.name = "wait",
      .group = GROUP_STATE,
-     .options = OPTIONS(OPT_FOR, OPT_END),
+     .options = OPTIONS(OPT_FOR, OPT_LOCK, OPT_END),
      .required = OPT_FOR,
      .help = "wait until a condition is true, at most --timeout",
      .details =
          "If raftd does not run, or stops meanwhile, wait tries again until the timeout. The "
          "exit status is 5 if the condition was not true in time, and 3 if raftd cannot be "
          "reached at that time. caught-up means that this node has applied all entries that were "
-         "committed when the wait began.",
+         "committed when the wait began.\n\nWith --lock, has-leader means that the lock has a "
+         "holder that is not starting, stopping or evicted, and leader that such a holder has it "
+         "through this node.",
+     .examples = "  raftctl wait --for has-leader --lock mail --timeout 1m\n",
      .run = wait_run},
     {.name = "exec",
      .group = GROUP_SIDECAR,
@@ -181,13 +196,14 @@ const struct command command_table[] = {
      .run = exec_run},
     {.name = "follow",
      .group = GROUP_SIDECAR,
-     .options = OPTIONS(OPT_HOOK, OPT_HOOK_TIMEOUT, OPT_END),
+     .options = OPTIONS(OPT_HOOK, OPT_HOOK_TIMEOUT, OPT_LOCK, OPT_END),
      .required = OPT_HOOK,
      .awaits_stop = true,
      .help = "run hooks now and whenever the leader changes, until a signal ends it",
      .details = follow_details,
      .examples = "  raftctl follow --hook /etc/raftd/hooks.d\n"
-                 "  raftctl follow --hook ./announce --hook-timeout 5s\n",
+                 "  raftctl follow --hook ./announce --hook-timeout 5s\n"
+                 "  raftctl follow --lock mail --hook ./point-relay\n",
      .run = follow_run},
     {.name = "lock",
      .group = GROUP_LOCKS,

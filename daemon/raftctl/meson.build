@@ -6,7 +6,7 @@ raftctl_sources = files(
   'client/error.c', 'client/key_text.c', 'client/keys.c', 'client/many_keys.c', 'client/options.c', 'client/output.c',
   'client/pipeline.c', 'client/progress_line.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
   'client/new_user.c', 'client/verdict.c', 'client/leases.c', 'client/watch.c', 'client/watch_key.c', 'client/words.c',
-  'client/holders.c', 'client/import.c', 'client/moves.c', 'client/resumed.c',
+  'client/holders.c', 'client/import.c', 'client/lock_state.c', 'client/moves.c', 'client/resumed.c',
   # programs that run beside raftd: exec, lock, follow
   'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',
   'sidecar/hook_list.c', 'sidecar/job.c', 'sidecar/deadline.c', 'sidecar/relay.c', 'sidecar/round.c', 'sidecar/spawn.c',

@@ -6,7 +6,7 @@ raftd_parts_lib = static_library('raftd_parts',
   'show/lock_changes.c', 'show/lock_list.c', 'show/lock_notes.c', 'show/metrics.c', 'show/notes.c', 'show/overview.c',
   'show/report.c', 'show/view.c', 'show/web.c', 'show/whereabouts.c',
   'commands/answers.c', 'commands/backup.c', 'commands/claims.c', 'commands/membership.c', 'commands/requests.c',
-  'commands/slots.c', 'commands/status.c',
+  'commands/lock_state.c', 'commands/slots.c', 'commands/status.c',
   'api.c', 'certs.c', 'checkpoint.c', 'evlog.c', 'history.c', 'inbox.c', 'key_history.c', 'lock_history.c',
   'log_disk.c', 'open.c', 'reload.c', 'start_progress.c', 'stop.c', 'turn.c',
   include_directories: inc, dependencies: raftd_needs, c_args: warnings)

@@ -129,6 +129,7 @@ static int take_output(struct server *s, const struct node_out *out)
     commands_watchers_run(s); /* before queries, which send new watchers their first line */
     commands_queries_run(s);
     certainty_answer(&s->certainty);
+    commands_lock_states_turn(s);
     monitor_turn(s->monitor, s->now);
     return 0;
 }
@@ -205,6 +206,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, monitor_due(s->monitor));
     at = mono_earlier(at, certainty_due(&s->certainty));
+    at = mono_earlier(at, commands_lock_states_due(s));
     at = mono_earlier(at, api_due(s->api));
     at = mono_earlier(at, owners_due(s->owners));
     at = mono_earlier(at, calls_due(&s->calls));

@@ -82,7 +82,7 @@ def test_every_option_of_the_configuration(tmp_path):
     dumped = run(RAFTD, "-c", conf, "--dump-config").stdout
     text = page("raftd.conf.5")
     sections = re.split(r"^\[(\w+)\]$", dumped, flags=re.M)[1:]
-    assert len(sections) == 2 * 9
+    assert len(sections) == 2 * 10
     for section, keys in zip(sections[::2], sections[1::2]):
         described = text.partition(f"Section [{section}]\n")[2].partition("   Section [")[0]
         missing = set(re.findall(r"^(\w+) =", keys, re.M)) - heads(described)

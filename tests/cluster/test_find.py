@@ -1,10 +1,14 @@
 """Clients find the holder of a lock: by health checks, by DNS, and by raftctl."""
 import re
+import shutil
 import subprocess
 
-from harness import CALM, wait_until
+import pytest
+from gateway import Client
+from harness import BUILD, CALM, RAFTCTL, Conversation, as_nobody, wait_until
 from test_http import metrics
 from test_lock import LONG, _start, finish, holding, waiting  # noqa: F401 (a fixture)
+from test_upgrade import _old, change_to, first_version, make_old  # noqa: F401 (a fixture)
 
 
 def with_dns(cluster):
@@ -51,3 +55,82 @@ def test_all_members_name_the_holder_until_they_are_out_of_touch(make_cluster, s
     leader.resume()
     one.resume()
     wait_until(lambda: health(other).startswith("200"), 30, "the node is in touch again")
+
+
+def test_raftctl_follows_the_holder(make_cluster, start, tmp_path):
+    cluster = make_cluster(2, options=CALM).formed()
+    one, other = cluster
+    hook, runs = tmp_path / "hook", tmp_path / "runs"
+    hook.write_text("#!/bin/sh\necho $RAFTD_LOCK $RAFTD_STATE $RAFTD_IS_LEADER $RAFTD_VALUE $RAFTD_FENCE "
+                    f"$RAFTD_MEMBER $RAFTD_MEMBER_NAME >> {runs}\n")
+    hook.chmod(0o755)
+
+    def hook_gets(line):
+        wait_until(lambda: runs.exists() and runs.read_text().endswith(f"m {line}\n"), 30, line)
+
+    def said(node, *words):
+        done = node.run(*words, "--lock", "m", text=True)
+        return done.returncode, done.stdout
+
+    with (Conversation(one, ["follow", "--hook", hook, "--lock", "m"], None),
+          Conversation(other, ["wait", "--for", "leader", "--lock", "m"], "1m") as wait):
+        hook_gets("free 0")
+        assert said(one, "leader") == (7, "") and said(one, "wait", "--for", "voter")[0] == 2
+        first = holding(start(one, *LONG, "--value", "a"))
+        second = waiting(start(other, *LONG, "--value", "b"))
+        hook_gets(f"held 1 a {first.fence} 1 n1")
+        assert said(one, "is-leader") == (0, f"yes, fence {first.fence}\n")
+        assert said(other, "is-leader") == (1, "no, held through node 1\n")
+        assert said(other, "leader") == (0, f"a\tfence {first.fence}, through node 1 (n1)\n")
+        assert said(other, "wait", "--for", "has-leader")[0] == 0 and wait.process.poll() is None
+        finish(first)
+        assert wait.end() == 0
+        hook_gets(held := f"held 0 b {holding(second).fence} 2 n2")
+        other.pause()
+        hook_gets("out_of_touch 0")
+        other.resume()
+        hook_gets(held)
+        one.stop()
+        hook_gets("unreachable 0")
+
+
+def test_an_evicted_holder_is_not_found_and_hidden_locks_need_rights(make_cluster):
+    if not (prefix := as_nobody()):
+        pytest.skip("needs root or sudo without a password, to become another user")
+    node = with_dns(make_cluster(1, api=True, options=CALM))[1]
+    program = shutil.copy(RAFTCTL, node.dir)
+
+    def without_rights(*words):
+        return node.run(*words, "--lock", "Web/eu", prefix=prefix, program=program, text=True)
+
+    with Client(node.api) as client:
+        lease = client.ok("/v1/locks/Web/eu?ttl=1h", b"http://[::1]:81/secret")["lease"]
+    assert dig(node, "web.eu.lock.raftd", "AAAA") == "NOERROR ::1"
+    done = without_rights("--json", "is-leader")
+    assert done.returncode == 0 and "secret" in done.stdout and lease not in done.stdout
+    node.options["http.show_locks"] = "no"
+    node.restart()
+    node.cluster.leader()
+    assert health(node, "Web%2Feu") == "200 held through this node" and dig(node, "web.eu.lock.raftd") == "REFUSED"
+    assert without_rights("is-leader").returncode == without_rights("follow", "--hook", "/bin/true").returncode == 8
+    node.ok("evict", "Web/eu", "--no-wait")
+    assert health(node, "Web/eu") == health(node, "none") == "503 not held through this node"
+    del node.options["http.show_locks"]
+    node.restart()
+    node.cluster.leader()
+    assert health(node, "Web/eu").endswith("is evicted") and dig(node, "web.eu.lock.raftd") == "NXDOMAIN"
+
+
+@first_version
+def test_a_released_raftd_does_not_answer_for_its_leader_and_a_check_raises_no_level(make_cluster, old):
+    cluster = make_cluster(1, options=CALM)
+    make_old(cluster, old)
+    node = cluster.formed()[1]
+    for words in (["is-leader"], ["leader"], ["watch"], ["wait", "--for", "leader"], ["follow", "--hook", "/bin/true"]):
+        done = node.run(*words, "--lock", "m", program=RAFTCTL, text=True)
+        assert done.returncode and not done.stdout and "raftd is older" in done.stderr
+    node.options = {"dns.listen": node.http}
+    change_to(node, BUILD)
+    before = cluster.leader().status()["last_index"]
+    assert (health(node), dig(node, "m.lock.raftd")) == ("503 the lock has no holder", "NXDOMAIN")
+    assert node.ctl("is-leader", "--lock", "m").code == 1 and node.status()["last_index"] == before

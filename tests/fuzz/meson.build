@@ -13,6 +13,7 @@ fuzz_targets = {
   'api': [api, proto, jansson],
   'config': [config],
   'conn': [net, raft],
+  'dns': [dns, cc.find_library('resolv')],
   'frame': [wire],
   'grpc': [port],
   'http': [http],

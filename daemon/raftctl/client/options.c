@@ -33,7 +33,8 @@ const struct option option_table[OPT_COUNT] = {
                          "only if the key was last changed at revision N; 0: only if absent"},
     [OPT_FENCE] = {"fence", 0, OPTION_NUMBER, "N", 1, UINT64_MAX, NULL,
                    "only while the leader's term is N; for a lock, while its holder has fence N"},
-    [OPT_LOCK] = {"lock", 0, OPTION_TEXT, "NAME", 0, 0, NULL, "the lock that --fence belongs to"},
+    [OPT_LOCK] = {"lock", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
+                  "the lock that the command, or its --fence, refers to"},
     [OPT_VALUE] =
         {"value", 0, OPTION_TEXT, "V", 0, 0, NULL,
          "what holder shows, such as an address (default: --address, or this host's name)"},

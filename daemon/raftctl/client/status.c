@@ -7,6 +7,7 @@
 #include "base/human.h"
 #include "base/mem.h"
 #include "raftctl/client/answer.h"
+#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
 #include "raftctl/client/verdict.h"
@@ -450,6 +451,11 @@ static void put_leader_words(const json_t *answer, struct buf *out)
 
 void render_leader(const struct result *r, struct buf *out)
 {
+    if (lock_state_is(r->answer)) {
+        lock_state_put(r->answer, out);
+        buf_put_u8(out, '\n');
+        return;
+    }
     put_leader_words(r->answer, out);
     buf_printf(out, "  term %" PRIu64 "\n", answer_number(r->answer, "term", 0));
 }
@@ -457,11 +463,16 @@ void render_leader(const struct result *r, struct buf *out)
 void render_is_leader(const struct result *r, struct buf *out)
 {
     if (!json_is_true(json_object_get(r->answer, "is_leader"))) {
-        buf_put_str(out, "no\n");
+        buf_put_str(out, lock_state_is(r->answer) ? "no, " : "no");
+        terminal_safe(out, lock_state_is(r->answer) ? answer_or_dash(r->answer, "reason") : "");
+        buf_put_u8(out, '\n');
         return;
     }
-    buf_printf(out, "yes, fence %" PRIu64 ", for another ", answer_number(r->answer, "fence", 0));
-    human_duration(out, answer_number(r->answer, "lease_remaining_ms", 0));
+    buf_printf(out, "yes, fence %" PRIu64, answer_number(r->answer, "fence", 0));
+    if (!lock_state_is(r->answer)) {
+        buf_put_str(out, ", for another ");
+        human_duration(out, answer_number(r->answer, "lease_remaining_ms", 0));
+    }
     buf_put_str(out, "\n");
 }
 
@@ -469,6 +480,11 @@ void render_watch(const json_t *answer, struct buf *out)
 {
     uint64_t lease = answer_number(answer, "lease_remaining_ms", 0);
 
+    if (lock_state_is(answer)) {
+        lock_state_put(answer, out);
+        buf_put_u8(out, '\n');
+        return;
+    }
     buf_printf(out, "term %" PRIu64 "  ", answer_number(answer, "term", 0));
     put_leader_words(answer, out);
     buf_put_str(out, "  this node: ");
@@ -484,6 +500,10 @@ void render_where(const json_t *answer, struct buf *out)
 {
     const json_t *leader = json_object_get(answer, "leader");
 
+    if (lock_state_is(answer)) {
+        terminal_safe(out, answer_or_dash(answer, "reason"));
+        return;
+    }
     buf_put_str(out, "this node is ");
     put_words(out, answer_or_dash(answer, "state"));
     buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));

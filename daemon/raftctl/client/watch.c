@@ -16,22 +16,19 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/status.h"
 
 enum { STATUS_EVERY_MS = 100, RETRY_EVERY_MS = 100 };
 
-static int send_name(struct ctl *ctl, const char *name, uint64_t *id, struct ctl_error *e)
+static int stream_open(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    return client_send_name(ctl->client, name, ctl->timeout_ms, ctl_deadline(ctl->timeout_ms), id,
-                            e);
-}
+    uint64_t id;
+    int code = lock_state_check(inv, e);
 
-static int stream_open(struct ctl *ctl, uint64_t *id, struct ctl_error *e)
-{
-    int code = client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
-
-    return code ? code : send_name(ctl, "watch", id, e);
+    code = code ? code : client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
+    return code ? code : lock_state_watch(ctl, inv->text[OPT_LOCK], &id, e);
 }
 
 /* ---- watch ---- */
@@ -66,9 +63,8 @@ static int print_change(const struct ctl *ctl, const struct admin_reply *reply, 
 
 int watch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    uint64_t id = 0;
     uint64_t deadline = ctl_deadline(ctl->timeout_ms + CTL_GRACE_MS);
-    int code = stream_open(ctl, &id, e);
+    int code = stream_open(ctl, inv, e);
 
     if (code == 0) {
         client_mind_reader(ctl->client, STDOUT_FILENO);
@@ -132,7 +128,7 @@ bool wait_is_met(enum wait_for what, const json_t *change)
 {
     switch (what) {
     case WAIT_HAS_LEADER:
-        return json_is_object(json_object_get(change, "leader"));
+        return json_is_object(json_object_get(change, "leader")) || lock_state_is_held(change);
     case WAIT_LEADER:
         return leads(change);
     case WAIT_VOTER:
@@ -166,6 +162,7 @@ struct wait {
     struct ctl *ctl;
     const struct command *command;
     enum wait_for what;
+    const char *lock;           /* NULL: it waits for raftd itself */
     uint64_t started, deadline; /* ms */
     uint64_t watch_id, status_id;
     bool status_open;
@@ -188,8 +185,8 @@ static void show(struct wait *w, bool answers)
     char words[80];
 
     if (answers) {
-        (void)snprintf(words, sizeof words, "waiting for %s (see raftctl status) ...",
-                       option_table[OPT_FOR].choices[w->what]);
+        (void)snprintf(words, sizeof words, "waiting for %s (see raftctl %s) ...",
+                       option_table[OPT_FOR].choices[w->what], w->lock ? "locks" : "status");
     } else {
         (void)snprintf(words, sizeof words,
                        "waiting for raftd, which does not answer (systemctl status raftd) ...");
@@ -250,10 +247,8 @@ static int take_reply(struct wait *w, const struct admin_reply *reply, struct ct
 }
 
 /* raftd never refuses these requests. So an error means that it refused the connection. */
-static int ask(const struct wait *w, const char *name, uint64_t *id, struct ctl_error *e)
+static int sent(int code)
 {
-    int code = send_name(w->ctl, name, id, e);
-
     return code == 0 || code == -RD_ETIMEOUT ? code : -RD_EDAEMON;
 }
 
@@ -271,7 +266,8 @@ static int wait_step(struct wait *w, struct ctl_error *e)
     ctl_say(&w->words);
     if (asks && mono_now_ms() >= w->status_due) {
         w->status_open = true;
-        return ask(w, "status", &w->status_id, e);
+        return sent(client_send_name(w->ctl->client, "status", w->ctl->timeout_ms,
+                                     ctl_deadline(w->ctl->timeout_ms), &w->status_id, e));
     }
     int code = client_receive(w->ctl->client, until, &reply, e);
     if (code == -RD_ETIMEOUT) {
@@ -293,7 +289,7 @@ static int connect_again(struct wait *w, struct ctl_error *e)
         w->refused = true; /* a new socket gets its mode a moment after raftd has made it */
         return -RD_EDAEMON;
     }
-    return code ? code : ask(w, "watch", &w->watch_id, e);
+    return code ? code : sent(lock_state_watch(w->ctl, w->lock, &w->watch_id, e));
 }
 
 /* raftd does not run: try again until the timeout. */
@@ -346,10 +342,20 @@ int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     struct wait w = {.ctl = ctl,
                      .command = inv->command,
                      .what = (enum wait_for)inv->number[OPT_FOR],
+                     .lock = inv->text[OPT_LOCK],
                      .started = mono_now_ms(),
                      .deadline = ctl_deadline(ctl->timeout_ms)};
-    int code = 0;
+    int code = lock_state_check(inv, e);
 
+    if (code) {
+        return code;
+    }
+    if (w.lock && w.what != WAIT_HAS_LEADER && w.what != WAIT_LEADER) {
+        return ctl_fail(
+            e, -RD_EUSAGE,
+            "--for %s is about this node, not about a lock: with --lock, give has-leader or leader",
+            option_table[OPT_FOR].choices[w.what]);
+    }
     progress_begin(&w.progress, command_style(ctl, w.command), w.started);
     show(&w, true);
     while (code == 0 && !w.met) {

@@ -2,13 +2,17 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "base/jw.h"
 #include "base/mono.h"
+#include "raftctl/client/answer.h"
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/round.h"
 #include "raftctl/sidecar/stream.h"
@@ -36,7 +40,8 @@ struct follow {
 
 bool follow_differs(const json_t *told, const json_t *state)
 {
-    static const char *const counts[] = {"state", "is_leader", "leader", "fence", "term"};
+    static const char *const counts[] = {"state", "is_leader", "leader",       "fence",
+                                         "term",  "value",     "value_base64", "member"};
 
     for (size_t i = 0; told && i < sizeof counts / sizeof counts[0]; i++) {
         const json_t *a = json_object_get(told, counts[i]);
@@ -57,6 +62,25 @@ json_t *follow_unreachable(const json_t *last, const char *reason)
                      "lease_remaining_ms", 0, "reason", reason);
 }
 
+static json_t *lock_unreachable(const char *lock, const char *reason)
+{
+    struct buf text = BUF_INIT;
+    struct jw j = jw_begin(&text);
+
+    jw_object(&j, NULL);
+    jw_bytes(&j, "lock", lock, strlen(lock));
+    jw_str(&j, "state", "unreachable");
+    jw_bool(&j, "is_leader", false);
+    jw_null(&j, "value");
+    jw_null(&j, "fence");
+    jw_null(&j, "member");
+    jw_str(&j, "reason", reason);
+    jw_object_end(&j);
+    json_t *state = answer_parse(&text);
+    buf_done(&text);
+    return state;
+}
+
 static void take(struct follow *f, json_t *state)
 {
     json_decref(f->newest);
@@ -67,11 +91,14 @@ static void take(struct follow *f, json_t *state)
  * leadership. */
 static void take_lost(struct follow *f, const struct ctl_error *e)
 {
-    if (e->code == -RD_EUSAGE) { /* the path cannot be a socket */
+    /* The path cannot be a socket, or raftd is too old for --lock or does not show locks. Once hooks
+     * have run, they have to learn of the loss instead. */
+    if (e->code == -RD_EUSAGE || (f->stream.is_refused && !f->newest)) {
         f->code = e->code;
         *f->error = *e;
     } else if (!f->lost) {
-        json_t *gone = follow_unreachable(f->newest, e->message);
+        json_t *gone = f->stream.lock ? lock_unreachable(f->stream.lock, e->message)
+                                      : follow_unreachable(f->newest, e->message);
         ctl_note(f->ctl, "raftctl: follow: %s. Trying again until it answers", e->message);
         take(f, gone);
         f->lost = true;
@@ -200,8 +227,9 @@ int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 {
     struct follow f = {.ctl = ctl, .error = e};
     struct hook_list list = {0};
-    int code = hook_list_make(inv->text[OPT_HOOK], &list, e);
+    int code = lock_state_check(inv, e);
 
+    code = code ? code : hook_list_make(inv->text[OPT_HOOK], &list, e);
     if (code == 0) {
         note_hooks(ctl, inv->text[OPT_HOOK], &list);
     }
@@ -213,7 +241,8 @@ int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (f.signals < 0) {
         return ctl_fail(e, -RD_EINVALID, "cannot wait for signals");
     }
-    stream_init(&f.stream, ctl, inv->set[OPT_TIMEOUT] ? ctl->timeout_ms : SILENCE_MS);
+    stream_init(&f.stream, ctl, inv->text[OPT_LOCK],
+                inv->set[OPT_TIMEOUT] ? ctl->timeout_ms : SILENCE_MS);
     round_init(&f.round, inv->text[OPT_HOOK]);
     f.round.timeout_ms =
         inv->set[OPT_HOOK_TIMEOUT] ? inv->number[OPT_HOOK_TIMEOUT] : HOOK_TIMEOUT_MS;

@@ -1,5 +1,5 @@
-/* follow.h - the command `follow`: runs hooks when the leader or this node's state changes.
- * Threads: one. */
+/* follow.h - the command `follow`: runs hooks when the leader or this node's state changes, or the
+ * holder of a lock. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_FOLLOW_H
 #define RAFTD_RAFTCTL_SIDECAR_FOLLOW_H
 

@@ -13,14 +13,10 @@
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/ctl.h"
+#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
 
 /* ---- What it is told ---- */
-
-static void put_text(struct buf *out, const char *text)
-{
-    buf_put_str(out, text ? text : "");
-}
 
 static void put_number(struct buf *out, const json_t *object, const char *key)
 {
@@ -47,9 +43,13 @@ static const struct told {
     {"RAFTD_LEADER_URI=", TOLD_TEXT, true, "uri"},
     {"RAFTD_TERM=", TOLD_NUMBER, false, "term"},
     {"RAFTD_FENCE=", TOLD_NUMBER, false, "fence"},
+    {"RAFTD_LOCK=", TOLD_TEXT, false, "lock"},
+    {"RAFTD_VALUE=", TOLD_TEXT, false, "value"},
+    {"RAFTD_MEMBER=", TOLD_NUMBER, false, "member"},
+    {"RAFTD_MEMBER_NAME=", TOLD_TEXT, false, "member_name"},
 };
 
-enum { TOLD_COUNT = sizeof told / sizeof told[0] };
+enum { TOLD_COUNT = sizeof told / sizeof told[0], TOLD_OF_LOCK = 4 }; /* the last rows */
 
 static void put_told(struct buf *out, const struct told *t, const char *event, const json_t *state)
 {
@@ -58,13 +58,13 @@ static void put_told(struct buf *out, const struct told *t, const char *event, c
     buf_put_str(out, t->name);
     switch (t->kind) {
     case TOLD_EVENT:
-        put_text(out, event);
+        buf_put_str(out, event);
         break;
     case TOLD_TEXT:
-        put_text(out, answer_text(object, t->key));
+        (void)answer_bytes(object, t->key, out); /* the variable ends at a zero byte */
         break;
     case TOLD_YES:
-        put_text(out, json_is_true(json_object_get(object, t->key)) ? "1" : "0");
+        buf_put_str(out, json_is_true(json_object_get(object, t->key)) ? "1" : "0");
         break;
     case TOLD_NUMBER:
         put_number(out, object, t->key);
@@ -72,9 +72,9 @@ static void put_told(struct buf *out, const struct told *t, const char *event, c
     }
 }
 
-static bool is_told(const char *variable)
+static bool is_told(const char *variable, int told_count)
 {
-    for (int i = 0; i < TOLD_COUNT; i++) {
+    for (int i = 0; i < told_count; i++) {
         if (strncmp(variable, told[i].name, strlen(told[i].name)) == 0) {
             return true;
         }
@@ -85,6 +85,7 @@ static bool is_told(const char *variable)
 /* raftctl's own environment, with these variables replaced. */
 static char **environment_new(const char *event, const json_t *state)
 {
+    int told_count = lock_state_is(state) ? TOLD_COUNT : TOLD_COUNT - TOLD_OF_LOCK;
     size_t count = 0;
     size_t used = 0;
 
@@ -93,11 +94,11 @@ static char **environment_new(const char *event, const json_t *state)
     }
     char **made = mem_zalloc((count + TOLD_COUNT + 1) * sizeof *made);
     for (size_t i = 0; i < count; i++) {
-        if (!is_told(environ[i])) {
+        if (!is_told(environ[i], told_count)) {
             made[used++] = mem_strdup(environ[i]);
         }
     }
-    for (int i = 0; i < TOLD_COUNT; i++) {
+    for (int i = 0; i < told_count; i++) {
         struct buf variable = BUF_INIT;
         put_told(&variable, &told[i], event, state);
         made[used++] = mem_strdup(buf_str(&variable));

@@ -7,6 +7,7 @@
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
 
 enum { AGAIN_MIN_MS = 1000, AGAIN_MAX_MS = 30000 };
@@ -36,9 +37,10 @@ static uint64_t wait_again_ms(const struct round *r)
 static void put_hook(const struct round *r, struct buf *out)
 {
     const char *name = answer_text(r->state, "state");
+    const char *number = lock_state_is(r->state) ? "fence" : "term";
 
-    buf_printf(out, "%s (%s, term %" PRIu64 ")", r->list.paths[r->at], name ? name : "-",
-               answer_number(r->state, "term", 0));
+    buf_printf(out, "%s (%s, %s %" PRIu64 ")", r->list.paths[r->at], name ? name : "-", number,
+               answer_number(r->state, number, 0));
 }
 
 /* Print a problem and free its text. */

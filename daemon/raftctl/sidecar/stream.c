@@ -8,12 +8,14 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "raftctl/client/lock_state.h"
 
 enum { RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, PROBE_EVERY_MS = 1000 };
 
-void stream_init(struct stream *s, struct ctl *ctl, uint64_t silence_ms)
+void stream_init(struct stream *s, struct ctl *ctl, const char *lock, uint64_t silence_ms)
 {
-    *s = (struct stream){.ctl = ctl, .silence_ms = silence_ms, .retry_ms = RETRY_MIN_MS};
+    *s = (struct stream){
+        .ctl = ctl, .lock = lock, .silence_ms = silence_ms, .retry_ms = RETRY_MIN_MS};
 }
 
 void stream_close(struct stream *s)
@@ -31,39 +33,39 @@ static enum stream_news lost(struct stream *s)
     return STREAM_LOST;
 }
 
-static int send_name(struct stream *s, const char *name, uint64_t *id, struct ctl_error *e)
-{
-    uint64_t timeout_ms = s->ctl->timeout_ms;
-
-    return client_send_name(s->ctl->client, name, timeout_ms, ctl_deadline(timeout_ms), id, e);
-}
-
 static int connect_now(struct stream *s, struct ctl_error *e)
 {
     int code = client_open(s->ctl->socket, 0, &s->ctl->client, e);
 
     if (code == 0) {
-        code = send_name(s, "watch", &s->watch_id, e);
+        code = lock_state_watch(s->ctl, s->lock, &s->watch_id, e);
     }
     s->heard = mono_now_ms();
     s->next = s->heard + PROBE_EVERY_MS;
     return code;
 }
 
+/* The first state of a lock waits for the cluster, so its delay says nothing about raftd. */
+static bool awaits_answer(const struct stream *s)
+{
+    return s->probe_open || (!s->live && !s->lock);
+}
+
 /* The stream is silent while nothing changes, and so is a raftd that hangs. To tell them apart,
  * `leader` is sent from time to time, because its answer gives no claim to act as leader. */
 static int probe(struct stream *s, struct ctl_error *e)
 {
-    if (mono_now_ms() >= s->heard + s->silence_ms && (s->probe_open || !s->live)) {
+    if (mono_now_ms() >= s->heard + s->silence_ms && awaits_answer(s)) {
         return ctl_fail(e, -RD_EDAEMON, "raftd at %s has not answered for %s: it hangs",
                         s->ctl->socket, human_duration_text(mono_now_ms() - s->heard).text);
     }
-    if (!s->live || s->probe_open || mono_now_ms() < s->next) {
+    if (awaits_answer(s) || mono_now_ms() < s->next) {
         return 0;
     }
     s->probe_open = true;
     s->heard = mono_now_ms(); /* silence counts from the question on */
-    return send_name(s, "leader", &s->probe_id, e);
+    return client_send_name(s->ctl->client, "leader", s->ctl->timeout_ms,
+                            ctl_deadline(s->ctl->timeout_ms), &s->probe_id, e);
 }
 
 static int take_reply(struct stream *s, const struct admin_reply *reply, json_t **state,
@@ -76,6 +78,7 @@ static int take_reply(struct stream *s, const struct admin_reply *reply, json_t 
         return 0;
     }
     if (reply->code) {
+        s->is_refused = s->lock && (reply->code == -RD_EINVALID || reply->code == -RD_EPERMISSION);
         return command_refused(command_find(s->ctl->commands, "watch"), reply, e);
     }
     json_t *told = client_json(reply);
@@ -138,7 +141,5 @@ enum stream_news stream_step(struct stream *s, json_t **state, struct ctl_error 
 
 uint64_t stream_deadline(const struct stream *s)
 {
-    bool waits_for_answer = s->ctl->client && (s->probe_open || !s->live);
-
-    return waits_for_answer ? s->heard + s->silence_ms : s->next;
+    return s->ctl->client && awaits_answer(s) ? s->heard + s->silence_ms : s->next;
 }

@@ -14,9 +14,11 @@
 
 struct stream {
     struct ctl *ctl;     /* borrowed; ctl->client is the connection, NULL if there is none */
+    const char *lock;    /* borrowed; NULL: it follows the leader */
     uint64_t silence_ms; /* after this time without an answer raftd counts as lost */
     uint64_t watch_id, probe_id;
     bool probe_open;
+    bool is_refused;   /* raftd does not give this client the stream of the lock */
     bool live;         /* a state has come on this connection */
     uint64_t heard;    /* when raftd last sent something */
     uint64_t next;     /* when to connect or, if connected, to probe */
@@ -29,7 +31,7 @@ enum stream_news {
     STREAM_LOST,  /* the connection was lost, or an attempt failed. The error has the reason */
 };
 
-void stream_init(struct stream *s, struct ctl *ctl, uint64_t silence_ms);
+void stream_init(struct stream *s, struct ctl *ctl, const char *lock, uint64_t silence_ms);
 void stream_close(struct stream *s);
 
 /* Connect, receive and probe as far as possible at once. */

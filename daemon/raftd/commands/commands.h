@@ -18,6 +18,12 @@ struct backup {        /* a backup that a client receives */
     bool all_read;
 };
 
+struct slot_lock {     /* a request for the state of a lock */
+    struct blob *name; /* owned; NULL: it is another request */
+    uint64_t read;     /* the first one that begins after the request */
+    uint64_t told;     /* the mark of the last answer; 0: none */
+};
+
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
  * replies. `answer` is the node's; NULL if the node was not asked. `s->json` is empty. */
 typedef void commands_answer_fn(struct server *s, struct slot *slot,
@@ -34,12 +40,14 @@ struct slot {                   /* an open request that is not a call of the eng
     struct monitor_call *web;   /* or over HTTP */
     struct report_asked change; /* changes of the membership or the leader */
     struct backup *backup;      /* backup; owned */
+    struct slot_lock lock;
 };
 
 /* The commands of the admin socket; each table is in the file that runs it. */
 extern const struct admin_command commands_status_table[];     /* status.c */
 extern const struct admin_command commands_overview_table[];   /* status.c */
 extern const struct admin_command commands_claim_table[];      /* claims.c */
+extern const struct admin_command commands_lock_state_table[]; /* lock_state.c */
 extern const struct admin_command commands_membership_table[]; /* membership.c */
 extern const struct admin_command commands_backup_table[];     /* backup.c */
 
@@ -68,6 +76,10 @@ void commands_free(struct server *s);
  * answers new watchers. */
 void commands_watchers_run(struct server *s);
 bool commands_holds(void *server, uint64_t client); /* as in struct admin_ops */
+
+/* lock_state.c: asks for a read if a request needs one. After certainty_answer(). */
+void commands_lock_states_turn(struct server *s);
+mono_ms commands_lock_states_due(const struct server *s); /* UINT64_MAX: no time is set */
 
 /* status.c: the node has changed, so all of `shown` is rendered again. */
 void commands_status_forget(struct server *s);

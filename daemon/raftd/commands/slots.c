@@ -50,6 +50,8 @@ void commands_slot_close(struct server *s, struct slot *slot)
 {
     s->watches -= slot->is_watching;
     s->backups -= slot->backup != NULL;
+    s->lock_states.count -= slot->lock.name != NULL;
+    blob_unref(slot->lock.name);
     backup_free(s, slot->backup);
     *slot = (struct slot){.generation = slot->generation, .next_free = s->slots_free};
     s->slots_free = (uint32_t)(slot - s->slots + 1);

@@ -74,6 +74,14 @@ struct server_lock_list {
     mono_ms until; /* it is reused until then, even if the state changes */
 };
 
+struct server_lock_states { /* commands/lock_state.c */
+    uint32_t count;         /* of open requests */
+    uint64_t reads;         /* that have begun */
+    bool is_reading;
+    mono_ms read_at;  /* the next one is due then, even if no lock changes */
+    raft_index index; /* of the state that was last searched for changes */
+};
+
 struct server_silence { /* a member does not answer */
     raft_id id;
     mono_ms since;
@@ -137,6 +145,7 @@ struct server {
     struct server_tokens queries;  /* they only read the node: answered at the end of the turn */
     struct server_tokens from_web; /* `status` and `members` over HTTP: for the next turn */
     uint32_t watches;
+    struct server_lock_states lock_states;
     struct prng lease_ids;
     uint32_t backups;
     struct holders holders;

@@ -37,9 +37,9 @@ void show_lock_notes(struct server *s);
 void show_notes_begin(struct server *s);
 void show_notes_turn(struct server *s, const struct node_out *out);
 
-/* whereabouts.c: does a holder that is neither evicted, stopping nor starting hold its lock through
- * this node? If not, `why` gets the reason. */
-bool show_is_held_here(const struct server *s, const struct state_kv *holder, struct buf *why);
+/* whereabouts.c: the answer of `lock-state`. `doubt` is that of certainty.h. */
+void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
+                     struct buf *out);
 void show_check_lock(void *server, struct monitor_call *call); /* monitor_ops.check_lock */
 void show_dns_query(void *server, struct dns_query *query);    /* dns_config.ask */
 

@@ -1,4 +1,4 @@
-/* Where the holder of a lock is, or the leader: for health checks and for DNS. */
+/* Where the holder of a lock is, or the leader: for health checks, hooks and DNS. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -9,49 +9,95 @@
 #include "raftd/show/show.h"
 #include "state/own.h"
 
-/* ---- Health checks ---- */
+/* ---- Is it held through this node? ---- */
 
 _Static_assert((int)MONITOR_NAME_MAX == (int)STATE_NAME_MAX, "the port checks the names of locks");
 
-bool show_is_held_here(const struct server *s, const struct state_kv *holder, struct buf *why)
-{
-    const struct own_contestant c = own_contestant(node_state(s->node), holder->lease);
+enum { VALUE_MAX = 4096 }; /* a longer one is no address, and any local user may ask for it */
 
-    if (!holder->lease) {
-        buf_put_str(why, lock_is_free);
-    } else if (!c.member) {
-        buf_put_str(why,
-                    "the holder's member is not known: it has entered through an earlier raftd");
-    } else if (c.member != s->config->node_id) {
-        buf_printf(why, "held through node %" PRIu32, c.member);
-    } else if (c.is_evicted || c.is_asked || c.is_starting) {
-        buf_printf(why, "held through this node, but the holder is %s",
-                   c.is_evicted ? "evicted"
-                   : c.is_asked ? "stopping"
-                                : "starting");
-    } else {
-        return true;
+struct standing {
+    struct state_kv holder; /* all zeros: there is none, or it is not known */
+    const char *state;
+    bool is_here;   /* a holder that serves has the lock through this node */
+    struct buf why; /* if not */
+};
+
+static const char *phase_of(const struct own_contestant *c)
+{
+    return c->is_evicted    ? "evicted"
+           : c->is_asked    ? "stopping"
+           : c->is_starting ? "starting"
+                            : NULL;
+}
+
+static struct standing standing_of(const struct server *s, const struct blob *name,
+                                   const char *doubt)
+{
+    struct standing out = {.state = "out_of_touch"};
+
+    if (doubt) {
+        buf_printf(&out.why, "this node is out of touch: %s", doubt);
+        return out;
     }
-    return false;
+    out.holder = lock_holder(node_state(s->node), name);
+    const struct own_contestant c = own_contestant(node_state(s->node), out.holder.lease);
+    const char *phase = phase_of(&c);
+    out.state = !out.holder.lease ? "free" : phase ? phase : "held";
+    if (!out.holder.lease) {
+        buf_put_str(&out.why, lock_is_free);
+    } else if (!c.member) {
+        buf_put_str(&out.why,
+                    "the holder's member is not known: it entered through an earlier raftd");
+    } else if (c.member != s->config->node_id) {
+        buf_printf(&out.why, "held through node %" PRIu32 "%s%s", c.member,
+                   phase ? ", and the holder is " : "", phase ? phase : "");
+    } else if (phase) {
+        buf_printf(&out.why, "held through this node, but the holder is %s", phase);
+    } else {
+        out.is_here = true;
+    }
+    return out;
+}
+
+void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
+                     struct buf *out)
+{
+    struct standing now = standing_of(s, name, doubt);
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_bytes(&j, "lock", name->data, name->size);
+    jw_str(&j, "state", now.state);
+    jw_bool(&j, "is_leader", now.is_here);
+    if (now.holder.lease && now.holder.value_size <= VALUE_MAX) {
+        jw_bytes(&j, "value", now.holder.value, now.holder.value_size);
+    } else {
+        jw_null(&j, "value");
+    }
+    if (now.holder.lease) {
+        jw_u64(&j, "fence", now.holder.create_revision);
+    } else {
+        jw_null(&j, "fence");
+    }
+    lock_put_marks(&j, s->node, now.holder.lease);
+    jw_str_or_null(&j, "reason", buf_str(&now.why));
+    jw_object_end(&j);
+    buf_done(&now.why);
 }
 
 static void answer_check(void *server, void *call, const char *doubt)
 {
     const struct server *s = server;
-    const struct state_kv holder = lock_holder(node_state(s->node), monitor_lock_name(call));
-    struct buf text = BUF_INIT;
-    bool is_here = !doubt && show_is_held_here(s, &holder, &text);
+    struct standing now = standing_of(s, monitor_lock_name(call), doubt);
 
-    if (doubt) {
-        buf_printf(&text, "this node is out of touch: %s", doubt);
-    } else if (!s->config->http_show_locks) {
-        text.size = 0;
-        buf_printf(&text, "%sheld through this node", is_here ? "" : "not ");
-    } else if (is_here) {
-        buf_printf(&text, "held through this node, fence %" PRIu64, holder.create_revision);
+    if (!doubt && !s->config->http_show_locks) {
+        now.why.size = 0;
+        buf_printf(&now.why, "%sheld through this node", now.is_here ? "" : "not ");
+    } else if (now.is_here) {
+        buf_printf(&now.why, "held through this node, fence %" PRIu64, now.holder.create_revision);
     }
-    monitor_answer_lock(call, is_here, buf_str(&text));
-    buf_done(&text);
+    monitor_answer_lock(call, now.is_here, buf_str(&now.why));
+    buf_done(&now.why);
 }
 
 void show_check_lock(void *server, struct monitor_call *call)

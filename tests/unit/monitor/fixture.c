@@ -176,7 +176,8 @@ int fixture_setup(void **state)
                                   .put_lock_history = op_put_lock_history,
                                   .overview_mark = op_mark,
                                   .status = op_ask,
-                                  .members = op_ask};
+                                  .members = op_ask,
+                                  .check_lock = op_ask};
     fixture_open(f);
     *state = f;
     return 0;

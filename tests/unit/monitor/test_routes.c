@@ -54,6 +54,49 @@ static void test_what_each_path_answers(void **state)
     client_close(&c);
 }
 
+static void answer_check(struct fixture *f, const char *name, bool is_held_here)
+{
+    fixture_settle(f);
+    struct monitor_call **call = &f->asked[f->asked_count - 1];
+    assert_int_equal(monitor_lock_name(*call)->size, strlen(name));
+    assert_memory_equal(monitor_lock_name(*call)->data, name, strlen(name));
+    monitor_answer_lock(*call, is_held_here, "why");
+    *call = NULL;
+}
+
+static void test_checks_of_a_lock(void **state)
+{
+    static const char *const wrong[] = {
+        "/health/lock",   "/health/lock/",     "/health/lock?lock=m", "/health/lock/a#b",
+        "/leader?lock=m", "/v1/leader?lock=m", "/v1/watch?a=b&lock",  "/health/leader?lock=m"};
+    struct fixture *f = *state;
+    struct client c = client_open(f);
+    struct answer a;
+
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        client_get(&c, wrong[i], &a);
+        assert_int_equal(a.status, 400);
+        assert_non_null(strstr(a.body, "/health/lock/NAME"));
+    }
+    client_get(&c, "/health/locks", &a);
+    assert_int_equal(a.status, 404);
+    client_send(&c, "GET /health/lock/a/b%2Fc+%20%ff?from=lb HTTP/1.1\r\nHost: h\r\n\r\n");
+    answer_check(f, "a/b/c+ \xff", false);
+    client_answer(&c, false, &a);
+    assert_int_equal(a.status, 503);
+    assert_string_equal(a.body, "why\n");
+    f->monitor->checks = MONITOR_CHECKS_MAX;
+    client_get(&c, "/health/lock/m", &a);
+    assert_int_equal(a.status, 503);
+    f->monitor->checks = 0;
+    client_send(&c, "OPTIONS /health/lock/m HTTP/1.0\r\n\r\n");
+    answer_check(f, "m", true);
+    client_answer(&c, false, &a);
+    assert_int_equal(a.status, 200);
+    assert_int_equal(f->monitor->checks, 0);
+    client_close(&c);
+}
+
 /* What load balancers send by default: HAProxy, Apache, nginx. */
 static void test_default_checks(void **state)
 {
@@ -308,6 +351,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_each_path_answers, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_default_checks, fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_checks_of_a_lock, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_whole_uri, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_readiness, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_methods_and_unknown_paths, fixture_setup,

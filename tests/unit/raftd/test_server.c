@@ -230,7 +230,8 @@ static void test_each_command_checks_its_request(void **state)
     } rows[] = {
         {"no-such",
          "error invalid: unknown command 'no-such': this raftd knows status, members, leader, "
-         "is-leader, hold, release, watch, bootstrap, add-server, promote, demote, "
+         "is-leader, hold, release, watch, lock-state, watch-lock-state, "
+         "bootstrap, add-server, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
          "holder, evict, move-lock, enter-lock, hold-lock, last-run, begin-run, end-run, "
@@ -278,9 +279,9 @@ static void connect_as_another_user(struct process *p)
 
 static bool is_for_every_user(const char *command)
 {
-    static const char *const names[] = {"status", "members",   "overview",    "history",
-                                        "leader", "is-leader", "hold",        "release",
-                                        "watch",  "locks",     "lock-history"};
+    static const char *const names[] = {
+        "status",  "members", "overview", "history",      "leader",     "is-leader",       "hold",
+        "release", "watch",   "locks",    "lock-history", "lock-state", "watch-lock-state"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(names[i], command) == 0) {
@@ -315,7 +316,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 45);
+    assert_int_equal(count, 47);
 }
 
 static void test_a_member_is_named(void **state)

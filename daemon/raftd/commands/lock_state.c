@@ -1,0 +1,125 @@
+/* The commands of applications that follow the holder of a lock. Each answer follows a linearizable
+ * read, which they all share. */
+#include "base/crc.h"
+#include "base/err.h"
+#include "native/lock.h"
+#include "native/request.h"
+#include "raftd/commands/commands.h"
+#include "state/own.h"
+
+/* Between two reads while no lock changes. Without them, a node that is cut off would stay silent. */
+enum { BEAT_MS = 250 };
+
+/* Not 0, and it changes with what a client gets. */
+static uint64_t mark_of(const struct server *s, const struct slot *slot, bool is_certain)
+{
+    const struct state_kv holder = lock_holder(node_state(s->node), slot->lock.name);
+    const struct own_contestant c = own_contestant(node_state(s->node), holder.lease);
+    const uint32_t marks[] = {c.member, c.is_evicted, c.is_asked, c.is_starting};
+
+    return is_certain ? hash64(lock_mark(&holder), marks, sizeof marks) | 2U : 1;
+}
+
+/* The answers of the slots: `s->json` has the state. */
+static void answer_once(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    (void)answer;
+    commands_reply(s, slot, &s->json);
+}
+
+static void answer_more(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    (void)answer;
+    (void)admin_answer_more(slot->call, s->json.data, s->json.size);
+}
+
+/* A request that came during the read needs the next one. But a doubt holds for it, too. */
+static void tell_all(void *server, void *client, const char *doubt)
+{
+    struct server *s = server;
+    struct server_lock_states *all = &s->lock_states;
+
+    (void)client;
+    all->is_reading = false;
+    all->read_at = s->now + BEAT_MS;
+    for (struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
+        if (!slot->lock.name) {
+            continue;
+        }
+        uint64_t mark = mark_of(s, slot, !doubt);
+        if (!doubt && slot->lock.read > all->reads) {
+            all->read_at = 0;
+        } else if (slot->lock.told != mark) {
+            slot->lock.told = mark;
+            commands_text_reset(&s->json);
+            show_lock_state(s, slot->lock.name, doubt, &s->json);
+            slot->answer(s, slot, NULL);
+        }
+    }
+}
+
+static bool has_news(struct server *s)
+{
+    raft_index index = state_index(node_state(s->node));
+
+    if (index == s->lock_states.index) {
+        return false;
+    }
+    s->lock_states.index = index;
+    for (const struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
+        if (slot->lock.name && slot->lock.told != mark_of(s, slot, true)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+mono_ms commands_lock_states_due(const struct server *s)
+{
+    return s->lock_states.count && !s->lock_states.is_reading ? s->lock_states.read_at : UINT64_MAX;
+}
+
+void commands_lock_states_turn(struct server *s)
+{
+    mono_ms due = commands_lock_states_due(s);
+
+    if (due != UINT64_MAX && (s->now >= due || has_news(s))) {
+        s->lock_states.is_reading = true;
+        s->lock_states.reads++;
+        certainty_wait(&s->certainty, tell_all, NULL);
+    }
+}
+
+static void begin(struct server *s, struct admin_call *call, struct admin_request *r,
+                  commands_answer_fn *answer)
+{
+    if (!s->config->http_show_locks && !admin_call_may(call, ADMIN_CHANGE)) {
+        admin_answer(call, -RD_EPERMISSION, 0,
+                     "[http] show_locks is off, so a lock is shown only to root, raftd's own user "
+                     "and the members of [admin] group",
+                     NULL, 0);
+        return;
+    }
+    struct slot *slot = commands_slot_find(s, commands_slot_open(s, answer, call));
+    slot->lock = (struct slot_lock){.name = blob_take(&r->key), .read = s->lock_states.reads + 1};
+    s->lock_states.count++;
+    s->lock_states.read_at = 0;
+}
+
+static void run_state(void *server, struct admin_call *call, struct admin_request *r)
+{
+    begin(server, call, r, answer_once);
+}
+
+static void run_watch(void *server, struct admin_call *call, struct admin_request *r)
+{
+    begin(server, call, r, answer_more);
+}
+
+/* They have names of their own, because an earlier raftd would ignore a field with the lock, and
+ * answer for its leader. */
+const struct admin_command commands_lock_state_table[] = {
+    {"lock-state", ADMIN_ASK, ADMIN_ONCE, native_check_name, run_state, NULL},
+    {"watch-lock-state", ADMIN_ASK, ADMIN_WATCH, native_check_name, run_watch, NULL},
+    {0},
+};
