@@ -24,11 +24,11 @@
 #include "raftctl/data/reset.h"
 #include "raftctl/data/restore.h"
 #include "raftctl/help.h"
+#include "raftctl/once.h"
 #include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/details.h"
 #include "raftctl/sidecar/exec.h"
 #include "raftctl/sidecar/follow.h"
-#include "raftctl/sidecar/once.h"
 #include "raftctl/top/top.h"
 
 /* What to do if no answer came. */
@@ -237,7 +237,7 @@ const struct command command_table[] = {
      .examples = "  raftctl once nightly --every 24h -- ./nightly\n"
                  "  raftctl once report --every 7d --retry -- ./report --weekly\n"
                  "  raftctl once nightly\n",
-     .run = once_run},
+     .run = once_run_or_show},
     {.name = "holder",
      .group = GROUP_LOCKS,
      .args = "NAME",

@@ -16,7 +16,7 @@ raftctl_sources = files(
   'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/lifetime.c',
   'address/netlink.c', 'address/timely.c',
   # once
-  'client/runs.c', 'sidecar/once.c',
+  'top/runs.c', 'sidecar/once.c', 'once.c',
   # top, locks and history
   'top/cells.c', 'top/details.c', 'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/locks.c', 'top/picture.c',
   'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',

@@ -182,13 +182,15 @@ static void take_choice(struct parser *p, const struct option *o, const char *te
 static void take_duration(struct parser *p, const struct option *o, const char *text,
                           uint64_t *number)
 {
+    const bool is_long = o->low >= 1000;
     uint64_t v = 0;
 
     if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
-        MISTAKE(
-            p,
-            "--%s: '%s' is not a duration of %" PRIu64 "ms to %" PRIu64 "h with its unit, as in %s",
-            o->name, text, o->low, o->high / 3600000, o->low > 500 ? "15m or 24h" : "500ms or 2s");
+        MISTAKE(p,
+                "--%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
+                "h with its unit, as in %s",
+                o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
+                o->high / 3600000, is_long ? "15m, 24h or 7d" : "500ms or 2s");
         return;
     }
     *number = v;

@@ -15,7 +15,6 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
-#include "raftctl/client/runs.h"
 #include "raftctl/sidecar/addon.h"
 #include "raftctl/sidecar/exec.h"
 
@@ -243,7 +242,7 @@ static int look_for(const char *program, struct ctl_error *e)
     return e->code;
 }
 
-static int run_job(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+int once_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     static const struct addon_kind kind = {.won = won, .ended = ended};
     struct once o = {.addon = {.kind = &kind, .fd = -1},
@@ -269,35 +268,4 @@ static int run_job(struct ctl *ctl, const struct invocation *inv, struct ctl_err
         e->status = EXEC_FAILED;
     }
     return code;
-}
-
-/* NULL: it is correct. A command that an empty variable has removed must not look like a success. */
-static const char *mistake_of(const struct invocation *inv)
-{
-    const bool has_command = inv->rest[0] != NULL;
-
-    if (inv->set[OPT_FORGET] && (has_command || !inv->args_count)) {
-        return "--forget takes a NAME and no command";
-    }
-    if (has_command) {
-        return inv->set[OPT_EVERY] ? NULL : "--every D is missing";
-    }
-    for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
-        if (inv->set[*o] && *o != OPT_FORGET) {
-            return "the command is missing after --. To see the last run, give only NAME";
-        }
-    }
-    return NULL;
-}
-
-int once_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
-{
-    const char *mistake = mistake_of(inv);
-
-    if (mistake) {
-        (void)ctl_fail(e, -RD_EUSAGE, "%s", mistake);
-        e->status = EXEC_FAILED;
-        return e->code;
-    }
-    return (inv->rest[0] ? run_job : runs_show)(ctl, inv, e);
 }

@@ -4,6 +4,6 @@
 
 #include "raftctl/client/command.h"
 
-run_fn once_run;
+run_fn once_run; /* with a command and --every */
 
 #endif

@@ -1,4 +1,4 @@
-#include "raftctl/client/runs.h"
+#include "raftctl/top/runs.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,17 +9,7 @@
 #include "raftctl/client/call.h"
 #include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
-
-static void bytes_cell(struct table *t, const json_t *run, const char *field)
-{
-    struct buf bytes = BUF_INIT, text = BUF_INIT;
-
-    (void)answer_bytes(run, field, &bytes);
-    terminal_escaped(&text, bytes.data, bytes.size);
-    table_cell(t, "%s", text.size ? buf_str(&text) : "-");
-    buf_done(&bytes);
-    buf_done(&text);
-}
+#include "raftctl/top/cells.h"
 
 /* In UTC, as the periods are. */
 static void time_cell(struct table *t, const json_t *run)
@@ -51,8 +41,8 @@ static void status_cell(struct table *t, const json_t *run)
 
 static void put_row(struct table *t, const json_t *run)
 {
-    bytes_cell(t, run, "name");
-    bytes_cell(t, run, "host");
+    cell_bytes(t, run, "name");
+    cell_bytes(t, run, "host");
     time_cell(t, run);
     answer_duration_cell(t, run, "took_ms");
     status_cell(t, run);

@@ -1,0 +1,35 @@
+#include "raftctl/once.h"
+
+#include "raftctl/sidecar/once.h"
+#include "raftctl/top/runs.h"
+
+/* NULL: it is correct. A command that an empty variable has removed must not look like a success. */
+static const char *mistake_of(const struct invocation *inv)
+{
+    const bool has_command = inv->rest[0] != NULL;
+
+    if (inv->set[OPT_FORGET] && (has_command || !inv->args_count)) {
+        return "--forget takes a NAME and no command";
+    }
+    if (has_command) {
+        return inv->set[OPT_EVERY] ? NULL : "--every D is missing";
+    }
+    for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
+        if (inv->set[*o] && *o != OPT_FORGET) {
+            return "the command is missing after --. To see the last run, give only NAME";
+        }
+    }
+    return NULL;
+}
+
+int once_run_or_show(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const char *mistake = mistake_of(inv);
+
+    if (mistake) {
+        (void)ctl_fail(e, -RD_EUSAGE, "%s", mistake);
+        e->status = inv->command->usage_status;
+        return e->code;
+    }
+    return (inv->rest[0] ? once_run : runs_show)(ctl, inv, e);
+}
