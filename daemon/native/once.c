@@ -246,8 +246,8 @@ static void decide(struct call *call)
     }
     if (!node_hides_own_keys(call->calls->config.node)) {
         call_fail(call, -RD_EINVALID,
-                  "a member runs raftd 0.2.0, which would show the record of the last run as a "
-                  "key: upgrade all members first");
+                  "a member runs an earlier version of raftd, which would list the record of the "
+                  "last run as a key: upgrade all members first");
         return;
     }
     struct run_record record = record_of(call);

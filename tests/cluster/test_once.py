@@ -120,6 +120,19 @@ def test_a_backup_has_the_last_run(single, tmp_path):
     assert [timer(node, day=day).result() for day in (0, 1)] == [(0, ""), (0, "ran\n")]
 
 
+def test_a_full_quota_refuses_a_start_but_not_an_end(make_cluster, tmp_path):
+    node = make_cluster(1, options={"storage.state_max_bytes": "64K"}).formed()[1]
+    runner = timer(node, until_file(tmp_path / "end"))
+    until_state(node, "running")
+    for bit in reversed(range(16)):
+        node.ctl("put", f"fill{bit}", "x" * max(0, (1 << bit) - 140))
+    (tmp_path / "end").touch()
+    assert runner.result() == (0, "")
+    node.ctl("put", "rest", "x" * 300)
+    status, output = timer(node, day=1).result()
+    assert status == 125 and "no_space" in output
+
+
 def test_errors_never_look_like_success(trio):
     def run(*words):
         return subprocess.run(node.command(*words, as_json=False), capture_output=True, text=True, check=False)

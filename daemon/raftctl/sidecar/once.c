@@ -52,7 +52,7 @@ static json_t *ask(struct once *o, struct admin_request request, mono_ms deadlin
         request.timeout_ms = (uint32_t)mono_later(mono_left(now, deadline), RETRY_MS);
         json_t *answer = command_ask_json(o->ctl, o->inv->command, &request, e);
         client_close(&o->ctl->client);
-        if (answer || !holder_may_pass(e->code) || ctl_deadline(2 * RETRY_MS) >= deadline) {
+        if (answer || !holder_may_pass(e->code) || ctl_deadline(RETRY_MS) >= deadline) {
             return answer;
         }
         (void)poll(NULL, 0, RETRY_MS);
