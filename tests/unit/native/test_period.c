@@ -179,6 +179,17 @@ static void a_clock_in_the_future_blocks_one_period_at_most(void **state)
     }
 }
 
+static void a_clock_that_takes_over_does_not_run_again_at_its_next_boundary(void **state)
+{
+    (void)state;
+    begin(0);
+    assert_true(runs(DAY, MONDAY + 3650 * DAY));
+    assert_false(runs(DAY, MONDAY + 23 * HOUR));
+    assert_true(runs(DAY, MONDAY + DAY + 23 * HOUR));
+    assert_false(runs(DAY, MONDAY + 2 * DAY));
+    assert_true(runs(DAY, MONDAY + 2 * DAY + 23 * HOUR));
+}
+
 /* One clock stays wrong, and the hosts come in any order. Only the first jump is an extra run. */
 static void a_wrong_clock_causes_one_extra_run(void **state)
 {
@@ -213,6 +224,7 @@ int main(void)
         cmocka_unit_test(a_new_period_length_applies_to_the_last_run),
         cmocka_unit_test(a_clock_in_the_past_does_not_repeat_a_run),
         cmocka_unit_test(a_clock_in_the_future_blocks_one_period_at_most),
+        cmocka_unit_test(a_clock_that_takes_over_does_not_run_again_at_its_next_boundary),
         cmocka_unit_test(a_wrong_clock_causes_one_extra_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
