@@ -33,6 +33,7 @@ def test_it_follows_the_cluster(browser, trio):
     own = trio[1]
     with browser.visit(f"http://{own.http}/"):
         browser.shows("#verdict", "Healthy")
+        contend(own, "mail", "host-a")
         wait_until(lambda: own.ctl("step-down").code == 0, 30, "a hand-over")
         browser.shows("#changes", r"Node \d handed over")
         wait_until(lambda: f"n{trio.leader().id}" in browser.text("#leader"), 30, "it names the leader")
@@ -42,6 +43,7 @@ def test_it_follows_the_cluster(browser, trio):
         trio[3].kill()
         browser.shows("#verdict", "No quorum")
         browser.shows("#changes", "reached no majority")
+        browser.shows("#locks", r"held\?")
         assert browser.run("return document.querySelectorAll('#lanes .bad').length")
 
 

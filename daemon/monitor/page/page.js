@@ -318,10 +318,15 @@ const lockKey = lock => lock.name_base64 ? `/${lock.name_base64}` : `=${lock.nam
 const bytesOf = base64 => Uint8Array.from(atob(base64), byte => byte.charCodeAt(0));
 const lockName = lock => printable(lock.name_base64 ? new TextDecoder().decode(bytesOf(lock.name_base64)) : lock.name);
 const lockRank = lock => LOCK_STATES.findIndex(([flag]) => lock[flag]);
-const allLocks = () => [...overview.locks ?? [], ...overview.free_locks ?? []];
 const memberName = id => id ? nameOf(id) ?? `node ${id}` : "unknown";
 const valueText = ({value, value_cut}) => printable(value ?? "") + (value_cut ? "…" : "");
 const byName = new Intl.Collator("en", {numeric: true}).compare;
+
+// After a downgrade, or behind a proxy, an earlier raftd may answer. It sends no changes.
+function allLocks() {
+  const unseen = [{at_ms: overview.now_ms, held: true, cause: "unseen"}];
+  return [...overview.locks ?? [], ...overview.free_locks ?? []].map(lock => ({changes: unseen, ...lock}));
+}
 
 // The verdict is about raftd alone. raftd counts all locks, but may send only some.
 function lockTroubles(status) {
@@ -367,7 +372,9 @@ function toggleLock(key) {
 }
 
 function lockCells(lock, range) {
-  const [, state, classes, meaning] = LOCK_STATES[lockRank(lock)];
+  const [flag, ...known] = LOCK_STATES[lockRank(lock)];
+  const isDoubtful = flag === "fence" && !overview.status.leader;
+  const state = isDoubtful ? ["held?", "dot muted", "This node knows no leader, so the holder may be gone."] : known;
   const fillName = cell => {
     const onclick = () => toggleLock(lockKey(lock));
     const button = cell.firstChild ?? cell.appendChild(make("button", {type: "button", onclick}));
@@ -378,7 +385,7 @@ function lockCells(lock, range) {
   const age = `${duration(overview.now_ms - lock.since_ms)} ago${lock.since_bound ? ", or earlier" : ""}`;
   const older = lock.changes_cut ? [{at_ms: 0, tone: "muted", reason: "Older changes: open the lock"}] : [];
   const whole = text => [text, "", text];  // a cell may cut its text
-  return [[fillName, "strong", lockName(lock)], [state, classes, meaning],
+  return [[fillName, "strong", lockName(lock)], state,
           whole(lock.fence ? memberName(lock.member) : ""), whole(valueText(lock)),
           [since, "", since && `${since}: ${age}`], whole(waitingText(lock)),
           whole(causeText(lock.changes, lock.changes.length - 1)),
@@ -387,14 +394,14 @@ function lockCells(lock, range) {
 
 // Asks again only after a change. One request is open at a time.
 async function takeLockHistory(lock) {
-  const newest = JSON.stringify([opened.key, lock.changes.at(-1), lock.fence, lock.value]);
+  const newest = JSON.stringify([opened.key, lock.since_ms, lock.fence, lock.value]);
   if (opened.asked === newest || opened.isAsking) return;
   const escape = base64 => [...bytesOf(base64)].map(byte => `%${byte.toString(16).padStart(2, "0")}`).join("");
   const name = lock.name_base64 ? escape(lock.name_base64) : encodeURIComponent(lock.name);
   opened.isAsking = true;
   const history = await get(`v1/history?lock=${name}`);
   opened.isAsking = false;
-  if (!history?.changes.length || opened.key !== lockKey(lock)) return;
+  if (!history?.member_names || !history.changes.length || opened.key !== lockKey(lock)) return;
   Object.assign(opened, {history, asked: newest});
   drawLocks();
 }
