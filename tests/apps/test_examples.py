@@ -43,8 +43,9 @@ def test_unit_starts_the_application_again(unit):
     assert set(said.get("RestartPreventExitStatus", "").split()) == lasting
 
 
-def test_haproxy_accepts_its_configuration():
-    done = run("haproxy", "-c", "-f", EXAMPLES / "haproxy.cfg")
+@pytest.mark.parametrize("conf", sorted(EXAMPLES.glob("haproxy*.cfg")), ids=name)
+def test_haproxy_accepts_its_configuration(conf):
+    done = run("haproxy", "-c", "-f", conf)
     assert done.returncode == 0 and "WARNING" not in done.stdout + done.stderr, done
 
 
@@ -85,7 +86,7 @@ def test_hook_of_the_target(calm, tmp_path):
             follow.terminate()
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/leader-discovery.md", "docs/locks.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/api.md", "docs/leader-discovery.md", "docs/locks.md"])
 def test_page_names_files_that_exist(page):
     for path in re.findall(r"\b(?:conf|docs)/[\w./-]*\w", (ROOT / page).read_text()):
         assert (ROOT / path).exists(), path

@@ -8,7 +8,7 @@ import threading
 import time
 from types import SimpleNamespace
 
-from harness import enter_network
+from harness import WITH_PARENT, enter_network
 
 PORT = 7000
 PLAIN_PORT = 9000
@@ -19,6 +19,14 @@ def can_make_namespaces():
     """Root may do that on most machines."""
     return subprocess.run(["unshare", "--net", "ip", "link", "set", "lo", "up"], check=False,
                           capture_output=True).returncode == 0
+
+
+def hold_namespace() -> subprocess.Popen[bytes]:
+    """A process in a new network namespace, which exists as long as a process is in it."""
+    holder = subprocess.Popen([*WITH_PARENT, "unshare", "--net", "sh", "-c",
+                               "ip link set lo up && echo && exec sleep infinity"], stdout=subprocess.PIPE)
+    assert holder.stdout and holder.stdout.readline() == b"\n", "no namespace"
+    return holder
 
 
 class Wires:
@@ -46,10 +54,7 @@ class Wires:
                                        text=True)
 
     def add(self, node):
-        # The namespace exists as long as a process in it.
-        holder = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sh", "-c",
-                                   "ip link set lo up && echo && exec sleep infinity"], stdout=subprocess.PIPE)
-        assert holder.stdout.readline() == b"\n", "no namespace"
+        holder = hold_namespace()
         self.holders[node.id] = holder
         self.inside(node, "ip", "address", "add", f"{self.host(node)}/32", "dev", "lo")
         node.network = holder.pid

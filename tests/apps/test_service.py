@@ -1,0 +1,41 @@
+"""A few rounds of service_rounds.py (scripts/soak runs a hundred), and that each of its checks can fail."""
+import subprocess
+
+import pytest
+
+from lan import ip
+from service_clients import Health
+from service_rounds import ADDRESS, EVENTS, WITNESS, Rounds, why_unavailable
+
+
+def test_clients_follow_the_holder(make_cluster):
+    if reason := why_unavailable():
+        pytest.skip(reason)
+    names = [name for name, event in EVENTS.items() if event.command] + ["the program is killed", "the host is cut off"]
+    with Rounds(make_cluster(3), seed=1) as rounds:
+        print(rounds.run(names).summary())
+
+        other = rounds.machines[rounds.settle()[0].host % 3 + 1].host
+        subprocess.run(["bash", "-c", WITNESS, str(other.number), rounds.cluster.dir], check=True)
+        with pytest.raises(AssertionError, match="two copies"):
+            rounds.settle()
+        (rounds.cluster.dir / "twice").unlink()
+
+        address = f"{ADDRESS}/24 dev {other.interface}"
+        ip(f"address add {address}; address del {address}", other.inside)
+        with pytest.raises(AssertionError, match="the address is on two hosts"):
+            rounds.until(lambda: None, "a violation")
+
+
+@pytest.mark.parametrize("member, fence, sent, overlaps", [
+    (1, 7, 3.9, False),  # it may have been answered before its successor
+    (1, 7, 4.1, True),
+    (2, 8, 4.1, False),
+    (3, 8, 3.9, True),
+    (1, 9, 4.1, False)])
+def test_two_members_with_200(member, fence, sent, overlaps):
+    health = Health()
+    health.note(1, 7, sent=1, arrived=2)
+    health.note(2, 8, sent=3, arrived=4)
+    health.note(member, fence, sent, arrived=5)
+    assert bool(health.violations) == overlaps

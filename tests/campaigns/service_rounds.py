@@ -1,0 +1,454 @@
+#!/usr/bin/python3
+"""service_rounds.py - a web server under a lock, and its clients, while it is moved and while each part fails.
+
+usage: service_rounds.py [--rounds N] [--seed S]
+
+Three hosts are network namespaces on a bridge. Each runs raftd, and a web server under `raftctl lock --address
+--check`, which is started again as by systemd. Three clients follow the holder: through HAProxy with
+conf/examples/haproxy-lock.cfg, by dig, and by the floating address. Three more hosts run keepalived with the same web
+server, check and client. Each round has one event, which hits both. Checks, only for raftd:
+  - never two copies: each one locks the same file before it does anything else. A copy on a frozen host does not
+    count, but has to end when its host runs again
+  - never the address on two hosts, by the kernel's events
+  - never two members that answer 200 at /health/lock/web
+  - a planned move starts one command, on the chosen host, and returns only after that start
+  - the holder continues if only raftd's leader fails
+  - after each event all clients are served again.
+Prints the table of docs/performance.md: the longest time between two answers in each round.
+Needs root, cgroup2, HAProxy, dig, curl and keepalived. Exit status: 0 if all checks passed, 1 if one failed, 77 if
+it cannot run here. The build under test is RAFTD_BUILD (default: build/).
+"""
+import argparse
+import collections
+import contextlib
+import os
+import pathlib
+import random
+import re
+import shutil
+import signal
+import statistics
+import sys
+import textwrap
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple, TypeVar
+
+import lib_path  # noqa: F401
+import cgroups
+from campaign import run_campaign, say
+from harness import ELECTION_TIMEOUT_S, ROOT, Cluster, Node, new_network, wait_until
+from lan import BRIDGE_ADDRESS, Host, make_bridge
+from service_clients import DNS_PORT, HTTP_PORT, LOCK, PACE_S, WEB_PORT, Clients, Copy
+from shaped import can_make_namespaces
+from unit import Unit
+
+TTL_S = 6 * ELECTION_TIMEOUT_S
+EXEC_STOP_S = 0.5  # as in conf/examples/lock-address.conf
+ADDRESS, KEEPALIVED_ADDRESS = "10.0.0.100", "10.0.0.200"
+TARGETS = {"HAProxy": (BRIDGE_ADDRESS, 80), "address": (ADDRESS, WEB_PORT),
+           "keepalived": (KEEPALIVED_ADDRESS, WEB_PORT)}
+OF_RAFTD = ("address", "dig", "HAProxy")  # clients
+CHECK = f"{shutil.which('curl')} -fs --noproxy 127.0.0.1 -o /dev/null http://127.0.0.1:{WEB_PORT}/"
+CHECK_OPTIONS = ["--check", CHECK, "--check-interval", "1s", "--check-timeout", "1s", "--check-failures", "2"]
+WEB = f'exec {sys.executable} -IS {pathlib.Path(__file__).with_name("service_web.py")} "$0" "$began"'
+# The kernel keeps the lock on the file until the process has ended, so no overlap is too short to be seen.
+WITNESS = 'exec 9>>"$1/running"; echo "$0" >>"$1/starts"; flock --nonblock 9 || echo "$0" >>"$1/twice"'
+KEEPALIVED_PATIENCE_S = 6  # if it has not moved its address by then, it will not
+KEEPALIVED_CONF = """
+global_defs {{
+    script_user root
+    vrrp_higher_prio_send_advert true
+}}
+vrrp_script web {{
+    script "{check}"
+    fall 2
+}}
+vrrp_instance web {{
+    interface {host.interface}
+    virtual_router_id 1
+    priority {priority}
+    nopreempt
+    virtual_ipaddress {{
+        {address}/24
+    }}
+    track_script {{
+        web
+    }}
+}}
+"""
+
+Found = TypeVar("Found")
+
+
+def why_unavailable() -> str | None:
+    if not can_make_namespaces():
+        return "needs root, to make network namespaces"
+    missing = [program for program in ("haproxy", "dig", "curl", "keepalived") if not shutil.which(program)]
+    return f"needs {', '.join(missing)}" if missing else cgroups.why_unavailable()
+
+
+def web_server(host: Host, directory: pathlib.Path, first: str = ":") -> list[object]:
+    return ["bash", "-c", f"began=$EPOCHREALTIME; {first}; {WEB}", host.number, directory]
+
+
+def lines(path: pathlib.Path) -> list[str]:
+    return path.read_text().splitlines() if path.exists() else []
+
+
+class Machine:
+    """A host and its services. The first unit has the address: it is raftctl's or keepalived's."""
+
+    def __init__(self, host: Host, units: list[Unit], node: Node | None = None) -> None:
+        self.host, self.units, self.node = host, units, node
+
+    def stop(self) -> None:
+        if self.node:
+            self.node.kill()
+        for unit in self.units:
+            unit.stop()
+
+    def start(self) -> None:
+        if self.node:
+            self.node.start()
+        for unit in self.units:
+            unit.start()
+
+    def freeze(self, frozen: bool) -> None:
+        if self.node:
+            (self.node.pause if frozen else self.node.resume)()
+        for unit in self.units:
+            unit.freeze(frozen)
+
+
+def raftd_machine(host: Host, node: Node) -> Machine:
+    node.network = host.holder.pid
+    node.address, node.http = f"{host.address}:7400", f"{host.address}:{HTTP_PORT}"
+    node.options["dns.listen"] = f"{host.address}:{DNS_PORT}"
+    words = node.command("lock", LOCK, "--ttl", f"{TTL_S:g}s", "--value", f"{host.address}:{WEB_PORT}",
+                         "--address", f"{ADDRESS}/24", "--interface", host.interface, *CHECK_OPTIONS,
+                         "--", *web_server(host, node.cluster.dir, WITNESS), as_json=False)
+    return Machine(host, [Unit([*host.inside, *words], node.dir / "unit.log", EXEC_STOP_S)], node)
+
+
+def keepalived_machine(host: Host, directory: pathlib.Path) -> Machine:
+    """All timers have their defaults. The web server runs on each host."""
+    directory.mkdir()
+    conf = directory / "keepalived.conf"
+    conf.write_text(KEEPALIVED_CONF.format(check=CHECK, host=host, address=KEEPALIVED_ADDRESS,
+                                           priority=250 - 25 * host.number))
+    words = ["sh", "-c", 'rm -f "$0"/*.pid && exec "$@"', directory, "keepalived", "--vrrp", "--dont-fork",
+             "--log-console", "--no-syslog", "--use-file", conf, "--pid", directory / "main.pid", "--vrrp_pid",
+             directory / "vrrp.pid"]
+    return Machine(host, [Unit([*host.inside, *words], directory / "keepalived.log"),
+                          Unit([*host.inside, *web_server(host, directory)], directory / "web.log")])
+
+
+def haproxy(directory: pathlib.Path) -> Unit:
+    conf = directory / "haproxy.cfg"
+    example = (ROOT / "conf/examples/haproxy-lock.cfg").read_text()
+    conf.write_text(re.sub(r"(?m)^ *(log|option tcplog).*\n", "", example))
+    return Unit(["haproxy", "-db", "-f", conf], directory / "haproxy.log")
+
+
+# ---- Faults. Each lasts until the clients are served again ----
+
+@contextlib.contextmanager
+def program_killed(_: Machine, copy: Copy) -> Iterator[None]:
+    os.kill(copy.pid, signal.SIGKILL)
+    yield
+
+
+@contextlib.contextmanager
+def program_frozen(_: Machine, copy: Copy) -> Iterator[None]:
+    process = os.pidfd_open(copy.pid)
+    signal.pidfd_send_signal(process, signal.SIGSTOP)
+    yield
+    with contextlib.suppress(ProcessLookupError):
+        signal.pidfd_send_signal(process, signal.SIGCONT)
+    os.close(process)
+
+
+@contextlib.contextmanager
+def main_terminated(machine: Machine, _: Copy) -> Iterator[None]:
+    machine.units[0].signal(signal.SIGTERM)
+    yield
+
+
+@contextlib.contextmanager
+def main_killed(machine: Machine, _: Copy) -> Iterator[None]:
+    machine.units[0].signal(signal.SIGKILL)
+    yield
+
+
+@contextlib.contextmanager
+def main_frozen(machine: Machine, _: Copy) -> Iterator[None]:
+    """keepalived's main process only watches the one that works, so both are frozen."""
+    unit = machine.units[0]
+    unit.signal(signal.SIGSTOP) if machine.node else unit.freeze()
+    yield
+    unit.signal(signal.SIGCONT) if machine.node else unit.freeze(False)
+
+
+@contextlib.contextmanager
+def unit_killed(machine: Machine, _: Copy) -> Iterator[None]:
+    machine.units[0].kill()
+    yield
+
+
+@contextlib.contextmanager
+def all_killed(machine: Machine, _: Copy) -> Iterator[None]:
+    machine.stop()
+    yield
+    machine.start()
+
+
+@contextlib.contextmanager
+def power_lost(machine: Machine, _: Copy) -> Iterator[None]:
+    machine.host.cut()
+    machine.stop()
+    machine.host.forget_addresses()
+    yield
+    machine.host.join()
+    machine.start()
+
+
+@contextlib.contextmanager
+def all_frozen(machine: Machine, copy: Copy) -> Iterator[None]:
+    machine.freeze(True)
+    if machine.node:
+        (machine.node.cluster.dir / "running").unlink()  # the next copy locks a new file
+    yield
+    machine.freeze(False)
+    if machine.node:
+        wait_until(lambda: not os.path.exists(f"/proc/{copy.pid}"), 10, "the copy on the thawed host has ended")
+
+
+@contextlib.contextmanager
+def cut_off(machine: Machine, _: Copy) -> Iterator[None]:
+    machine.host.cut()
+    yield
+    machine.host.join()
+
+
+Fault = Callable[[Machine, Copy], contextlib.AbstractContextManager[None]]
+
+
+class Event(NamedTuple):
+    fault: Fault | None  # for the hosts that serve
+    command: str | None = None  # of raftctl. It takes the place of the fault
+    holder_leads: bool | None = None  # whether raftd's leader is on the holder's host. None: by chance
+
+
+EVENTS = {
+    "`step-down --lock`; keepalived is restarted": Event(main_terminated, "step-down"),
+    "`transfer --lock`": Event(None, "transfer"),
+    "the program is killed": Event(program_killed),
+    "raftctl or keepalived is killed": Event(main_killed),
+    "its whole unit is killed": Event(unit_killed),
+    "all processes of the host are killed": Event(all_killed),
+    "the host loses power": Event(power_lost),
+    "the program is frozen, and its check fails": Event(program_frozen),
+    "raftctl or keepalived is frozen": Event(main_frozen),
+    "all processes of the host are frozen": Event(all_frozen),
+    "the host is cut off": Event(cut_off, holder_leads=False),
+    "the host is cut off, and has raftd's leader": Event(cut_off, holder_leads=True),
+    "another host with raftd's leader is cut off": Event(None, holder_leads=False),
+}
+FAST = list(EVENTS)[:4]  # planned moves and killed processes
+
+
+def duration(seconds: float) -> str:
+    return f"{1000 * seconds:.0f} ms" if seconds < 0.9995 else f"{seconds:.1f} s"
+
+
+def spread(times: Sequence[float]) -> str:
+    return f"{duration(statistics.median(times))} ({duration(max(times))})" if times else ""
+
+
+class Rounds:
+    """Leaving `with` ends all processes, and leaves the network."""
+
+    def __init__(self, cluster: Cluster, seed: int) -> None:
+        self.cluster = cluster
+        self.random = random.Random(seed)
+        self.machines: dict[int, Machine] = {}  # by the number of the host
+        self.times: dict[str, dict[str, list[float]]] = collections.defaultdict(lambda: collections.defaultdict(list))
+        self.rounds: collections.Counter[str] = collections.Counter()
+        self.doubled: collections.Counter[str] = collections.Counter()  # rounds with keepalived's address on two hosts
+
+    def __enter__(self) -> "Rounds":
+        directory = self.cluster.dir
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(new_network())
+            make_bridge()
+            hosts = [stack.enter_context(Host(number)) for number in range(1, 7)]
+            machines = [*map(raftd_machine, hosts, self.cluster),
+                        *(keepalived_machine(host, directory / f"k{host.number}") for host in hosts[3:])]
+            self.machines = dict(enumerate(machines, 1))
+            self.cluster.member_list[:] = [f"{node.id}@{node.address}" for node in self.cluster]
+            self.watch = stack.enter_context(Clients([host.address for host in hosts[:3]], TARGETS))
+            stack.callback(self.cluster.shut_down)
+            self.cluster.formed()
+            for unit in (haproxy(directory), *(unit for machine in machines for unit in machine.units)):
+                stack.enter_context(unit)
+            self.stack = stack.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stack.close()
+
+    def violations(self) -> list[str]:
+        return [*(f"two copies: n{host} started one while another ran" for host in lines(self.cluster.dir / "twice")),
+                *(f"the address is on two hosts: {both}" for both in self.watch.floating[ADDRESS].doubled),
+                *self.watch.health.violations[:3],
+                *([f"the clients failed: {self.watch.failure!r}"] if self.watch.failure else [])]
+
+    def until(self, predicate: Callable[[], Found | None], what: str) -> Found:
+        def checked() -> Found | None:
+            assert not self.violations(), "\n".join(self.violations())
+            return predicate()
+        return wait_until(checked, 30, what)
+
+    def serving(self, clients: Sequence[str], since: float) -> Copy | None:
+        """The copy that gave all these clients their latest answers."""
+        copies = {self.watch.clients[name].latest(since) for name in clients}
+        return copies.pop() if len(copies) == 1 else None
+
+    def starts(self) -> list[int]:
+        return [int(host) for host in lines(self.cluster.dir / "starts")]
+
+    def start_times(self, host: int) -> list[float]:
+        log = self.machines[host].units[0].log.read_text(errors="replace")
+        return [float(seconds) for seconds in re.findall(r"listening after (\S+) s", log)]
+
+    def settle(self) -> tuple[Copy, Copy]:
+        """Waits until both systems serve, and can move again. Returns the copies of raftd and keepalived."""
+        def is_ready(machine: Machine) -> bool:
+            if machine.node:
+                return len(machine.node.ctl("list", f"{LOCK}/", timeout="1s").obj.get("kvs", [])) == 3
+            states = re.findall(r"Starting Keepalived|Entering \w+", machine.units[0].log.read_text())
+            return states[-1:] in (["Entering BACKUP"], ["Entering MASTER"])
+
+        self.until(lambda: all(map(is_ready, self.machines.values())), "all hosts hold or wait")
+        self.until(lambda: len(self.watch.floating[KEEPALIVED_ADDRESS].interfaces) == 1, "keepalived has one master")
+        now = time.monotonic()
+        ours = self.until(lambda: self.serving(OF_RAFTD, now), "one copy serves raftd's clients")
+        self.until(lambda: self.watch.floating[ADDRESS].interfaces == {self.machines[ours.host].host.interface}
+                   and self.watch.health.latest() == ours.host, f"the witnesses see that n{ours.host} holds the lock")
+        return ours, self.until(lambda: self.serving(["keepalived"], now), "keepalived's client is served")
+
+    def place_leader(self, holder: Node, holder_leads: bool | None) -> Node:
+        choices = {None: self.cluster.nodes, True: [holder], False: self.cluster.others(holder)}[holder_leads]
+        leader = choices[int(self.random.random() * len(choices))]
+        self.until(lambda: self.cluster.leader() is leader or leader.ctl("transfer", leader.id).code == 0,
+                   f"n{leader.id} leads")
+        return leader
+
+    def move(self, command: str, holder: Node) -> None:
+        asked, chosen = self.random.choice(self.cluster.nodes), self.random.choice(self.cluster.others(holder))
+        before = len(self.starts())
+        asked.ok(command, *([chosen.id] if command == "transfer" else []), "--lock", LOCK)
+        wanted = [[node.id] for node in ([chosen] if command == "transfer" else self.cluster.others(holder))]
+        started = self.starts()[before:]
+        assert started in wanted, f"{command} from n{holder.id} started commands on {started}, not on one of {wanted}"
+
+    def outlast(self, leader: Node, copy: Copy) -> None:
+        with cut_off(self.machines[leader.id], copy):
+            self.cluster.leader(among=self.cluster.others(leader))
+            time.sleep(TTL_S)
+        assert self.settle()[0] == copy, f"the holder was stopped because n{leader.id} was cut off"
+
+    def strike(self, event: Event, leader: Node, ours: Copy, theirs: Copy) -> None:
+        began = time.monotonic()
+        with contextlib.ExitStack() as faults:
+            if event.command:
+                self.move(event.command, self.cluster[ours.host])
+            elif event.fault:
+                faults.enter_context(event.fault(self.machines[ours.host], ours))
+            else:
+                return self.outlast(leader, ours)
+            if event.fault:
+                faults.enter_context(event.fault(self.machines[theirs.host], theirs))
+            self.until(lambda: self.serving(OF_RAFTD, began) not in (None, ours), "another copy serves all clients")
+            self.until(lambda: not event.fault or self.serving(["keepalived"], began) not in (None, theirs)
+                       or time.monotonic() > began + KEEPALIVED_PATIENCE_S, "keepalived has moved")
+
+    def one_round(self, name: str) -> str:
+        event = EVENTS[name]
+        leader = self.place_leader(self.cluster[self.settle()[0].host], event.holder_leads)
+        time.sleep(self.random.uniform(0, 1))  # the event meets any moment between two renewals, checks or adverts
+        ours, theirs = self.settle()
+        doubled = self.watch.floating[KEEPALIVED_ADDRESS].doubled
+        began, before = time.monotonic(), len(doubled)
+        self.strike(event, leader, ours, theirs)
+        successor, _ = self.settle()
+        times = {client: self.watch.clients[client].longest_gap(began)
+                 for client in (*OF_RAFTD, *(["keepalived"] if event.fault else []))}
+        if successor != ours:
+            times["start"] = self.start_times(successor.host)[-1]
+        for column, seconds in times.items():
+            self.times[name][column].append(seconds)
+        self.rounds[name] += 1
+        self.doubled[name] += len(doubled) > before
+        return ", ".join(f"{column} {duration(seconds)}" for column, seconds in times.items())
+
+    def run(self, names: Sequence[str], tell: Callable[[str], None] = say) -> "Rounds":
+        for number, name in enumerate(names, 1):
+            try:
+                tell(f"round {number}: {name}: {self.one_round(name)}")
+            except AssertionError as error:
+                raise AssertionError(f"round {number}: {name}: {error}") from error
+        for node in self.cluster:
+            self.cluster.check_text(f"raftctl on n{node.id}", self.machines[node.id].units[0].log.read_bytes())
+        return self
+
+    def row(self, name: str) -> str:
+        cells = [spread(self.times[name][column]) for column in ("start", *OF_RAFTD, "keepalived")]
+        doubled = f"{self.doubled[name]} of {self.rounds[name]}" if cells[-1] else ""
+        return f"| {' | '.join([name, *cells, doubled])} |"
+
+    def beside_start(self, client: str) -> str:
+        return spread([gap - start for name in FAST
+                       for gap, start in zip(self.times[name][client], self.times[name]["start"])]) or "no time"
+
+    def summary(self) -> str:
+        totals = (f"In these {self.rounds.total()} rounds with a TTL of {TTL_S:g} s, the program started "
+                  f"{len(self.starts())} times, and never ran twice. raftd's address was added "
+                  f"{self.watch.floating[ADDRESS].moves} times, and was never on two hosts. Of "
+                  f"{self.watch.health.count:,} answers with 200, none overlapped with one of another member. "
+                  f"Each client sent a request every {duration(PACE_S)}. Beside the program's start, a planned move or "
+                  f"a killed process took {self.beside_start('address')} by the address, {self.beside_start('dig')} by "
+                  f"dig, and {self.beside_start('HAProxy')} through HAProxy.")
+        columns = ["event", "the program's start", "floating address", "dig", "HAProxy", "keepalived",
+                   "its address on two hosts"]
+        return "\n".join(["", f"| {' | '.join(columns)} |", "|---" * len(columns) + "|",
+                          *(self.row(name) for name in EVENTS if self.rounds[name]),
+                          "", textwrap.fill(totals, 120), ""])
+
+
+def run_rounds(cluster: Cluster, rounds: int, seed: int) -> Rounds:
+    """Each event happens once before any happens again."""
+    draw = random.Random(seed)
+    names = [name for _ in range(0, rounds, len(EVENTS)) for name in draw.sample(list(EVENTS), len(EVENTS))]
+    with Rounds(cluster, seed) as run:
+        return run.run(names[:rounds])
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--rounds", type=int, default=100)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
+                        help="of what happens and when (default: random)")
+    options = parser.parse_args()
+    if reason := why_unavailable():
+        say(f"service_rounds: skipped: it {reason}")
+        return 77
+    say(f"service_rounds: {options.rounds} rounds, seed {options.seed}")
+    cluster = Cluster(3, name="service")
+    return run_campaign("service_rounds", cluster, lambda: run_rounds(cluster, options.rounds, options.seed),
+                        f"--rounds {options.rounds} --seed {options.seed}")
+
+
+if __name__ == "__main__":
+    sys.exit(main())
