@@ -5,7 +5,7 @@ usage: once_rounds.py [--periods N] [--seed S]
 
 Each of the jobs below goes through N periods. libfaketime sets the clock of each raftctl to the time of its timer.
 The clocks are up to 5 s apart, and each timer is up to 3 s early or late in addition. The timers of a round start
-together, and some hosts have none. In each third round, at a random moment, one of these is killed: a raftd, the
+together, and some hosts have none. In each third round, while a job starts or runs, one of these is killed: a raftd, the
 leader's raftd, all raftd, the raftctl of a host, or a host with all its processes. With --retry, the job fails on
 one host in some rounds. Checks:
   - without --retry, the command starts exactly once in each period. The only exception is a runner that is killed
@@ -68,6 +68,7 @@ class Period:
         self.hosts = draw.sample(cluster.nodes, draw.choice((1, 2, 3, 3, 3, 3)))
         self.fails = self.hosts[0].id if job.retry and draw.random() < 0.3 else 0
         self.timers: dict[int, Timer] = {}
+        self.killed: set[int] = set()  # hosts whose raftctl was killed
 
     def fire(self, node: Node, off: float) -> None:
         self.timers[node.id] = Timer(node, self.at + off, self.job.name, "--every", f"{self.job.every}s",
@@ -82,8 +83,9 @@ class Period:
         return bool(last["member"] in hit and last["state"] != "succeeded"
                     and abs(last["began_ms"] / 1000 - self.at) < self.job.every / 2)
 
-    def judge(self, killed: set[int], disturbed: set[int]) -> str:
-        """The raftctl of `killed` were killed, and the raftd of `disturbed`."""
+    def judge(self, disturbed: set[int]) -> str:
+        """The raftd of `disturbed` were killed."""
+        killed = self.killed
         results = {host: timer.result() for host, timer in self.timers.items()}
         started, done = self.hosts_that("start"), self.hosts_that("done")
         hit = killed | disturbed
@@ -107,7 +109,9 @@ class Period:
             expect(started or not able or self.has_died_on(killed), "it was skipped")
         if not started:
             return "runner killed before the command's first line" if able else "no host left"
-        return "ran once" if len(started) == 1 else "repeated after a failure or kill"
+        if len(started) > 1:
+            return "repeated after a failure or kill"
+        return "ran once, and its runner was killed" if started[0] in killed else "ran once"
 
 
 class Rounds:
@@ -115,44 +119,43 @@ class Rounds:
         self.cluster, self.draw = cluster, random.Random(seed)
         self.events: collections.Counter[str] = collections.Counter()
         self.outcomes: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
-        self.calm_s = 0.2  # how long the last round without an event took
 
-    def strike(self, event: str, periods: list[Period]) -> tuple[set[int], set[int]]:
-        node = self.leader if event == "leader" else self.draw.choice(self.cluster.nodes)
+    def strike(self, event: str, node: Node, periods: list[Period]) -> set[int]:
+        """Returns the nodes whose raftd was killed."""
         nodes = {"raftctl": [], "all raftd": self.cluster.nodes}.get(event, [node])
-        killed = {node.id} if event in ("raftctl", "host") else set()
-        time.sleep(self.draw.uniform(0, self.calm_s / 2))
-        timers = [period.timers[host] for period in periods for host in killed if host in period.timers]
-        for pid in [pid for timer in timers for pid in (family(timer.pid) if event == "host" else [timer.pid])]:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+        time.sleep(self.draw.uniform(0, 0.06))
+        for period in periods:
+            timer = period.timers.get(node.id)
+            if event in ("raftctl", "host") and timer and timer.poll() is None:
+                period.killed.add(node.id)
+                for pid in family(timer.pid) if event == "host" else [timer.pid]:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGKILL)
         for each in nodes:
             each.kill()
         for each in nodes:
             each.start()
-        return killed, {each.id for each in nodes}
+        self.events[event] += 1
+        return {each.id for each in nodes}
 
     def round(self, number: int) -> None:
         event = self.draw.choice(EVENTS) if number % 3 == 2 else None
-        if event:
-            self.leader = self.cluster.leader()
+        leader = self.cluster.leader() if event == "leader" else None
         clocks = dict(zip((1, 2, 3), self.draw.sample((-2.5, self.draw.uniform(-2.5, 2.5), 2.5), 3)))
         periods = [Period(self.cluster, job, number, self.draw) for job in JOBS]
-        timers = [(period, node) for period in periods for node in period.hosts]
-        began = time.monotonic()
-        for period, node in self.draw.sample(timers, len(timers)):
-            period.fire(node, clocks[node.id] + self.draw.uniform(-3, 3))
-        killed, disturbed = self.strike(event, periods) if event else (set(), set())
+        disturbed: set[int] = set()
+        for period in self.draw.sample(periods, len(periods)):
+            for node in period.hosts:
+                period.fire(node, clocks[node.id] + self.draw.uniform(-3, 3))
+            if event and period is periods[number // 3 % len(periods)]:  # its first host is the likely runner
+                disturbed = self.strike(event, leader or period.hosts[0], periods)
         for period in periods:
-            self.outcomes[period.job.name][period.judge(killed, disturbed)] += 1
+            self.outcomes[period.job.name][period.judge(disturbed)] += 1
         if event:
-            self.events[event] += 1
             self.cluster.leader()
-        else:
-            self.calm_s = min(time.monotonic() - began, 2 * self.calm_s)
 
     def run(self, periods: int) -> Self:
-        self.leader = self.cluster.formed().leader()
+        self.cluster.formed()
         for number in range(periods):
             self.round(number)
             if number % 100 == 99:
