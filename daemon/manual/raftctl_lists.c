@@ -14,12 +14,12 @@ static void put_args(struct buf *out, const char *args)
 {
     while (*args) {
         size_t size = strcspn(args, " ");
-        bool optional = args[0] == '[' && args[size - 1] == ']';
+        bool opens = args[0] == '[', closes = args[size - 1] == ']';
         char word[64];
-        (void)snprintf(word, sizeof word, "%.*s", (int)(optional ? size - 2 : size),
-                       args + optional);
-        buf_put_str(out, optional ? " Op Ar " : " Ar ");
+        (void)snprintf(word, sizeof word, "%.*s", (int)size - opens - closes, args + opens);
+        buf_put_str(out, opens ? " Oo Ar " : " Ar ");
         roff_put_word(out, word);
+        buf_put_str(out, closes ? " Oc" : "");
         args += size;
         args += strspn(args, " ");
     }
