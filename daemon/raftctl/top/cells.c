@@ -1,30 +1,9 @@
 #include "raftctl/top/cells.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/base64.h"
 #include "raftctl/client/answer.h"
-
-static struct tm local_time(uint64_t ms)
-{
-    time_t seconds = (time_t)(ms / 1000);
-    struct tm tm = {0};
-
-    (void)localtime_r(&seconds, &tm);
-    return tm;
-}
-
-struct list_time list_time(uint64_t at_ms, uint64_t now_ms)
-{
-    struct list_time out = {""};
-    struct tm at = local_time(at_ms);
-    struct tm now = local_time(now_ms);
-    bool today = at.tm_year == now.tm_year && at.tm_yday == now.tm_yday;
-
-    (void)strftime(out.text, sizeof out.text, today ? "%T" : "%F %T", &at);
-    return out;
-}
 
 /* If a name is not UTF-8, the field "name" has only a repaired text. */
 void cell_put_name(const json_t *row, struct buf *out)

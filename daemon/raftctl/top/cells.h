@@ -1,16 +1,10 @@
-/* cells.h - times and bytes as the lists show them. Threads: any. */
+/* cells.h - names and values as the lists show them. Threads: any. */
 #ifndef RAFTD_RAFTCTL_TOP_CELLS_H
 #define RAFTD_RAFTCTL_TOP_CELLS_H
 
 #include <jansson.h>
 
 #include "raftctl/client/terminal.h"
-
-/* A time of the wall clock in the local zone. It has no date if it is on the day of `now_ms`. */
-struct list_time {
-    char text[32];
-};
-struct list_time list_time(uint64_t at_ms, uint64_t now_ms);
 
 /* Append the exact bytes of the name of a lock. */
 void cell_put_name(const json_t *row, struct buf *out);

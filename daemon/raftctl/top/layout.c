@@ -7,7 +7,6 @@
 #include "raftctl/client/answer.h"
 #include "raftctl/client/status.h"
 #include "raftctl/client/verdict.h"
-#include "raftctl/top/cells.h"
 #include "raftctl/top/details.h"
 #include "raftctl/top/lists.h"
 #include "raftctl/top/locks.h"
@@ -47,7 +46,7 @@ static void add_title(struct picture *p, const struct scene *scene)
     const json_t *cluster = json_object_get(json_object_get(scene->overview, "status"), "cluster");
     const char *name = answer_text(cluster, "name");
     uint64_t now_ms = answer_number(scene->overview, "now_ms", 0);
-    struct list_time now = list_time(now_ms, scene->rows ? now_ms : 0);
+    struct human_text now = human_time_text(now_ms, scene->rows ? now_ms : 0);
     struct buf text = BUF_INIT;
 
     buf_put_str(&text, "cluster   ");

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/human.h"
 #include "base/mem.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/status.h"
@@ -75,7 +76,7 @@ static void fill_changes(const json_t *overview, const json_t *rows, struct tabl
     table_heads(t, heads);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *change = json_array_get(rows, i);
-        table_cell(t, "%s", list_time(answer_number(change, "at_ms", 0), now_ms).text);
+        table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         answer_number_cell(t, change, "term");
         leader_cell(t, overview, change);
         answer_duration_cell(t, change, "gap_ms");

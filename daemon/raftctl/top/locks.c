@@ -174,7 +174,7 @@ static void next_cell(struct table *t, const json_t *answer, const json_t *row)
 static void put_since(struct table *t, const json_t *row, uint64_t now_ms)
 {
     uint64_t since_ms = answer_number(row, "since_ms", 0);
-    struct list_time since = list_time(since_ms, now_ms);
+    struct human_text since = human_time_text(since_ms, now_ms);
     char *blank = strchr(since.text, ' ');
 
     if (blank) {
@@ -307,7 +307,7 @@ void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
                    answer_number(row, "recent_failures", 0));
     }
     if (since_ms) {
-        buf_printf(out, "since     %s, %s ago%s\n", list_time(since_ms, now_ms).text,
+        buf_printf(out, "since     %s, %s ago%s\n", human_time_text(since_ms, now_ms).text,
                    human_duration_text(now_ms > since_ms ? now_ms - since_ms : 0).text,
                    has(row, "since_bound") ? ", or earlier" : "");
     }
@@ -344,7 +344,7 @@ void lock_fill_history(const json_t *answer, const json_t *changes, struct table
     table_heads(t, heads);
     for (size_t i = 0; i < json_array_size(changes); i++) {
         const json_t *change = json_array_get(changes, i);
-        table_cell(t, "%s", list_time(answer_number(change, "at_ms", 0), now_ms).text);
+        table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         if (has(change, "held")) {
             struct buf member = BUF_INIT;
             put_member(answer, json_object_get(change, "member"), &member);

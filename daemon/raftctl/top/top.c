@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/human.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
@@ -331,6 +332,6 @@ void render_history(const struct result *r, struct buf *out)
         list_put(&lists[LIST_HISTORY], NULL, changes, 0, out);
     } else {
         ctl_note(r->ctl, "no change of leader since %s",
-                 list_time(answer_number(r->answer, "since_ms", 0), 0).text);
+                 human_time_text(answer_number(r->answer, "since_ms", 0), 0).text);
     }
 }

@@ -6,11 +6,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "state/span.h"
+enum { VIEW_NAME_MAX = 480 }; /* bytes; enough for any key */
 
 /* The lock under the cursor. It is kept by its name, because its row changes. */
 struct view_cursor {
-    uint8_t name[STATE_KEY_MAX];
+    uint8_t name[VIEW_NAME_MAX];
     size_t size; /* 0: there is no cursor */
     uint32_t row;
 };

@@ -11,6 +11,9 @@
 #include "raftctl/client/terminal.h"
 #include "raftctl/top/layout.h"
 #include "raftctl/top/top.h"
+#include "state/span.h"
+
+_Static_assert((int)VIEW_NAME_MAX >= (int)STATE_KEY_MAX, "the cursor holds each name");
 
 static json_t *overview;
 static struct scene scene;
