@@ -358,17 +358,31 @@ static void review(struct lock_history *h, const struct event *e, const uint8_t 
 
 /* ---- Following the state ---- */
 
-static void review_lines(struct lock_history *h, const struct event *e)
+static void continue_search(struct lock_history *h, const struct event *e)
 {
-    uint8_t after[STATE_KEY_MAX];
+    struct lock_search *search = &h->search;
     struct state_line line;
 
-    for (size_t size = 0; state_line_from(e->state, after, size, &line);) {
-        review(h, e, line.first.key, line.name_size);
-        memcpy(after, line.first.key, line.name_size);
-        after[line.name_size] = 0; /* the lowest name after it */
-        size = line.name_size + 1U;
+    for (uint32_t i = 0; i < LOCK_HISTORY_SEARCH_STEP && search->is_on; i++) {
+        search->is_on = state_line_from(e->state, search->from, search->from_size, &line);
+        if (search->is_on) {
+            review(h, e, line.first.key, line.name_size);
+            memcpy(search->from, line.first.key, line.name_size);
+            search->from[line.name_size] = 0; /* the lowest name after it */
+            search->from_size = line.name_size + 1U;
+        }
     }
+}
+
+/* May the lock have a holder that the search has not found yet? */
+static bool awaits_search(const struct lock_history *h, struct cursor name)
+{
+    if (!h->search.is_on ||
+        span_order(name.data, name.left, h->search.from, h->search.from_size) < 0) {
+        return false;
+    }
+    const struct lock_record *r = find(h, name.data, name.left);
+    return !r || !r->fence;
 }
 
 /* A review may free any record that is free. So only a held one can be the next. */
@@ -380,25 +394,32 @@ static struct lock_record *first_held(struct lock_record *r)
     return r;
 }
 
-void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms)
+static void compare(struct lock_history *h, const struct event *e)
 {
-    const struct event e = {.state = state, .at_ms = now_ms};
-    uint64_t revision = state_revision(state);
+    uint64_t revision = state_revision(e->state);
 
-    if (revision < h->revision || (revision == h->revision && h->is_current)) {
-        return;
-    }
     for (uint32_t i = 0; i < h->count && revision > h->revision; i++) {
         h->logged[i]->log->has_hole = !h->logged[i]->fence;
     }
     for (struct lock_record *r = first_held(RB_MIN(lock_records, &h->records)), *next; r;
          r = next) {
         next = first_held(RB_NEXT(lock_records, , r));
-        review(h, &e, r->name, r->name_size);
+        review(h, e, r->name, r->name_size);
     }
-    review_lines(h, &e);
+    h->search = (struct lock_search){.is_on = true};
     h->revision = revision;
     h->is_current = true;
+}
+
+void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms)
+{
+    const struct event e = {.state = state, .at_ms = now_ms};
+    uint64_t revision = state_revision(state);
+
+    if (revision > h->revision || (revision == h->revision && !h->is_current)) {
+        compare(h, &e);
+    }
+    continue_search(h, &e);
 }
 
 void lock_history_applied(struct lock_history *h, const struct state *state,
@@ -412,7 +433,9 @@ void lock_history_applied(struct lock_history *h, const struct state *state,
     }
     h->revision = state_revision(state);
     for (uint32_t at = 0; state_changed_line(state, &at, &name);) {
-        review(h, &(struct event){state, command, command->time_ms, is_new}, name.data,
-               (uint16_t)name.left);
+        const struct event seen = {state, command, command->time_ms, is_new};
+        const struct event unseen = {.state = state, .at_ms = command->time_ms};
+
+        review(h, awaits_search(h, name) ? &unseen : &seen, name.data, (uint16_t)name.left);
     }
 }

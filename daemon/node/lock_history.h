@@ -16,8 +16,9 @@
 
 enum {
     LOCK_HISTORY_NAMES = 256,
-    LOCK_HISTORY_CHANGES = 128,   /* of one lock; a further change replaces the oldest one */
-    LOCK_HISTORY_VALUE_MAX = 100, /* bytes; a longer value is cut */
+    LOCK_HISTORY_CHANGES = 128,      /* of one lock; a further change replaces the oldest one */
+    LOCK_HISTORY_VALUE_MAX = 100,    /* bytes; a longer value is cut */
+    LOCK_HISTORY_SEARCH_STEP = 1024, /* locks in one call of lock_history_catch_up() */
 };
 #define LOCK_HISTORY_NO_GAP UINT64_MAX
 
@@ -70,21 +71,29 @@ struct lock_record {
 
 RB_HEAD(lock_records, lock_record);
 
+struct lock_search { /* for locks that got their holder while the history did not follow */
+    bool is_on;
+    size_t from_size;
+    uint8_t from[STATE_KEY_MAX]; /* the lowest name that it has not reached */
+};
+
 struct lock_history {
     struct lock_records records;
     struct lock_record *logged[LOCK_HISTORY_NAMES]; /* those with a log, by name */
     uint32_t count;
     uint64_t revision; /* it has the changes up to this one */
     bool is_current;   /* it was compared with the state, and has seen each entry since */
-    uint64_t edits;    /* grows whenever the logs differ */
-    uint64_t untold;   /* changes that lock_news.h cannot tell, because no log has them */
+    struct lock_search search;
+    uint64_t edits;  /* grows whenever the logs differ */
+    uint64_t untold; /* changes that lock_news.h cannot tell, because no log has them */
     uint64_t floor, floor_until_ms; /* until then, no log is worth less */
 };
 
 void lock_history_done(struct lock_history *h);
 
 /* Compares the history with a state that it has not followed, as after a start or a snapshot. It
- * waits while the state is older than the history. If both agree, it costs nothing. */
+ * waits while the state is older than the history. Call it in each turn: many locks take several
+ * calls, and after that it costs nothing. */
 void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms);
 /* Right after state_apply(). `is_new`: no earlier process can have applied the entry. */
 void lock_history_applied(struct lock_history *h, const struct state *state,

@@ -61,6 +61,9 @@ void raftd_lock_history_turn(struct server *s)
 
 mono_ms raftd_lock_history_due(const struct server *s)
 {
+    if (node_lock_history(s->node)->search.is_on) {
+        return s->now;
+    }
     return mono_earlier(lock_news_due(&s->lock_history.news, node_lock_history(s->node)),
                         is_unsaved(s) ? s->lock_history.save_at : UINT64_MAX);
 }

@@ -227,6 +227,8 @@ static void test_a_job_is_not_abandoned(void **state)
 static void test_a_service_is_abandoned_for_a_day(void **state)
 {
     (void)state;
+    run_for("stopped", SECOND, LOCK_END_STOPPED);
+    assert_true(is_abandoned("stopped"));
     run_for("sick", SECOND, LOCK_END_CHECK_FAILED);
     assert_true(is_abandoned("sick"));
     run_for("sick", SECOND, LOCK_END_DIED);
@@ -376,6 +378,25 @@ static void test_a_snapshot_gives_only_bounds(void **state)
     assert_string_equal(changes("m"), "10 1 acquired, 20 2 died 0+0, 30 - died, 80 8 acquired");
 }
 
+static void test_many_locks_are_found_in_steps(void **state)
+{
+    (void)state;
+    is_seen = false;
+    for (unsigned i = 0; i < LOCK_HISTORY_SEARCH_STEP; i++) {
+        enter(numbered(i), 1);
+    }
+    enter("y", 1);
+    enter("z", 1);
+    is_seen = true;
+    lock_history_catch_up(&h, s, 10);
+    assert_null(record("y"));
+    now = 20;
+    enter("z", 2);
+    lock_history_catch_up(&h, s, 30);
+    assert_string_equal(changes("z"), "20 1 unseen");
+    assert_int_equal(record("y")->since_ms, 30);
+}
+
 static void test_the_file_is_bounded_and_checked(void **state)
 {
     struct buf file = BUF_INIT;
@@ -484,6 +505,7 @@ int main(void)
         TEST(test_entries_that_are_applied_again_count_once),
         TEST(test_a_restart_keeps_the_verdict),
         TEST(test_a_snapshot_gives_only_bounds),
+        TEST(test_many_locks_are_found_in_steps),
         TEST(test_the_file_is_bounded_and_checked),
         TEST(test_a_flapping_lock_ends_with_its_last_change),
         TEST(test_busy_scripts_do_not_hide_a_service),
