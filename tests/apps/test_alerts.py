@@ -1,10 +1,12 @@
 """The shipped alerts, with the metrics of real clusters in the situations that they report."""
 import pathlib
 import re
+import signal
 import subprocess
 
 import pytest
 from certs import Certs
+from exec_jobs import Exec
 from harness import CALM, ROOT, wait_until
 from small_disk import disk_state, put_data_on
 
@@ -27,7 +29,7 @@ def scrape(nodes):
     return found
 
 
-def firing(tmp_path, before, after):
+def firing(tmp_path, before, after, minute=2 * MINUTES - 6):
     """The alerts that fire after the first metrics were true for MINUTES, and then the second ones
     for as long."""
     lines = ["rule_files:", f"  - {RULES}", "evaluation_interval: 30s", "tests:", "  - interval: 30s",
@@ -38,7 +40,7 @@ def firing(tmp_path, before, after):
         lines += [f"      - series: '{series}'", f"        values: '{' '.join(values)}'"]
     lines += ["    promql_expr_test:",
               "      - expr: count by (alertname) (ALERTS{alertstate=\"firing\"})",
-              f"        eval_time: {2 * MINUTES - 6}m"]
+              f"        eval_time: {minute}m"]
     test = tmp_path / "situation.yml"
     test.write_text("\n".join(lines) + "\n")
     done = subprocess.run(["promtool", "test", "rules", test], capture_output=True, text=True, timeout=60, check=False)
@@ -107,6 +109,22 @@ def test_a_full_disk(small_disks, make_cluster, tmp_path):
     for node in cluster:
         assert {m["id"]: m["disk"] for m in node.status()["members"]} == {1: "low", 2: "ok", 3: "ok"}
     assert firing(tmp_path, before, scrape(cluster)) == {"RaftdDegraded", "RaftdDiskLow"}
+
+
+def test_locks(make_cluster, tmp_path):
+    node = make_cluster(1, options=CALM).formed()[1]
+    node.run("lock", "job", "--", "true")
+    node.run("lock", "service", "--", "true")
+    before = scrape([node])
+    assert firing(tmp_path, before, before) == set()
+    for _ in range(6):
+        node.run("lock", "service", "--", "false")
+    with Exec(node, "sleep", "1d", lock="service") as job:
+        job.running(1, 30)
+        job.signal(signal.SIGTERM)
+        job.wait()
+    after = scrape([node])
+    assert firing(tmp_path, before, after, minute=MINUTES + 5) == {"RaftdLockFlaps", "RaftdLockWithoutHolder"}
 
 
 # Situations that take long to cause. Instead, this metric of a healthy cluster gets this value.

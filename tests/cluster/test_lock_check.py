@@ -101,7 +101,7 @@ def test_the_release_has_a_reason(node, start):
         wait_until(lambda: not leases(node), 10, "the lock is released")
         assert node.ok("history", "--lock", "m")["changes"][-1]["cause"] == cause
 
-    for script, cause in {"exit 0": "released", "kill -SEGV $$": "died", "exit 139": "released"}.items():
+    for script, cause in {"exit 0": "released", "kill -SEGV $$": "died", "exit 1": "died"}.items():
         run(node, "sh", "-c", f"ulimit -c 0; {script}")
         expect(cause)
     for number, cause in {signal.SIGTERM: "released", signal.SIGKILL: "died"}.items():

@@ -540,12 +540,21 @@ static int judge(const struct exec *x, struct ctl_error *e)
     return j->not_run ? not_run(name, j->not_run, e) : j->status;
 }
 
-/* A signal that raftctl has got, too, was meant to end the program. */
-static bool has_died(const struct exec *x)
+/* "Released" means that the work is done, so raftd then misses no holder. A signal that raftctl has
+ * got, too, was meant to end the program. */
+static enum lock_end end_of(const struct exec *x)
 {
     const struct job *j = &x->job;
 
-    return !x->stopped_at && (j->forsaken || (j->signal && !relay_has_got(&x->relay, j->signal)));
+    if (x->holder.lock.end != LOCK_END_RELEASED) {
+        return x->holder.lock.end;
+    }
+    if (x->stopped_at || relay_has_got(&x->relay, SIGTERM)) {
+        return LOCK_END_STOPPED;
+    }
+    bool was_meant = relay_has_got(&x->relay, j->signal ? j->signal : SIGINT);
+    bool has_failed = j->forsaken || j->not_run || (j->status != 0 && !was_meant);
+    return has_failed ? LOCK_END_DIED : LOCK_END_RELEASED;
 }
 
 static int moved_before_start(const struct exec *x, struct ctl_error *e)
@@ -568,7 +577,7 @@ static int hold(struct exec *x, struct ctl_error *e)
         follow(x);
         /* Before the release, whose time must not count as the time to stop the program. */
         code = judge(x, e);
-        x->holder.lock.end = has_died(x) ? LOCK_END_DIED : x->holder.lock.end;
+        x->holder.lock.end = end_of(x);
     }
     for (struct addon *a = x->addons; a != x->unprepared; a = a->next) {
         code = a->kind->ended ? a->kind->ended(a, &x->holder, &x->job, code, e) : code;

@@ -1,0 +1,110 @@
+"""The history of a lock, its lines in the log and its metrics. tests/unit/node/test_lock_history.c has the rules."""
+import signal
+import subprocess
+
+from harness import CALM, wait_until
+from test_http import metrics
+from test_lock import _node, _start, finish, holding, run, waiting  # noqa: F401 (fixtures)
+from test_snapshots import SHORT, installed
+from viewing import contend
+
+FILE = "log/locks"
+
+
+def history(node, name="m"):
+    return node.get(f"/v1/history?lock={name}").obj
+
+
+def shown(node, count, name="m"):
+    wait_until(lambda: len(history(node, name)["changes"]) >= count, 20, f"n{node.id} has {count} changes")
+    return [(change["member"], change["cause"]) for change in history(node, name)["changes"]]
+
+
+def sample(node, metric, name="m"):
+    return metrics(node).get(f'raftd_lock_{metric}{{lock="{name}"}}')
+
+
+def lines(node):
+    return [line for line in node.log_text().splitlines() if " lock=m " in line and "cause=" in line]
+
+
+def test_all_members_agree_on_a_service_that_loses_its_holders(make_cluster, start):
+    cluster = make_cluster(3, options=CALM).formed()
+    first = holding(start(cluster[1]))
+    second = waiting(start(cluster[2]))
+    third = waiting(start(cluster[3]))
+    row = cluster[3].ok("locks")["locks"][0]
+    assert (row["member"], row["waiting_members"]) == (1, [2, 3])
+    assert row["since_ms"] == cluster[2].ok("holder", "m")["since_ms"]
+    assert (sample(cluster[3], "held"), sample(cluster[3], "waiting")) == (1, 2)
+    first.signal(signal.SIGKILL)
+    holding(second)
+    cluster[1].ok("step-down", "--lock", "m")
+    finish(holding(third))
+    for node in cluster:
+        assert shown(node, 4) == [(1, "acquired"), (2, "died"), (3, "moved"), (None, "released")]
+        assert history(node)["changes"] == history(cluster[1])["changes"]
+        assert [sample(node, metric) for metric in ("held", "abandoned", "changes_total", "failures_total")] == [0, 1, 3, 1]
+        assert len(lines(node)) == 4 and 'why="the holder died on n1"' in lines(node)[1]
+    node = cluster[1]
+    assert node.get("/v1/overview").obj["free_locks"][0]["abandoned"] and node.ok("locks")["locks"] == []
+    assert b"1 without a holder" in subprocess.check_output(node.command("status", as_json=False))
+    node.ok("health")
+    assert run(node, "true")[0] == 0
+    wait_until(lambda: sample(node, "abandoned") == 0, 10, "a plain release ends the alert")
+
+
+def test_jobs_are_not_abandoned(node):
+    assert run(node, "true", name="job")[0] == 0
+    with subprocess.Popen(node.command("once", "nightly", "--every", "24h") + ["--", "sh", "-c", "echo; exec sleep 60"],
+                          stdout=subprocess.PIPE) as once:
+        assert once.stdout.readline()
+        once.terminate()
+    assert "after a stop" in history(node, "nightly")["changes"][-1]["reason"]
+    for name in ("job", "nightly"):
+        assert (sample(node, "held", name), sample(node, "abandoned", name)) == (0, 0)
+
+
+def test_a_crash_a_stop_and_a_lost_file(node):
+    first, second = contend(node, "m", "first"), contend(node, "m", "second")
+    node.ok("remove-lease", first)
+    before = history(node)["changes"]
+    wait_until(lambda: (node.data / FILE).exists() and b"first" in (node.data / FILE).read_bytes(), 10, "it is saved")
+    for end in (node.kill, node.stop):
+        end()
+        assert node.start().ok("holder", "m")["since_ms"] == before[1]["at_ms"]
+        assert history(node)["changes"] == before
+        assert len(lines(node)) == 2 and sample(node, "changes_total") == 0
+    node.stop()
+    (node.data / FILE).write_bytes(b"\1\0" * 500000)
+    holder = node.start().ok("holder", "m")
+    assert holder["lease"] == second and holder["since_bound"] and holder["since_ms"] >= before[1]["at_ms"]
+    assert shown(node, 1) == [(None, "unseen")]
+
+
+def test_a_snapshot(make_cluster):
+    cluster = make_cluster(3, options=SHORT).formed()
+    leader = cluster.leader()
+    absent = cluster.others(leader)[0]
+    first, _ = contend(leader, "m", "first"), contend(leader, "m", "second")
+    shown(absent, 1)
+    absent.stop()
+    leader.ok("remove-lease", first)
+
+    def write():
+        leader.run("bench", "--clients", "8", "--duration", "100ms")
+        return all(node.status()["first_index"] > 20 for node in cluster.others(absent))
+    wait_until(write, 60, "the logs are cut")
+    absent.start()
+    assert shown(absent, 2) == [(None, "acquired"), (None, "unseen")] and installed(absent)
+    assert history(absent)["changes"][1]["value"] == "second"
+
+
+def test_odd_names_in_the_metrics(node):
+    lease = node.ok("add-lease", "--ttl", "10m")["lease"]
+    for name in (b'a"\\\n%\xc3\xa9', b"\xff"):
+        subprocess.run([*node.command("put", "--lease", lease), name + b"/" + lease.encode(), "v"], check=True,
+                       capture_output=True, timeout=60)
+    assert sample(node, "held", r'a\"\\%0A%25é') == sample(node, "held", "%FF") == 1
+    assert history(node, "%FF")["name_base64"] == node.ok("locks")["locks"][1]["name_base64"] == "/w=="
+    assert history(node, "unknown")["changes"] == [] and node.get("/v1/history?lock=").status == 400
