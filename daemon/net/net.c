@@ -272,22 +272,30 @@ const char *net_address(const struct net *n, raft_id id)
     return net_is_connected(n, id) ? link_find(n, id)->address : "";
 }
 
+/* The source address of our own dials may be another one than the one that the others dial. */
+static const struct conn *conn_to(const struct net *n, raft_id id, bool is_self)
+{
+    const struct inbound *in = TAILQ_LAST(&n->accepted, inbound_list);
+
+    if (is_self) {
+        return in ? in->conn : NULL;
+    }
+    return net_is_connected(n, id) ? link_find(n, id)->conn : NULL;
+}
+
 void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HOST_SIZE])
 {
-    const struct link *l;
+    static const char mapped[] = "::ffff:"; /* IPv4 on a listener for [::] */
+    const struct conn *c = conn_to(n, id, is_self);
+    struct sockaddr_storage storage = {.ss_family = AF_UNSPEC};
+    struct sockaddr *end = (struct sockaddr *)&storage;
+    socklen_t size = sizeof storage;
+    char text[SOCKET_TEXT_SIZE], found[SOCKET_HOST_SIZE];
 
-    TAILQ_FOREACH (l, &n->links, entry) {
-        struct sockaddr_storage storage = {.ss_family = AF_UNSPEC};
-        struct sockaddr *end = (struct sockaddr *)&storage;
-        socklen_t size = sizeof storage;
-        char text[SOCKET_TEXT_SIZE];
-
-        if (l->state == LINK_UP && (is_self || l->id == id) &&
-            (is_self ? getsockname(l->conn->fd, end, &size)
-                     : getpeername(l->conn->fd, end, &size)) == 0) {
-            socket_text(end, text, host);
-            return;
-        }
+    if (c && (is_self ? getsockname(c->fd, end, &size) : getpeername(c->fd, end, &size)) == 0) {
+        socket_text(end, text, found);
+        (void)snprintf(host, SOCKET_HOST_SIZE, "%s",
+                       found + (strncmp(found, mapped, strlen(mapped)) ? 0 : strlen(mapped)));
     }
 }
 

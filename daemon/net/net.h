@@ -118,7 +118,7 @@ bool net_has_work(const struct net *n); /* the next turn has to begin at once */
 bool net_is_connected(const struct net *n, raft_id id);
 /* The address of that link; "": there is none. */
 const char *net_address(const struct net *n, raft_id id);
-/* The IP address of a member, as the links show it. It stays unchanged if there is no link. */
+/* The IP address of a member, at which it was dialled. It stays unchanged if there is no link. */
 void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HOST_SIZE]);
 /* Why there is no link, for `status`; "" if there is one. Borrowed until the next call. */
 const char *net_trouble(const struct net *n, raft_id id);

@@ -1,11 +1,12 @@
 """Clients find the holder of a lock: by health checks, by DNS, and by raftctl."""
+import os
 import re
 import shutil
 import subprocess
 
 import pytest
 from gateway import Client
-from harness import BUILD, CALM, RAFTCTL, Conversation, as_nobody, wait_until
+from harness import BUILD, CALM, RAFTCTL, Conversation, as_nobody, new_network, wait_until
 from test_http import metrics
 from test_lock import LONG, _start, finish, holding, waiting  # noqa: F401 (a fixture)
 from test_upgrade import _old, change_to, first_version, make_old  # noqa: F401 (a fixture)
@@ -18,9 +19,9 @@ def with_dns(cluster):
     return cluster.formed()
 
 
-def dig(node, name, kind="A"):
+def dig(node, name, kind="A", server=None):
     """The status, and the data of the answer's records."""
-    host, port = node.http.split(":")
+    host, port = (server or node.http).split(":")
     words = ["dig", "-r", f"@{host}", "-p", port, "+noall", "+comments", "+answer", "+tries=1", "+time=20", name, kind]
     text = subprocess.run(words, check=True, capture_output=True, text=True).stdout
     return " ".join([*re.findall(r"status: (\w+)", text), *re.findall(r"^\S+\s+0\s+IN\s+\w+\s+(.*)", text, re.M)])
@@ -94,6 +95,21 @@ def test_raftctl_follows_the_holder(make_cluster, start, tmp_path):
         hook_gets("unreachable 0")
 
 
+def test_a_holder_that_stops_or_starts_fails_the_check_and_keeps_its_address(make_cluster, start):
+    node = with_dns(make_cluster(1, options=CALM))[1]
+    runs, stops, passes = (node.dir / name for name in ("runs", "stops", "passes"))
+    script = f"trap 'until test -e {stops}; do sleep 0.05; done; exit' TERM; touch {runs}; sleep 1d & wait"
+    start(node, *LONG, "--value", "10.0.0.1", command=("sh", "-c", script))
+    wait_until(runs.exists, 30, "the trap is set")
+    waiting(start(node, *LONG, "--value", "10.0.0.2", "--check", f"test -e {passes}"))
+    with Conversation(node, ["step-down", "--lock", "m"], "1m") as move:
+        for state, address, file in (("stopping", "10.0.0.1", stops), ("starting", "10.0.0.2", passes)):
+            wait_until(lambda s=state: health(node) == f"503 held through this node, but the holder is {s}", 30, state)
+            assert dig(node, "m.lock.raftd") == f"NOERROR {address}"
+            file.touch()
+        assert move.end(30) == 0 and health(node).startswith("200")
+
+
 def test_an_evicted_holder_is_not_found_and_hidden_locks_need_rights(make_cluster):
     if not (prefix := as_nobody()):
         pytest.skip("needs root or sudo without a password, to become another user")
@@ -109,7 +125,14 @@ def test_an_evicted_holder_is_not_found_and_hidden_locks_need_rights(make_cluste
     done = without_rights("--json", "is-leader")
     assert done.returncode == 0 and "secret" in done.stdout and lease not in done.stdout
     node.options["http.show_locks"] = "no"
-    node.restart()
+    hook = node.dir / "hook"
+    hook.write_text("#!/bin/sh\necho $RAFTD_STATE\n")
+    hook.chmod(0o755)
+    words = node.command("follow", "--hook", hook, "--lock", "m", program=program, as_json=False)
+    with subprocess.Popen([*prefix, "timeout", "60", *words], stdout=subprocess.PIPE, text=True) as follow:
+        assert follow.stdout.readline() == "free\n"
+        node.restart()
+        assert follow.stdout.read() == "unreachable\n" and follow.wait() == 8
     node.cluster.leader()
     assert health(node, "Web%2Feu") == "200 held through this node" and dig(node, "web.eu.lock.raftd") == "REFUSED"
     assert without_rights("is-leader").returncode == without_rights("follow", "--hook", "/bin/true").returncode == 8
@@ -119,6 +142,16 @@ def test_an_evicted_holder_is_not_found_and_hidden_locks_need_rights(make_cluste
     node.restart()
     node.cluster.leader()
     assert health(node, "Web/eu").endswith("is evicted") and dig(node, "web.eu.lock.raftd") == "NXDOMAIN"
+
+
+def test_a_wildcard_answers_from_the_address_of_the_query(make_cluster):
+    """dig drops an answer from another address."""
+    if os.geteuid() != 0:
+        pytest.skip("only root can make a network namespace")
+    with new_network():
+        node = make_cluster(1, options={**CALM, "dns.listen": ["0.0.0.0:53", "[::]:54"]}).formed()[1]
+        for server in ("127.0.0.7:53", "127.0.0.8:54"):
+            assert dig(node, "leader.raftd", server=server) == f"NOERROR {node.cluster.address}"
 
 
 @first_version

@@ -87,13 +87,18 @@ static void take(struct follow *f, json_t *state)
     f->newest = state;
 }
 
+static bool hooks_know_the_loss(const struct follow *f)
+{
+    return !f->newest || (f->lost && round_deadline(&f->round) == UINT64_MAX && !f->round.open &&
+                          !follow_differs(f->round.state, f->newest));
+}
+
 /* Hooks get the state "unreachable" at once, so that no program relies on this node's
  * leadership. */
 static void take_lost(struct follow *f, const struct ctl_error *e)
 {
-    /* The path cannot be a socket, or raftd is too old for --lock or does not show locks. Once hooks
-     * have run, they have to learn of the loss instead. */
-    if (e->code == -RD_EUSAGE || (f->stream.is_refused && !f->newest)) {
+    /* The path cannot be a socket, or raftd is too old for --lock or does not show locks. */
+    if (e->code == -RD_EUSAGE || (f->stream.is_refused && hooks_know_the_loss(f))) {
         f->code = e->code;
         *f->error = *e;
     } else if (!f->lost) {

@@ -40,6 +40,7 @@ static int connect_now(struct stream *s, struct ctl_error *e)
     if (code == 0) {
         code = lock_state_watch(s->ctl, s->lock, &s->watch_id, e);
     }
+    s->is_refused = false;
     s->heard = mono_now_ms();
     s->next = s->heard + PROBE_EVERY_MS;
     return code;

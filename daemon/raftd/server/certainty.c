@@ -1,6 +1,7 @@
 #include "raftd/server/certainty.h"
 
 #include <stdio.h>
+#include <string.h>
 
 struct certainty_waiter {
     STAILQ_ENTRY(certainty_waiter) link;
@@ -31,7 +32,9 @@ static void end(void *certainty, const void *answer, const struct call_error *er
     (void)answer;
     c->ended = c->begun;
     if (error) {
-        (void)snprintf(c->failure, sizeof c->failure, "%s", error->why);
+        /* The advice after the colon is for clients of keys. */
+        (void)snprintf(c->failure, sizeof c->failure, "%.*s", (int)strcspn(error->why, ":"),
+                       error->why);
     } else {
         c->succeeded = c->begun;
     }

@@ -38,6 +38,12 @@ static void two_nodes_talk_both_ways_in_order(void **state)
         assert_int_equal(one->seen[i].from, 2);
         assert_int_equal(one->seen[i].seq, 1001 + i);
     }
+    for (raft_id id = 1; id <= 3; id++) {
+        char host[SOCKET_HOST_SIZE] = "";
+
+        net_host(one->net, id, id == 1, host);
+        assert_string_equal(host, id < 3 ? "127.0.0.1" : "");
+    }
     assert_int_equal(world_stats(&w, 1).inbound, 1);
     assert_int_equal(world_stats(&w, 1).outbound, 1);
     assert_int_equal(world_stats(&w, 1).dropped, 0);

@@ -18,3 +18,7 @@ test('raftd/certainty',
   executable('test_raftd_certainty', 'test_certainty.c', '../../../daemon/raftd/server/certainty.c',
     dependencies: desk, include_directories: inc, c_args: warnings),
   timeout: 60)
+test('raftd/lock_state',
+  executable('test_raftd_lock_state', 'test_lock_state.c', '../../../daemon/raftd/commands/lock_state.c',
+    dependencies: [base, libevent, cmocka], include_directories: inc, c_args: warnings),
+  timeout: 60)
