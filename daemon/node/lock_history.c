@@ -228,7 +228,7 @@ static void append(struct lock_log *log, const struct lock_change *change)
     if (last && last->cause == LOCK_CAUSE_UNSEEN && last->at_ms > change->at_ms) {
         last->at_ms = change->at_ms; /* a better bound */
     }
-    if (log->count == LOCK_HISTORY_CHANGES) {
+    if (last && log->count == LOCK_HISTORY_CHANGES) {
         memmove(log->changes, log->changes + 1, --log->count * sizeof *change);
         log->is_cut = true;
     }

@@ -44,7 +44,7 @@ def test_all_members_agree_on_a_service_that_loses_its_holders(make_cluster, sta
     for node in cluster:
         assert shown(node, 4) == [(1, "acquired"), (2, "died"), (3, "moved"), (None, "released")]
         assert history(node)["changes"] == history(cluster[1])["changes"]
-        assert [sample(node, metric) for metric in ("held", "abandoned", "changes_total", "failures_total")] == [0, 1, 3, 1]
+        assert [sample(node, m) for m in ("held", "abandoned", "changes_total", "failures_total")] == [0, 1, 3, 1]
         assert len(lines(node)) == 4 and 'why="the holder died on n1"' in lines(node)[1]
     node = cluster[1]
     assert node.get("/v1/overview").obj["free_locks"][0]["abandoned"] and node.ok("locks")["locks"] == []
@@ -80,6 +80,20 @@ def test_a_crash_a_stop_and_a_lost_file(node):
     holder = node.start().ok("holder", "m")
     assert holder["lease"] == second and holder["since_bound"] and holder["since_ms"] >= before[1]["at_ms"]
     assert shown(node, 1) == [(None, "unseen")]
+
+
+def test_a_restored_cluster_knows_only_a_bound(node):
+    contend(node, "m", "first")
+    node.ok("backup", node.dir / "backup")
+    node.stop()
+    old = (node.data / FILE).read_bytes()
+    node.data = node.dir / "restored"
+    node.ok("restore", node.dir / "backup", "--data-dir", node.data)
+    (node.data / FILE).write_bytes(old)
+    holder = node.start().ok("holder", "m")
+    assert holder["since_bound"] and holder["evicted"]
+    node.ok("remove-lease", holder["lease"])
+    assert shown(node, 2) == [(None, "unseen"), (None, "evicted")]
 
 
 def test_a_snapshot(make_cluster):

@@ -213,7 +213,7 @@ static void test_a_job_is_not_abandoned(void **state)
     assert_false(is_abandoned("short"));
     enter("queued", 2);
     enter("queued", 3);
-    now += 2 * HOUR;
+    now += DAY / 2;
     leave(2, LOCK_END_RELEASED);
     leave(3, LOCK_END_RELEASED);
     assert_false(is_abandoned("queued"));
