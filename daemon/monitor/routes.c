@@ -287,8 +287,8 @@ static const struct monitor_route routes[] = {
     {"/replica", run_health_follower,
      "The same as /health/follower."},
     {LOCK_PATH "/NAME", run_health_lock,
-     "200 while the holder of the lock NAME holds it through this node, and is not starting, "
-     "stopping or evicted. Otherwise 503, and one line says why. A node that cannot confirm its "
+     "200 while the holder of the lock NAME holds it through this node, and is not stopping "
+     "or evicted. Otherwise 503, and one line says why. A node that cannot confirm its "
      "state with the leader answers 503 within 1.2 s."},
     {"/v1/leader", run_leader,
      "The leader, and whether this node may act as leader, for how long and with which fence, as "

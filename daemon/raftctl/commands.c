@@ -155,7 +155,7 @@ const struct command command_table[] = {
      .help = "does this node lead: yes (exit 0) or no (exit 1)",
      .details = "The answer is yes only if this node may act as leader now, because its lease is "
                 "valid.\n\nWith --lock it is yes only if the lock is held through this node, and "
-                "the holder is not starting, stopping or evicted. That answer promises no time: "
+                "the holder is not stopping or evicted. That answer promises no time: "
                 "the lock may move right after it.",
      .examples = "  raftctl is-leader --lock mail && ./send-report\n",
      .fill = fill_lock_state,
@@ -178,7 +178,7 @@ const struct command command_table[] = {
          "exit status is 5 if the condition was not true in time, and 3 if raftd cannot be "
          "reached at that time. caught-up means that this node has applied all entries that were "
          "committed when the wait began.\n\nWith --lock, has-leader means that the lock has a "
-         "holder that is not starting, stopping or evicted, and leader that such a holder has it "
+         "holder that is not stopping or evicted, and leader that such a holder has it "
          "through this node.",
      .examples = "  raftctl wait --for has-leader --lock mail --timeout 1m\n",
      .run = wait_run},

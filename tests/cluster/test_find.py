@@ -95,7 +95,7 @@ def test_raftctl_follows_the_holder(make_cluster, start, tmp_path):
         hook_gets("unreachable 0")
 
 
-def test_a_holder_that_stops_or_starts_fails_the_check_and_keeps_its_address(make_cluster, start):
+def test_a_holder_that_stops_fails_the_check_and_one_that_starts_passes_it(make_cluster, start):
     node = with_dns(make_cluster(1, options=CALM))[1]
     runs, stops, passes = (node.dir / name for name in ("runs", "stops", "passes"))
     script = f"trap 'until test -e {stops}; do sleep 0.05; done; exit' TERM; touch {runs}; sleep 1d & wait"
@@ -103,11 +103,14 @@ def test_a_holder_that_stops_or_starts_fails_the_check_and_keeps_its_address(mak
     wait_until(runs.exists, 30, "the trap is set")
     waiting(start(node, *LONG, "--value", "10.0.0.2", "--check", f"test -e {passes}"))
     with Conversation(node, ["step-down", "--lock", "m"], "1m") as move:
-        for state, address, file in (("stopping", "10.0.0.1", stops), ("starting", "10.0.0.2", passes)):
-            wait_until(lambda s=state: health(node) == f"503 held through this node, but the holder is {s}", 30, state)
-            assert dig(node, "m.lock.raftd") == f"NOERROR {address}"
-            file.touch()
-        assert move.end(30) == 0 and health(node).startswith("200")
+        wait_until(lambda: health(node) == "503 held through this node, but the holder is stopping", 30, "stopping")
+        assert dig(node, "m.lock.raftd") == "NOERROR 10.0.0.1"
+        stops.touch()
+        node.ok("wait", "--for", "has-leader", "--lock", "m", timeout="30s")
+        assert node.ok("is-leader", "--lock", "m")["state"] == "starting"
+        assert health(node).startswith("200") and dig(node, "m.lock.raftd") == "NOERROR 10.0.0.2"
+        passes.touch()
+        assert move.end(30) == 0
 
 
 def test_an_evicted_holder_is_not_found_and_hidden_locks_need_rights(make_cluster):

@@ -54,7 +54,7 @@ static bool has_state(const json_t *answer, const char *state)
 
 bool lock_state_is_held(const json_t *answer)
 {
-    return has_state(answer, "held");
+    return has_state(answer, "held") || has_state(answer, "starting");
 }
 
 void lock_state_put(const json_t *answer, struct buf *out)
@@ -78,7 +78,7 @@ void lock_state_put(const json_t *answer, struct buf *out)
         terminal_safe(out, name);
         buf_put_u8(out, ')');
     }
-    if (!lock_state_is_held(answer)) {
+    if (!has_state(answer, "held")) {
         buf_put_str(out, ", ");
         terminal_safe(out, answer_or_dash(answer, "state"));
     }

@@ -18,7 +18,7 @@ enum { VALUE_MAX = 4096 }; /* a longer one is no address, and any local user may
 struct standing {
     struct state_kv holder; /* all zeros: there is none, or it is not known */
     const char *state;
-    bool is_here;   /* a holder that serves has the lock through this node */
+    bool is_here;   /* held through this node, by a holder that is not leaving */
     struct buf why; /* if not */
 };
 
@@ -51,7 +51,7 @@ static struct standing standing_of(const struct server *s, const struct blob *na
     } else if (c.member != s->config->node_id) {
         buf_printf(&out.why, "held through node %" PRIu32 "%s%s", c.member,
                    phase ? ", and the holder is " : "", phase ? phase : "");
-    } else if (phase) {
+    } else if (c.is_evicted || c.is_asked) {
         buf_printf(&out.why, "held through this node, but the holder is %s", phase);
     } else {
         out.is_here = true;
@@ -119,7 +119,7 @@ static raft_id find_leader(const struct server *s, struct dns_holder *out)
     return p.leader;
 }
 
-/* A holder that starts or stops keeps its address: no other one could take its clients, and they
+/* A holder that stops keeps its address: no other one could take its clients, and they
  * repeat a refused connection more readily than a failed lookup. */
 static raft_id find_holder(const struct server *s, const char *name, struct dns_holder *out)
 {
