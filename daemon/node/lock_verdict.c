@@ -113,9 +113,10 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
     const struct lock_log *log = r->log;
     bool is_abandoned = lock_verdict_is_abandoned(r, now_ms);
     bool had_several = log->count > (r->fence ? 1U : 2U) || log->is_cut;
+    bool may_flap = log->count >= LOCK_FLAP_FAILURES && since(r->since_ms, now_ms) < LOCK_FLAP_MS;
 
-    if (r->fence || is_abandoned) {
-        bool is_wanted = is_abandoned || r->had_waiter;
+    if (r->fence || is_abandoned || may_flap) {
+        bool is_wanted = is_abandoned || may_flap || r->had_waiter;
 
         return at_most(since(log->first_ms, now_ms),
                        had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +

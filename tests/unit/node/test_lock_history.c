@@ -303,6 +303,18 @@ static void test_many_locks_do_not_push_out_a_service(void **state)
     assert_int_equal(h.count, LOCK_HISTORY_NAMES);
 }
 
+static void test_new_locks_do_not_push_out_one_that_flaps(void **state)
+{
+    (void)state;
+    for (int i = 0; i < LOCK_FLAP_FAILURES; i++) {
+        run_for("flaps", 1, LOCK_END_DIED);
+    }
+    for (unsigned i = 0; i < 2 * LOCK_HISTORY_NAMES; i++) {
+        enter(numbered(i), 1);
+    }
+    assert_non_null(record("flaps"));
+}
+
 /* ---- Restarts and snapshots ---- */
 
 static void three_changes(void)
@@ -502,6 +514,7 @@ int main(void)
         TEST(test_a_service_is_abandoned_for_a_day),
         TEST(test_flapping_ends_by_itself),
         TEST(test_many_locks_do_not_push_out_a_service),
+        TEST(test_new_locks_do_not_push_out_one_that_flaps),
         TEST(test_entries_that_are_applied_again_count_once),
         TEST(test_a_restart_keeps_the_verdict),
         TEST(test_a_snapshot_gives_only_bounds),
