@@ -5,8 +5,8 @@ usage: once_rounds.py [--periods N] [--seed S]
 
 Each of the jobs below goes through N periods. libfaketime sets the clock of each raftctl to the time of its timer.
 The clocks are up to 5 s apart, and each timer is up to 3 s early or late in addition. The timers of a round start
-together, and some hosts have none. In each third round, while a job starts or runs, one of these is killed: a raftd, the
-leader's raftd, all raftd, the raftctl of a host, or a host with all its processes. With --retry, the job fails on
+together, and some hosts have none. In each third round, while a job starts or runs, one of these is killed: a raftd,
+the leader's raftd, all raftd, the raftctl of a host, or a host with all its processes. With --retry, the job fails on
 one host in some rounds. Checks:
   - without --retry, the command starts exactly once in each period. The only exception is a runner that is killed
     between the record of its start and the first line of its command: `raftctl once NAME` has to name it
