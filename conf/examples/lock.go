@@ -1,4 +1,4 @@
-// lock NAME works only while it holds a lock. Standard library only. See locks.md.
+// lock NAME works only while it holds a lock. Standard library only. See api.md.
 //
 // RAFTD_API is raftd's [api] listen. Exit status 75: the lock was lost, start the program again.
 package main

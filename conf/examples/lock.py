@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""lock.py NAME - works only while it holds a lock. Standard library only. See locks.md.
+"""lock.py NAME - works only while it holds a lock. Standard library only. See api.md.
 
 RAFTD_API is raftd's [api] listen. Exit status 75: the lock was lost, start the program again.
 """

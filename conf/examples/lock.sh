@@ -1,5 +1,5 @@
 #!/bin/sh
-# lock.sh NAME - works in short steps while it holds a lock, with only a shell and curl. See locks.md.
+# lock.sh NAME - works in short steps while it holds a lock, with only a shell and curl. See api.md.
 # RAFTD_API is raftd's [api] listen. Exit status 75: the lock was lost, start the script again.
 set -u
 

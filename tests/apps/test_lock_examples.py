@@ -1,4 +1,4 @@
-"""The commands of docs/locks.md and the examples that it names. Only the address of the port is replaced."""
+"""The commands of docs/locks.md, and the locks over HTTP of docs/api.md. Only the addresses of ports are replaced."""
 import contextlib
 import http.server
 import json
@@ -8,31 +8,41 @@ import re
 import signal
 import subprocess
 import threading
+import time
 import types
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import BUILD, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, wait_until
+from harness import BUILD, CALM, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, new_network, wait_until
+from lan import ip
+from shaped import can_make_namespaces
 
-LOCK, HOLDER, EVICT, FENCED_PUT, CURL, EXAMPLES, TIMER = re.findall(
-    r"^```sh\n(.*?)^```$", (ROOT / "docs/locks.md").read_text(), re.M | re.S)
+
+def blocks(page):
+    return re.findall(r"^```sh\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+
+
+LOCK, HOLDER, HEALTH, DIG, ADDRESS, MOVE, EMPTY, PREFER, EVICT, CHECK, WATCH, ONCE, FENCED_PUT = blocks("docs/locks.md")
+CURL, EXAMPLES = blocks("docs/api.md")[-2:]
 
 
 @pytest.fixture(name="shell")
 def _shell(tmp_path):
-    """Starts commands as on the host of a node."""
+    """Starts commands as on the host of a node. `ports` replaces more text."""
     started = []
 
-    def start(node, commands):
-        env = {**os.environ, "PATH": f"{RAFTCTL.parent}:{os.environ['PATH']}", "RAFTCTL_SOCKET": node.sock,
+    def start(node, commands, ports=None):
+        env = {**os.environ, "PATH": f"{RAFTCTL.parent}:{tmp_path}:{os.environ['PATH']}", "RAFTCTL_SOCKET": node.sock,
                "RAFTD_API": node.api, "no_proxy": "*", "TMPDIR": tmp_path, "GOCACHE": BUILD / "go-cache"}
-        started.append(subprocess.Popen([*WITH_PARENT, "sh", "-ec", commands.replace("127.0.0.1:2379", node.api)],
-                                        cwd=tmp_path, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                        text=True, start_new_session=True))
+        for documented, here in {"127.0.0.1:2379": node.api, **(ports or {})}.items():
+            commands = commands.replace(documented, here)
+        started.append(subprocess.Popen([*WITH_PARENT, "sh", "-ec", commands], cwd=tmp_path, env=env, text=True,
+                                        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True))
         return started[-1]
 
     (tmp_path / "conf").symlink_to(ROOT / "conf")
-    for name, text in {"scheduler": FENCED_PUT + "exec sleep 600", "nightly": "echo ran"}.items():
+    programs = {"server": FENCED_PUT + "exec sleep 600", "nightly": "echo ran", "systemctl": 'echo systemctl "$@"'}
+    for name, text in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh -e\n{text}\n")
         (tmp_path / name).chmod(0o755)
     yield start
@@ -62,33 +72,89 @@ def built_examples(shell, node):
     return commands
 
 
-def test_evict(api_node, shell):
-    holder = shell(api_node, "exec " + LOCK)
-    wait_until(lambda: api_node.ctl("get", "jobs/7").code == 0, 30, "the copy writes")
-    assert output(shell(api_node, EVICT)).endswith("; the lock is free\n")
+def until_started(node, copies):
+    wait_until(lambda: node.ctl("get", "jobs/7").obj.get("version") == copies, 30, f"copy {copies} writes")
+
+
+def test_finding_and_evicting(make_cluster, shell):
+    cluster = make_cluster(1, options=CALM)
+    port, = cluster.new_ports(1)
+    cluster.options = {**CALM, "dns.listen": f"{cluster.address}:{port}"}
+    node = cluster.formed()[1]
+    ports = {"127.0.0.1:7480": node.http, "7453 @127.0.0.1": f"{port} @{cluster.address}"}
+    holder = shell(node, "exec " + LOCK)
+    until_started(node, 1)
+    assert output(shell(node, HOLDER)) == "10.0.0.1:8080\n"
+    assert output(shell(node, DIG, ports)) == "10.0.0.1\n"
+    assert shell(node, HEALTH, ports).wait(30 * SLOWDOWN) == 0
+    assert output(shell(node, EVICT)).endswith("; the lock is free\n")
     assert holder.wait(30 * SLOWDOWN) == 75
+    assert shell(node, HEALTH, ports).wait(30 * SLOWDOWN) == 22
+    assert "evicted" in output(shell(node, WATCH))
 
 
-def test_commands(api_trio, shell):
-    one, two, three = api_trio
-    first = shell(one, "exec " + LOCK)
-    wait_until(lambda: three.ctl("get", "jobs/7").code == 0, 30, "the first copy writes")
-    assert output(shell(three, HOLDER)) == "10.0.0.1:8025\n"
-    second = shell(two, "exec " + LOCK)
-    until_leases(three, 2)
-    third = shell(three, CURL)
-    until_leases(three, 3)
-    assert three.ok("get", "jobs/7")["version"] == 1
+def test_moving(trio, shell):
+    def holder():
+        return one.ok("holder", "web")["member"]
+
+    def enter(node, place):
+        copies[node] = shell(node, "exec " + LOCK)
+        wait_until(lambda: len(one.ok("list", "web/")["kvs"]) == place, 30, f"n{node.id} is in the line")
+
+    (one, two, three), copies = trio, {}
+    for place, node in enumerate(trio, 1):
+        enter(node, place)
+    until_started(one, 1)
+    output(shell(two, MOVE))
+    assert (holder(), statuses({node: copies[node] for node in (one, two)})) == (3, {75})
+
+    assert shell(two, PREFER).wait(30 * SLOWDOWN) and holder() == 3, "no copy waits on the preferred host"
+    refused = shell(three, EMPTY)
+    assert "systemctl" not in refused.communicate()[0] and refused.returncode and holder() == 3
+
+    enter(two, 2)
+    enter(one, 3)
+    assert (output(shell(two, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop lock-app raftd", 3)
+    assert (output(shell(three, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop lock-app raftd", 2)
+    output(shell(three, PREFER))
+    first = one.ok("holder", "web")
+    output(shell(three, PREFER))
+    assert (holder(), one.ok("holder", "web")["fence"]) == (1, first["fence"])
+
+
+def test_floating_address(api_node, shell):
+    if not can_make_namespaces():
+        pytest.skip("needs root, to make a network namespace")
+    with new_network():
+        ip("link add name eth0 up type veth peer name switch; link set switch up; address add 10.0.0.1/24 dev eth0")
+        holder = shell(api_node, "exec " + ADDRESS)
+        until_started(api_node, 1)
+        assert "10.0.0.100/24" in output(shell(api_node, "ip address"))
+        holder.terminate()
+        holder.wait(30 * SLOWDOWN)
+        assert "10.0.0.100/24" not in output(shell(api_node, "ip address"))
+
+
+def test_check(api_node, shell):
+    with stand_in("web", None) as server:
+        shell(api_node, "exec " + CHECK, {"127.0.0.1:8080": server.api})
+        assert server.requests.get(timeout=30 * SLOWDOWN) == "GET /"
+
+
+def test_once(trio, shell):
+    runs = sum(output(shell(node, ONCE)) == "ran\n" for node in trio)
+    assert runs == 1 or (runs == 2 and time.gmtime().tm_hour in (23, 0))  # a period may have ended
+
+
+def test_lock_by_curl(api_node, shell):
+    first = shell(api_node, "exec " + LOCK.replace("web", "mail"))
+    until_started(api_node, 1)
+    second = shell(api_node, CURL)
+    until_leases(api_node, 2)
+    assert api_node.ctl("get", "jobs/8").code == 7
     first.terminate()
-    wait_until(lambda: three.ok("get", "jobs/7")["version"] == 2, 30, "the second copy writes")
-    assert three.ctl("get", "jobs/8").code == 7
-    second.terminate()
-    output(third)
-    assert (three.ok("get", "jobs/8")["value"], three.ctl("holder", "mail").code) == ("done", 7)
-    runs = sum("ran" in output(shell(node, TIMER)) for node in api_trio)
-    assert runs == len(three.ok("list", "nightly/")["kvs"]) > 0  # a day may have ended
-    one.kill()
-    assert shell(one, TIMER).wait(60 * SLOWDOWN) == 1, "the job ran nowhere"
+    output(second)
+    assert (api_node.ok("get", "jobs/8")["value"], api_node.ctl("holder", "mail").code) == ("done", 7)
 
 
 def test_examples_through_a_fail_over(api_trio, shell):
@@ -142,7 +208,7 @@ class Asked(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(json.dumps(body, separators=(",", ":")).encode())
 
-    do_POST = do_PUT = do_DELETE = answer
+    do_GET = do_POST = do_PUT = do_DELETE = answer
 
 
 @contextlib.contextmanager
