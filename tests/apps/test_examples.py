@@ -43,6 +43,12 @@ def test_unit_starts_the_application_again(unit):
     assert set(said.get("RestartPreventExitStatus", "").split()) == lasting
 
 
+def test_the_pause_for_a_floating_address_follows_sigkill():
+    """systemd runs ExecStop only after an end that counts as a success."""
+    said = dict(re.findall(r"^(\w+)=(.*)$", (EXAMPLES / "lock-address.conf").read_text(), re.M))
+    assert "sleep" in said["ExecStop"] and "SIGKILL" in said["SuccessExitStatus"].split()
+
+
 @pytest.mark.parametrize("conf", sorted(EXAMPLES.glob("haproxy*.cfg")), ids=name)
 def test_haproxy_accepts_its_configuration(conf):
     done = run("haproxy", "-c", "-f", conf)
