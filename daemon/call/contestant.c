@@ -32,7 +32,10 @@ struct contestant *contestant_begin(struct call *call, const void *name, size_t 
 
     *c = (struct contestant){.wait_ends = UINT64_MAX};
     contest_init(&c->contest, name, name_size, call->lease);
-    c->contest.member = call_member_mark(call);
+    if (call->lease &&
+        !own_has_other(call_state(call), call->lease, c->contest.own.bytes, c->contest.own.size)) {
+        c->contest.member = call_member_mark(call);
+    }
     const struct span keys = {.key = c->contest.own.bytes, .key_size = c->contest.prefix_size};
     return call_may_use(call, &keys) ? c : NULL;
 }

@@ -385,7 +385,7 @@ static enum etcd_failure add_op(struct compiler *c, const Etcd__RequestOp *op, s
 
 /* etcd's libraries enter a lock or an election with "if the key does not exist, put it". Then its
  * lease gets the mark that contest_enter() gives. */
-static void mark_member(struct compiler *c, struct state_txn *txn, struct own_key *mark)
+static void mark_member(struct compiler *c, struct state_txn *txn, struct own_member *mark)
 {
     const struct state_op *put = txn->ops;
 
@@ -394,9 +394,13 @@ static void mark_member(struct compiler *c, struct state_txn *txn, struct own_ke
         txn->compares[0].type == STATE_COMPARE_CREATE_REVISION && txn->ops_count > 0 &&
         txn->ops_count < STATE_OPS_MAX && put->type == STATE_OP_PUT &&
         state_contestant_prefix(
-            &(struct state_kv){.key = put->key, .key_size = put->key_size, .lease = put->lease});
+            &(struct state_kv){.key = put->key, .key_size = put->key_size, .lease = put->lease}) &&
+        !own_has_other(c->in->state, put->lease, put->key, put->key_size);
     if (c->out->marks_member) {
-        txn->ops[txn->ops_count++] = own_member_put(put->lease, c->in->member, false, mark);
+        const struct own_contestant says = {.member = c->in->member,
+                                            .key = cursor_over(put->key, put->key_size)};
+
+        txn->ops[txn->ops_count++] = own_member_put(put->lease, &says, mark);
     }
 }
 
@@ -421,7 +425,7 @@ static enum etcd_failure encode(struct compiler *c, uint32_t position)
     const Etcd__TxnRequest *r = c->txns[position].request;
     enum etcd_failure failure = ETCD_OK;
     struct state_txn txn;
-    struct own_key mark;
+    struct own_member mark;
 
     state_txn_init(&txn);
     for (size_t i = 0; !failure && i < r->n_compare; i++) {

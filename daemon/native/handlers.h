@@ -15,8 +15,8 @@ struct native { /* the `own` of each call */
     uint64_t previous_lease; /* that a put takes from its key, as far as this node knows */
     struct blob *released;   /* the name of the lock whose holder the write removes */
     uint32_t marks;          /* of the lease that is revoked (state/own.h) */
-    uint64_t *page;          /* the ids of a list of leases */
-    uint64_t told;   /* the revision that the client of a stream knows, or its lock_mark() */
+    void *memory;            /* freed with the call */
+    uint64_t told;   /* what a stream has sent last. A release: the index at which it began */
     mono_ms beat_at; /* the next heartbeat */
 };
 _Static_assert(sizeof(struct native) <= CALL_OWN_MAX, "call_own() has room for it");

@@ -10,6 +10,8 @@
 #include "native/request.h"
 #include "state/own.h"
 
+enum { RELEASE_AGAIN_MS = 100 };
+
 /* ---- One lease ---- */
 
 static void reply_lease(struct call *call)
@@ -53,8 +55,49 @@ void native_renew(struct call *call)
     call_read(call, ask_leader);
 }
 
+static enum lock_end reason_of(const struct call *call)
+{
+    uint32_t reason = native_request(call)->reason;
+
+    return reason < LOCK_END_EXPIRED ? (enum lock_end)reason : LOCK_END_RELEASED;
+}
+
+static bool is_settled(const struct call *call)
+{
+    return call->code == 0 || call->code == -RD_ENO_LEASE || call->code == -RD_EREMOVED;
+}
+
+static void repeat_release(struct call *call);
+
+static void repeated_release(struct call *call)
+{
+    if (is_settled(call)) {
+        call_reply(call, NULL);
+    } else {
+        call_sleep(call, call->calls->now + RELEASE_AGAIN_MS, repeat_release);
+    }
+}
+
+/* A holder that has stopped for lack of a quorum is gone when the quorum returns. Without this, its
+ * lock would count as held for another TTL. */
+static void repeat_release(struct call *call)
+{
+    const struct state_lease *lease = state_lease(call_state(call), call->lease);
+    const struct state_op revoke = {.type = STATE_OP_REVOKE,
+                                    .flags = STATE_IN_PARTS,
+                                    .lease = call->lease,
+                                    .granted_by = native_of(call)->told};
+
+    if (lease && lease->granted <= revoke.granted_by) {
+        call_write(call, lock_end_txn(&revoke, reason_of(call)), repeated_release);
+    } else {
+        call_reply(call, NULL);
+    }
+}
+
 static void revoked(struct call *call)
 {
+    call->undo = is_settled(call) ? NULL : call->undo;
     if (!call_failed(call)) {
         uint32_t marks = native_of(call)->marks;
 
@@ -84,9 +127,9 @@ static void revoke_now(struct call *call)
         native_of(call)->marks = own_contestant(call_state(call), call->lease).marks;
         state_each_leased(call_state(call), call->lease, look_for_holder,
                           &(struct search){call, 0});
-        call_revoke(call, r->fence_set,
-                    r->reason < LOCK_END_EXPIRED ? (enum lock_end)r->reason : LOCK_END_RELEASED,
-                    revoked);
+        native_of(call)->told = state_index(call_state(call));
+        call->undo = r->yields && !call->user ? repeat_release : NULL;
+        call_revoke(call, r->fence_set, reason_of(call), revoked);
     }
 }
 
@@ -137,7 +180,7 @@ static void reply_page(struct call *call)
 
 static void ask_times(struct call *call)
 {
-    uint64_t *ids = native_of(call)->page = mem_alloc(PEER_LEASES_MAX * sizeof *ids);
+    uint64_t *ids = native_of(call)->memory = mem_alloc(PEER_LEASES_MAX * sizeof *ids);
 
     call->leases = ids;
     call->leases_count =

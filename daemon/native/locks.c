@@ -14,12 +14,14 @@ enum { TTL_DEFAULT_MS = 10000 };
 /* NULL: the call has ended. */
 static struct contestant *begin(struct call *call)
 {
-    const struct blob *name = native_request(call)->key;
-    struct contestant *c = contestant_begin(call, name->data, name->size);
+    const struct admin_request *r = native_request(call);
+    struct contestant *c = contestant_begin(call, r->key->data, r->key->size);
 
     if (c) {
         c->contest.only_contestants = true;
-        c->contest.yields = native_request(call)->yields;
+        c->contest.yields = r->yields;
+        c->contest.is_unfit = r->unfit;
+        c->contest.member = r->yields ? call_member_mark(call) : c->contest.member;
     }
     return c;
 }
@@ -261,7 +263,7 @@ static uint64_t news_of(const struct call *call, const struct state_kv *holder, 
     const struct own_contestant c = own_contestant(call_state(call), lease);
     struct state_kv own;
     const uint64_t facts[] = {
-        c.member, c.is_evicted, c.is_asked, c.is_starting,
+        c.member, c.is_evicted, c.is_asked, c.chosen_at,
         call->lease && contest_own_key(&call->contestant->contest, call_state(call), &own)};
 
     return hash64(lock_mark(holder), facts, sizeof facts) | 1U;

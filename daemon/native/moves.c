@@ -11,7 +11,19 @@
 #include "raft/membership.h"
 #include "state/own.h"
 
-enum { WAITING_MAX = 100 }; /* contestants behind the holder that a move looks at */
+enum {
+    WAITING_MAX = 100, /* contestants behind the holder that a move looks at */
+    CONFIRM_MS = 2000, /* for the chosen one to show that it is alive */
+};
+
+struct move { /* the `memory` of the call */
+    uint64_t leases[WAITING_MAX];
+    uint64_t fence;               /* of the holder that look() has accepted; 0: none yet */
+    uint64_t chosen;              /* the lease that was marked last, */
+    mono_ms chosen_at;            /* at this time */
+    uint64_t silent[WAITING_MAX]; /* those that have not confirmed */
+    uint32_t silent_count;
+};
 
 struct line {
     struct state_kv holder, waiting[WAITING_MAX];
@@ -22,6 +34,19 @@ struct line {
 static const struct node *node_of(const struct call *call)
 {
     return call->calls->config.node;
+}
+
+static struct move *move_of(const struct call *call)
+{
+    return native_of(call)->memory;
+}
+
+/* Another lock with the same lease has made no promise. */
+static bool yields(const struct call *call, const struct state_kv *contestant)
+{
+    const struct own_contestant c = own_contestant(call_state(call), contestant->lease);
+
+    return c.yields && own_is_named_by(&c, contestant->key, contestant->key_size);
 }
 
 /* False: the call has ended. */
@@ -103,90 +128,128 @@ static const char *member_trouble(const struct call *call, raft_id id)
     return "is on a member that does not answer";
 }
 
+/* How long before the leader's answer the lease was renewed. UINT64_MAX: it has expired. */
+static uint64_t age_of(const struct call *call, uint64_t lease)
+{
+    for (uint32_t i = 0; i < call->leases_count; i++) {
+        const struct peer_lease *time = &call->times->items[i];
+
+        if (time->id == lease) {
+            return time->remaining_ms ? mono_left(time->remaining_ms, time->ttl_s * 1000)
+                                      : UINT64_MAX;
+        }
+    }
+    return 0; /* it has entered since */
+}
+
+static bool is_silent(const struct move *m, uint64_t lease)
+{
+    uint32_t i = 0;
+
+    while (i < m->silent_count && m->silent[i] != lease) {
+        i++;
+    }
+    return i < m->silent_count;
+}
+
 /* NULL: it can take the lock now. A contestant that yields renews four times in each TTL, always
  * through its member. Others have their own habits. */
-static const char *trouble_of(const struct call *call, uint64_t lease)
+static const char *trouble_of(const struct call *call, const struct state_kv *contestant)
 {
-    const struct own_contestant c = own_contestant(call_state(call), lease);
+    const struct own_contestant c = own_contestant(call_state(call), contestant->lease);
+    uint64_t ttl_ms = state_lease(call_state(call), contestant->lease)->ttl_s * 1000;
+    bool has_habits = !yields(call, contestant);
 
     if (c.is_evicted) {
         return "is evicted";
     }
-    for (uint32_t i = 0; i < call->leases_count; i++) {
-        const struct peer_lease *time = &call->times->items[i];
-
-        if (time->id == lease && time->remaining_ms <= (c.yields ? time->ttl_s * 1000 / 2 : 0)) {
-            return "has stopped renewing its lease";
-        }
+    if (age_of(call, contestant->lease) >= (has_habits ? ttl_ms : ttl_ms / 2) ||
+        is_silent(move_of(call), contestant->lease)) {
+        return "has stopped renewing its lease";
     }
-    return c.yields ? member_trouble(call, c.member) : NULL;
+    if (has_habits) {
+        return NULL;
+    }
+    return c.is_unfit ? "cannot run its program" : member_trouble(call, c.member);
 }
 
-static bool is_wanted(const struct call *call, uint64_t lease)
+/* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL: none. */
+static const struct state_kv *first_in(const struct call *call, const struct line *line,
+                                       raft_id avoided, bool even_in_trouble)
 {
     raft_id wanted = native_request(call)->member_id;
 
-    return !wanted || own_contestant(call_state(call), lease).member == wanted;
+    for (const struct state_kv *kv = line->waiting; kv < line->waiting + line->count; kv++) {
+        raft_id member = own_contestant(call_state(call), kv->lease).member;
+
+        if ((wanted ? member == wanted : !avoided || member != avoided) &&
+            (even_in_trouble || !trouble_of(call, kv))) {
+            return kv;
+        }
+    }
+    return NULL;
 }
 
-static void refuse_troubled(struct call *call, uint64_t lease)
+/* The first one ahead of it that has to keep its place, or NULL. Another client would fail without its
+ * key, or even take the lock for its own. An evicted one may have held the lock in lost entries. */
+static const struct state_kv *obstacle_to(const struct call *call, const struct line *line,
+                                          const struct state_kv *chosen)
 {
+    for (const struct state_kv *kv = line->waiting; kv < chosen; kv++) {
+        if (!yields(call, kv) || own_is_evicted(call_state(call), kv->lease)) {
+            return kv;
+        }
+    }
+    return NULL;
+}
+
+static void refuse_unsuitable(struct call *call, const struct line *line)
+{
+    const struct state_kv *troubled = first_in(call, line, 0, true);
     char rest[128];
 
-    (void)snprintf(rest, sizeof rest, "%s, so the holder keeps the lock", trouble_of(call, lease));
-    refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", lease, rest);
-}
-
-/* The place of the next holder in the line. False: the call has ended. */
-static bool choose(struct call *call, const struct line *line, uint32_t *place)
-{
-    uint64_t troubled = 0;
-
-    for (*place = 0; *place < line->count; ++*place) {
-        uint64_t lease = line->waiting[*place].lease;
-
-        if (is_wanted(call, lease)) {
-            if (!trouble_of(call, lease)) {
-                return true;
-            }
-            troubled = troubled ? troubled : lease;
-        }
-    }
-    if (troubled) {
-        refuse_troubled(call, troubled);
-    } else {
+    if (!troubled) {
         refuse_empty(call, line);
+        return;
     }
-    return false;
+    (void)snprintf(rest, sizeof rest, "%s, so the holder keeps the lock",
+                   trouble_of(call, troubled));
+    refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", troubled->lease, rest);
 }
 
-/* Another client would fail without its key, or even take the lock for its own. An evicted contestant
- * may have held the lock in entries that are lost. False: the call has ended. */
-static bool may_pass(struct call *call, const struct line *line, uint32_t place)
+static void refuse_obstacle(struct call *call, uint64_t lease)
 {
-    for (uint32_t i = 0; i < place; i++) {
-        uint64_t lease = line->waiting[i].lease;
-        const struct own_contestant c = own_contestant(call_state(call), lease);
+    refuse_for(call, -RD_ENO_TARGET, "a contestant further ahead in the line", lease,
+               own_is_evicted(call_state(call), lease)
+                   ? "is evicted, and keeps its place until it has stopped. Repeat the command "
+                     "after its TTL"
+                   : "cannot be asked to give up its place, because it is no raftctl lock of this "
+                     "version. Stop that client first");
+}
 
-        if (!c.yields || c.is_evicted) {
-            refuse_for(call, -RD_ENO_TARGET, "a contestant further ahead in the line", lease,
-                       c.is_evicted
-                           ? "is evicted, and keeps its place until it has stopped. Repeat "
-                             "the command after its TTL"
-                           : "cannot be asked to give up its place, because it is no "
-                             "raftctl lock of this version. Stop that client first");
-            return false;
-        }
+/* A step-down leaves the holder's member if it can. NULL: the call has ended. */
+static const struct state_kv *choose(struct call *call, const struct line *line)
+{
+    raft_id member = own_contestant(call_state(call), line->holder.lease).member;
+    const struct state_kv *chosen = first_in(call, line, member, false);
+
+    if (!chosen || obstacle_to(call, line, chosen)) {
+        chosen = first_in(call, line, 0, false);
     }
-    return true;
+    const struct state_kv *obstacle = chosen ? obstacle_to(call, line, chosen) : NULL;
+    if (!chosen) {
+        refuse_unsuitable(call, line);
+    } else if (obstacle) {
+        refuse_obstacle(call, obstacle->lease);
+    }
+    return obstacle ? NULL : chosen;
 }
 
 /* ---- The move ---- */
 
-static struct blob *move_txn(const struct line *line, uint32_t place, bool reports_start)
+static struct blob *move_txn(const struct line *line, const struct state_kv *chosen)
 {
-    const struct state_kv *chosen = &line->waiting[place];
-    struct own_key marks[2];
+    struct own_key mark;
     struct state_txn txn;
 
     state_txn_init(&txn);
@@ -201,10 +264,7 @@ static struct blob *move_txn(const struct line *line, uint32_t place, bool repor
         txn.ops[txn.ops_count++] = (struct state_op){
             .type = STATE_OP_DELETE, .key = passed->key, .key_size = passed->key_size};
     }
-    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, line->holder.lease, &marks[0]);
-    if (reports_start) {
-        txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, chosen->lease, &marks[1]);
-    }
+    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, line->holder.lease, &mark);
     return state_txn_blob(&txn);
 }
 
@@ -230,7 +290,7 @@ static void prepare_answer(struct call *call, const struct state_kv *from,
 
 static void look(struct call *call);
 
-/* After a conflict the line has changed. The request has the fence by now, so it asks no later holder. */
+/* After a conflict the line has changed. */
 static void moved(struct call *call)
 {
     const struct blob *answer = native_request(call)->value;
@@ -243,30 +303,66 @@ static void moved(struct call *call)
     }
 }
 
+static void marked(struct call *call)
+{
+    call->code = call->code == -RD_ENO_LEASE ? 0 : call->code;
+    look(call);
+}
+
+/* The mark wakes the contestant, and it renews its lease. So the holder is not stopped for one that
+ * has just frozen. False: the call goes on in a later step. */
+static bool has_confirmed(struct call *call, uint64_t lease)
+{
+    struct move *m = move_of(call);
+    mono_ms now = call->calls->now, waited = now - m->chosen_at;
+    struct own_key mark;
+
+    if (m->chosen != lease) {
+        const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, lease, &mark);
+
+        m->chosen = lease;
+        m->chosen_at = now;
+        call_write(call, state_txn_of(NULL, &put), marked);
+        return false;
+    }
+    if (age_of(call, lease) <= waited) {
+        return true;
+    }
+    if (waited >= CONFIRM_MS) {
+        m->silent[m->silent_count % WAITING_MAX] = lease;
+        m->silent_count += m->silent_count < WAITING_MAX;
+    }
+    call_sleep(call, now + 1 + waited / 8, look);
+    return false;
+}
+
 static void move(struct call *call)
 {
     struct line line;
-    uint32_t place;
 
-    if (call_failed(call) || !read_line(call, &line) || !choose(call, &line, &place) ||
-        !may_pass(call, &line, place)) {
+    if (call_failed(call) || !read_line(call, &line)) {
         return;
     }
-    const struct state_kv *chosen = &line.waiting[place];
-    prepare_answer(call, &line.holder, chosen);
-    call_write(call, move_txn(&line, place, own_contestant(call_state(call), chosen->lease).yields),
-               moved);
+    if (line.holder.create_revision != move_of(call)->fence) {
+        call_yield(call, look);
+        return;
+    }
+    const struct state_kv *chosen = choose(call, &line);
+    if (chosen && (!yields(call, chosen) || has_confirmed(call, chosen->lease))) {
+        prepare_answer(call, &line.holder, chosen);
+        call_write(call, move_txn(&line, chosen), moved);
+    }
 }
 
 static void ask_times(struct call *call, const struct line *line)
 {
-    struct native *own = native_of(call);
+    struct move *m = move_of(call);
 
-    own->page = own->page ? own->page : mem_alloc(WAITING_MAX * sizeof *own->page);
     for (uint32_t i = 0; i < line->count; i++) {
-        own->page[i] = line->waiting[i].lease;
+        m->leases[i] = line->waiting[i].lease;
     }
-    call->leases = own->page;
+    m->fence = line->holder.create_revision;
+    call->leases = m->leases;
     call->leases_count = line->count;
     call_ask(call, ASK_TIME, call_deadline(call), move);
 }
@@ -275,26 +371,27 @@ static void ask_times(struct call *call, const struct line *line)
  * found first. */
 static void look(struct call *call)
 {
-    struct admin_request *r = native_request(call);
+    const struct admin_request *r = native_request(call);
     struct line line;
 
     if (call_failed(call) || !read_line(call, &line)) {
         return;
     }
+    uint64_t first = move_of(call)->fence;
     const struct own_contestant holder = own_contestant(call_state(call), line.holder.lease);
     bool is_leaving = holder.is_asked || holder.is_evicted;
-    if (!r->member_id) {
-        r->fence_set = true;
-        r->fence = line.holder.create_revision;
-    }
-    if (r->member_id && r->member_id == holder.member && !is_leaving) {
+    if (!r->member_id && first && first != line.holder.create_revision) {
+        refuse_for(call, -RD_ETRANSFER, "the lock has moved meanwhile, and its new holder",
+                   line.holder.lease, "was not asked to step down");
+    } else if (r->member_id && r->member_id == holder.member && !is_leaving) {
         prepare_answer(call, &line.holder, &line.holder);
         moved(call);
-    } else if (!holder.yields && !is_leaving) {
+    } else if (!yields(call, &line.holder) && !is_leaving) {
         refuse_for(call, -RD_ETRANSFER_FAILED, "the holder", line.holder.lease,
                    node_hides_own_keys(node_of(call))
                        ? "cannot be asked to step down, because it is no raftctl lock of this "
-                         "version. Stop that client, or take the lock from it with raftctl evict"
+                         "version. Stop that client. raftctl evict takes the lock from it, but "
+                         "does not end its program"
                        : "cannot be asked to step down while a member runs raftd 0.2.0. Finish "
                          "the upgrade, or stop that client");
     } else if (line.count == 0) {
@@ -329,6 +426,7 @@ void native_move(struct call *call)
 {
     const struct blob *name = native_request(call)->key;
 
+    native_of(call)->memory = mem_zalloc(sizeof(struct move));
     if (contestant_begin(call, name->data, name->size)) {
         call_read(call, name_member);
     }

@@ -29,7 +29,7 @@ const struct method native_methods[NATIVE_OPS] = {
 static void done(struct call *call)
 {
     admin_request_done(native_request(call));
-    mem_free(native_of(call)->page);
+    mem_free(native_of(call)->memory);
     blob_unref(native_of(call)->released);
 }
 

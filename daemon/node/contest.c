@@ -52,13 +52,23 @@ static struct blob *delete_if_detached(const struct contest *c)
     return delete_if(c, is_detached);
 }
 
+static struct state_op member_put(const struct contest *c, struct own_member *memory)
+{
+    const struct own_contestant says = {.member = c->member,
+                                        .key = cursor_over(c->own.bytes, c->own.size),
+                                        .yields = c->yields,
+                                        .is_unfit = c->is_unfit};
+
+    return own_member_put(c->lease, &says, memory);
+}
+
 struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
                            uint64_t grant_ttl_s)
 {
     struct state_op put = own_op(c, STATE_OP_PUT);
     struct blob *first = c->only_contestants ? delete_if_detached(c) : NULL;
     struct state_txn txn;
-    struct own_key mark;
+    struct own_member mark;
 
     put.value = value;
     put.value_size = (uint32_t)value_size;
@@ -74,7 +84,7 @@ struct blob *contest_enter(const struct contest *c, const void *value, size_t va
     txn.ops[txn.ops_count++] = put;
     txn.ops[txn.ops_count++] = own_op(c, STATE_OP_RANGE);
     if (c->member) {
-        txn.ops[txn.ops_count++] = own_member_put(c->lease, c->member, c->yields, &mark);
+        txn.ops[txn.ops_count++] = member_put(c, &mark);
     }
     struct blob *whole = state_txn_blob(&txn);
     blob_unref(first);
@@ -85,10 +95,12 @@ struct blob *contest_mark(const struct contest *c, const struct state *state)
 {
     const struct own_contestant known = own_contestant(state, c->lease);
     const struct state_compare is_in_line = compare_of(&c->own, STATE_COMPARE_LEASE, c->lease);
-    struct own_key mark;
-    const struct state_op put = own_member_put(c->lease, c->member, c->yields, &mark);
+    struct own_member mark;
+    const struct state_op put = member_put(c, &mark);
 
-    if (!c->member || (known.member == c->member && known.yields == c->yields)) {
+    if (!c->member ||
+        (known.member == c->member && known.yields == c->yields && known.is_unfit == c->is_unfit &&
+         own_is_named_by(&known, c->own.bytes, c->own.size))) {
         return NULL;
     }
     return state_txn_of(&is_in_line, &put);

@@ -263,9 +263,11 @@ const struct command command_table[] = {
      .needs = NEEDS_OPERATOR,
      .unanswered = "The holder may or may not be evicted: see raftctl holder",
      .in_batch = true,
-     .help = "take a lock from its holder, safely",
+     .help = "take a lock from its holder, within its TTL",
      .details =
-         "The holder can no longer renew its lease, so it stops. The lock moves when the holder "
+         "The holder can no longer renew its lease. raftctl lock then stops its program. Another "
+         "client has to stop by itself: etcdctl lock, for one, lets its command run on beside the "
+         "next holder. The lock moves when the holder "
          "has released it, or when the lease has expired. The holder loses all other keys and "
          "locks of that lease, too. With --fence, only the holder with that fence is evicted.\n\n"
          "The command waits until the lock has moved. It gives up after --timeout, or by default "
@@ -468,8 +470,9 @@ const struct command command_table[] = {
          "fast disk. The command waits until the new leader has committed an entry, and prints "
          "how long writes had to wait.\n\n"
          "With --lock, the holder stops its program with its --grace, releases the lock and exits "
-         "with 75. The next holder is the first contestant that renews its lease and whose member "
-         "answers. The command waits until the next program runs and has passed its --check. "
+         "with 75. The next holder is the first contestant, on another member if possible, that "
+         "confirms within 2s that it is ready. The command waits until the next program runs and "
+         "has passed its --check. "
          "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
          "contestant waits, or if the holder is another client than raftctl lock: see evict.",
      .examples = "  raftctl step-down\n"

@@ -20,7 +20,9 @@ uint32_t own_cut(const struct span *span, struct span parts[2])
     return span_has(span, after, size) ? 2 : 1;
 }
 
-/* ---- Marks ---- */
+/* ---- Marks. That of the member has: u32 member, u8 flags, the key of the contestant ---- */
+
+enum { YIELDS = 1, UNFIT = 2, MEMBER_HEAD = 5 };
 
 /* The key does not end with the id, which would make it a contestant. */
 static struct own_key mark_key(enum own_mark mark, uint64_t lease)
@@ -45,11 +47,16 @@ struct own_contestant own_contestant(const struct state *s, uint64_t lease)
     struct cursor value =
         member ? cursor_over(kv_value(member), member->value_size) : cursor_over(NULL, 0);
     struct own_contestant c = {.member = cursor_u32(&value)};
+    const struct kv_item *chosen = find_mark(s, OWN_CHOSEN, lease);
+    uint8_t flags = cursor_u8(&value);
 
-    c.yields = cursor_u8(&value) & 1U;
+    c.key = value;
+    c.yields = flags & YIELDS;
+    c.is_unfit = flags & UNFIT;
     c.is_evicted = own_is_evicted(s, lease);
     c.is_asked = find_mark(s, OWN_ASKED, lease) != NULL;
-    c.is_starting = find_mark(s, OWN_CHOSEN, lease) != NULL;
+    c.is_starting = chosen != NULL;
+    c.chosen_at = chosen ? chosen->mod_revision : 0;
     c.marks = (uint32_t)(member != NULL) + c.is_evicted + c.is_asked + c.is_starting;
     return c;
 }
@@ -57,6 +64,19 @@ struct own_contestant own_contestant(const struct state *s, uint64_t lease)
 bool own_is_evicted(const struct state *s, uint64_t lease)
 {
     return find_mark(s, OWN_EVICTED, lease) != NULL;
+}
+
+bool own_is_named_by(const struct own_contestant *c, const void *key, size_t key_size)
+{
+    return c->key.left == key_size && memcmp(c->key.data, key, key_size) == 0;
+}
+
+bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_t key_size)
+{
+    const struct own_contestant c = own_contestant(s, lease);
+    const struct kv_item *other = c.key.left ? kv_find(&s->map, c.key.data, c.key.left) : NULL;
+
+    return other && other->lease == lease && !own_is_named_by(&c, key, key_size);
 }
 
 struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
@@ -67,16 +87,18 @@ struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_
         .type = type, .key = memory->bytes, .key_size = memory->size, .lease = lease};
 }
 
-struct state_op own_member_put(uint64_t lease, uint32_t member, bool yields, struct own_key *memory)
+struct state_op own_member_put(uint64_t lease, const struct own_contestant *c,
+                               struct own_member *memory)
 {
-    struct state_op put = own_mark_op(STATE_OP_PUT, OWN_MEMBER, lease, memory);
+    struct state_op put = own_mark_op(STATE_OP_PUT, OWN_MEMBER, lease, &memory->key);
 
     for (unsigned i = 0; i < 4; i++) { /* as buf_put_u32() */
-        memory->value[i] = (uint8_t)(member >> (8 * i));
+        memory->value[i] = (uint8_t)(c->member >> (8 * i));
     }
-    memory->value[4] = yields;
+    memory->value[4] = (uint8_t)((c->yields ? YIELDS : 0) | (c->is_unfit ? UNFIT : 0));
+    memcpy(memory->value + MEMBER_HEAD, c->key.data, c->key.left);
     put.value = memory->value;
-    put.value_size = sizeof memory->value;
+    put.value_size = MEMBER_HEAD + (uint32_t)c->key.left;
     return put;
 }
 

@@ -17,7 +17,6 @@
 struct own_key {
     uint16_t size;
     uint8_t bytes[38];
-    uint8_t value[5]; /* of own_member_put() */
 };
 
 static inline bool own_is_key(const void *key, size_t size)
@@ -40,21 +39,34 @@ enum own_mark {
     OWN_MARKS,
 };
 
+/* A lease has one member, even if it is in several lines. */
 struct own_contestant {
     uint32_t member; /* 0: not known */
-    bool yields;     /* it steps down if it is asked, and enters again if its key is deleted */
+    struct cursor
+        key;       /* of the contestant that has named it, and has said the next two. Borrowed */
+    bool yields;   /* it steps down if it is asked, and enters again if its key is deleted */
+    bool is_unfit; /* it could not start its program */
     bool is_evicted, is_asked, is_starting;
-    uint32_t marks; /* their number */
+    uint64_t chosen_at; /* a revision */
+    uint32_t marks;     /* their number */
+};
+
+struct own_member { /* memory for own_member_put() */
+    struct own_key key;
+    uint8_t value[5 + STATE_KEY_MAX];
 };
 
 struct own_contestant own_contestant(const struct state *s, uint64_t lease);
 bool own_is_evicted(const struct state *s, uint64_t lease);
+bool own_is_named_by(const struct own_contestant *c, const void *key, size_t key_size);
+/* Has another contestant with this lease named its member, and is it still in its line? */
+bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_t key_size);
 
 /* The results of these three borrow from `memory`. */
 struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
                             struct own_key *memory);
-struct state_op own_member_put(uint64_t lease, uint32_t member, bool yields,
-                               struct own_key *memory);
+struct state_op own_member_put(uint64_t lease, const struct own_contestant *c,
+                               struct own_member *memory);
 struct span own_marks_span(uint64_t lease, struct own_key memory[2]);
 
 /* ---- A loss of entries ---- */

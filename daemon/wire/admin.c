@@ -133,6 +133,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.progress = r->progress;
     m.yields = r->yields;
     m.runs = r->runs;
+    m.unfit = r->unfit;
     m.reason = r->reason;
     if (r->after_set) {
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
@@ -187,6 +188,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .progress = m->progress != 0,
         .yields = m->yields != 0,
         .runs = m->runs != 0,
+        .unfit = m->unfit != 0,
         .reason = m->reason,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,

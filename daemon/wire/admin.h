@@ -52,16 +52,16 @@ struct admin_request {
     uint32_t member_id; /* membership commands */
     char address[270];  /* membership commands */
     bool learner, no_wait, force;
-    uint32_t replaces;     /* replace-server: the member that leaves */
-    char text[64];         /* log-level; a member's name; a cluster id; remove-lease: why */
-    uint64_t lease;        /* 0: none */
-    uint64_t ttl_ms;       /* of a new lease; 0: none */
-    struct blob *cgroup;   /* the client's control group, whose end ends the lease; NULL: none */
-    uint32_t linger_ms;    /* from the end of that group to the end of the lease */
-    bool prefix, progress; /* watch-key */
-    bool yields, runs;     /* of a contestant */
-    uint32_t reason;       /* remove-lease: enum lock_end */
-    uint64_t after;        /* watch-key: a revision. leases: an id */
+    uint32_t replaces;        /* replace-server: the member that leaves */
+    char text[64];            /* log-level; a member's name; a cluster id; remove-lease: why */
+    uint64_t lease;           /* 0: none */
+    uint64_t ttl_ms;          /* of a new lease; 0: none */
+    struct blob *cgroup;      /* the client's control group, whose end ends the lease; NULL: none */
+    uint32_t linger_ms;       /* from the end of that group to the end of the lease */
+    bool prefix, progress;    /* watch-key */
+    bool yields, runs, unfit; /* of a contestant */
+    uint32_t reason;          /* remove-lease: enum lock_end */
+    uint64_t after;           /* watch-key: a revision. leases: an id */
     struct admin_run run;
 };
 void admin_request_done(struct admin_request *r);

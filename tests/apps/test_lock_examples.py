@@ -112,6 +112,9 @@ def test_moving(trio, shell):
     refused = shell(three, EMPTY)
     assert "systemctl" not in refused.communicate()[0] and refused.returncode and holder() == 3
 
+    mistyped = shell(three, EMPTY.replace("web", "wbe"))
+    assert "systemctl" not in mistyped.communicate()[0] and mistyped.returncode
+
     enter(two, 2)
     enter(one, 3)
     assert (output(shell(two, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop lock-app raftd", 3)

@@ -32,7 +32,9 @@ def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_clus
 
 def test_a_move_says_what_it_waits_for_and_what_went_wrong(node, start):
     first = holding(start(node, command=("sh", "-c", f"trap '' TERM; touch {node.dir}/runs; exec sleep 1d")))
-    waiting(start(node, command=("/etc/passwd",)))
+    waiting(start(node, command=("no-such-program",)))
+    assert "cannot run its program" in node.run("step-down", "--lock", "m", text=True).stderr
+    waiting(start(node, command=("true",)))
     wait_until((node.dir / "runs").exists, 10, "the trap is set")
     slow = node.run("step-down", "--lock", "m", timeout="500ms", text=True)
     assert slow.returncode == 5 and "until the program on n1 has stopped. The move continues" in slow.stderr

@@ -214,12 +214,12 @@ static int missed_chosen(const struct wait *w, struct ctl_error *e)
 {
     struct buf chosen = BUF_INIT, now = BUF_INIT;
 
-    (void)ctl_fail(e, -RD_ETRANSFER_FAILED,
-                   "the holder has stepped down, but the contestant on %s has left the line or was "
-                   "passed: %s%s. See raftctl history --lock, and the log of its program",
-                   place_of(w->chosen, &chosen),
-                   w->now ? "the lock is held on " : "the lock is free",
-                   w->now ? place_of(w->now, &now) : "");
+    (void)ctl_fail(
+        e, -RD_ETRANSFER_FAILED,
+        "the holder has stepped down, but the program on %s has ended or failed its check, or "
+        "another move has passed it: %s%s. raftctl history --lock has the reason",
+        place_of(w->chosen, &chosen), w->now ? "the lock is held on " : "the lock is free",
+        w->now ? place_of(w->now, &now) : "");
     buf_done(&chosen);
     buf_done(&now);
     return e->code;

@@ -16,6 +16,7 @@
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/family.h"
 #include "raftctl/sidecar/holder.h"
+#include "raftctl/sidecar/spawn.h"
 
 enum {
     RETRY_MS = 100,
@@ -158,6 +159,7 @@ static struct blob *cgroup_of(struct holder *h)
 static int ask(struct holder *h, struct ctl_error *e)
 {
     const struct holder_lock *lock = &h->lock;
+    bool unfit = !h->deadline.fence && h->inv->rest[0] && spawn_look(h->inv->rest[0]) != 0;
     struct admin_request stream = {
         .command = "watch-holder", .key = lock->name, .lease = lock->lease};
     struct admin_request questions[] = {
@@ -166,12 +168,14 @@ static int ask(struct holder *h, struct ctl_error *e)
                    .key = lock->name,
                    .value = lock->value,
                    .lease = lock->lease,
-                   .yields = true},
+                   .yields = true,
+                   .unfit = unfit},
         [HOLD] = {.command = "hold-lock",
                   .key = lock->name,
                   .lease = lock->lease,
                   .yields = true,
-                  .runs = lock->runs},
+                  .runs = lock->runs,
+                  .unfit = unfit},
     };
     struct admin_request *question = &questions[step_of(lock)];
 
@@ -264,7 +268,7 @@ static void release(struct holder *h)
     bool holds = h->deadline.fence && !h->deadline.lost;
     uint64_t deadline = ctl_deadline(holds ? RELEASE_MS : LEAVE_MS);
     struct admin_request request = {
-        .command = "remove-lease", .lease = h->lock.lease, .reason = h->lock.end};
+        .command = "remove-lease", .lease = h->lock.lease, .yields = true, .reason = h->lock.end};
     struct ctl_error e;
     int code = h->lock.lease ? remove_lease(h, &request, deadline, &e) : 0;
 
@@ -291,6 +295,7 @@ static void orphaned(void *holder)
                                     .key = h->lock.name,
                                     .fence_set = true,
                                     .fence = h->lock.entered,
+                                    .yields = true,
                                     .reason = LOCK_END_DIED,
                                     .text =
                                         "raftctl has died, and no process of its program is left"};

@@ -1,5 +1,6 @@
 /* Planned moves of a lock, and the marks that they need. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "../call/desk.h"
 #include "node/contest.h"
@@ -66,6 +67,17 @@ static const char *line_text(void)
     return text;
 }
 
+/* The contestant with this lease confirms when it is chosen. */
+static const char *answer_with(uint64_t lease)
+{
+    struct client renewal;
+
+    desk_until(own_contestant(state_now(), lease).is_starting);
+    desk_native(&renewal, desk.socket, NATIVE_RENEW, NULL, NULL, LEASE(lease), 0);
+    (void)desk_answer(&renewal);
+    return desk_answer(&c);
+}
+
 static void assert_refused(struct admin_request request, int code, const char *why)
 {
     uint64_t revision = state_revision(state_now());
@@ -90,8 +102,8 @@ static void a_transfer_passes_the_contestants_in_between(void **state)
                "\"to\":{\"name\":\"a\",\"value\":\"\",\"lease\":\"1\"");
     assert_string_equal(line_text(), "1234");
 
-    assert_has(desk_answer(ask(NATIVE_MOVE, TO(3))),
-               "\"to\":{\"name\":\"a\",\"value\":\"\",\"lease\":\"3\"");
+    (void)ask(NATIVE_MOVE, TO(3));
+    assert_has(answer_with(3), "\"to\":{\"name\":\"a\",\"value\":\"\",\"lease\":\"3\"");
     assert_string_equal(line_text(), "1!3*4");
     desk_until(holder.messages == 2 && passed.messages == 2);
     assert_int_equal(desk_failure(ask(NATIVE_HOLD, LEASE(2))), -RD_ENO_LEASE);
@@ -143,18 +155,84 @@ static void a_step_down_passes_contestants_that_cannot_take_over(void **state)
     assert_string_equal(line_text(), "1!4");
 }
 
-/* The contestant in between has become the holder while the move was on its way. */
-static void a_late_move_does_not_pass_a_holder(void **state)
+static void a_contestant_has_to_confirm_before_the_holder_is_asked(void **state)
 {
     desk_open(state, 3, 2);
     for (raft_id id = 1; id <= 3; id++) {
         enter(id, id, true, LONG_S);
     }
-    (void)ask(NATIVE_MOVE, TO(3));
-    desk_until(c.call->ask == ASK_WRITE);
-    apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}));
+    desk_run(100);
+    assert_int_equal(desk_failure(ask(NATIVE_MOVE, TO(2))), -RD_ENO_TARGET);
+    assert_string_equal(line_text(), "12*3");
+    (void)ask(NATIVE_MOVE, TO(0));
+    (void)answer_with(3);
+    assert_string_equal(line_text(), "1!3*");
+}
+
+static void a_step_down_prefers_another_member_with_a_program(void **state)
+{
+    desk_open(state, 3, 2);
+    enter(1, 1, true, LONG_S);
+    enter(2, 1, true, LONG_S);
+    enter(3, 2, true, LONG_S);
+    enter(4, 3, true, LONG_S);
+    (void)desk_answer(
+        ask(NATIVE_HOLD, (struct admin_request){.lease = 3, .yields = true, .unfit = true}));
+    desk_until(own_contestant(state_now(), 3).is_unfit);
+    assert_refused(TO(2), -RD_ENO_TARGET, "cannot run its program");
+    (void)ask(NATIVE_MOVE, TO(0));
+    (void)answer_with(4);
+    assert_string_equal(line_text(), "1!4*");
+}
+
+/* The holder leaves after each number of steps of a move, and the next one cannot be asked. */
+static void a_late_move_neither_passes_nor_asks_another_holder(void **state)
+{
+    desk_open(state, 3, 2);
+    for (uint64_t steps = 1, lease = 10; steps < 6; steps++, lease += 10) {
+        apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_DELETE,
+                                                    .key = (const uint8_t *)"a",
+                                                    .key_size = 1,
+                                                    .end = (const uint8_t *)"b",
+                                                    .end_size = 1}));
+        enter(lease, 1, true, LONG_S);
+        enter(lease + 1, 2, steps > 2, LONG_S);
+        enter(lease + 2, 3, false, LONG_S);
+        (void)ask(NATIVE_MOVE, TO(3));
+        desk_until(!c.call || c.call->steps >= (steps > 2 ? steps - 2 : steps));
+        apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}));
+        desk_until(!c.call);
+        assert_int_equal(strtoul(line_text(), NULL, 10) / (steps > 2 ? 1 : 100), lease + 1);
+        assert_int_equal(own_contestant(state_now(), lease + 1).is_asked, steps > 2);
+    }
+}
+
+static void a_second_lock_of_a_lease_changes_nothing_for_the_first(void **state)
+{
+    desk_open(state, 3, 2);
+    enter(1, 1, true, LONG_S);
+    desk_native(&c, desk.port, NATIVE_LOCK, "b", "v", (struct admin_request){.lease = 1}, 0);
     (void)desk_answer(&c);
-    assert_string_equal(line_text(), "2!3*");
+    assert_true(own_contestant(state_now(), 1).member == 1 &&
+                own_contestant(state_now(), 1).yields);
+    desk_native(&c, desk.port, NATIVE_MOVE, "b", NULL, TO(0), 0);
+    assert_int_equal(desk_failure(&c), -RD_ETRANSFER_FAILED);
+}
+
+static void a_release_is_repeated_until_the_quorum_is_back(void **state)
+{
+    desk_open(state, 3, 2);
+    enter(1, 2, true, LONG_S);
+    enter(2, 2, true, LONG_S);
+    rig_cut(desk.rig, 2, true);
+    desk_run(5000);
+    assert_int_not_equal(desk_failure(ask(NATIVE_REVOKE, LEASE(1))), 0);
+    assert_int_not_equal(desk_failure(ask(NATIVE_REVOKE, (struct admin_request){.lease = 2})), 0);
+    desk_run(20000);
+    rig_cut(desk.rig, 2, false);
+    desk_until(!state_lease(state_now(), 1));
+    desk_run(1000);
+    assert_string_equal(line_text(), "2");
 }
 
 static void a_renewal_gives_a_contestant_its_missing_member(void **state)
@@ -194,7 +272,11 @@ int main(void)
         desk_test(a_transfer_passes_the_contestants_in_between),
         desk_test(a_move_without_a_suitable_contestant_changes_nothing),
         desk_test(a_step_down_passes_contestants_that_cannot_take_over),
-        desk_test(a_late_move_does_not_pass_a_holder),
+        desk_test(a_contestant_has_to_confirm_before_the_holder_is_asked),
+        desk_test(a_step_down_prefers_another_member_with_a_program),
+        desk_test(a_late_move_neither_passes_nor_asks_another_holder),
+        desk_test(a_second_lock_of_a_lease_changes_nothing_for_the_first),
+        desk_test(a_release_is_repeated_until_the_quorum_is_back),
         desk_test(a_renewal_gives_a_contestant_its_missing_member),
         desk_test(a_revocation_carries_its_reason),
     };
