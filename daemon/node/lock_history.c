@@ -217,7 +217,6 @@ static void explain_start(const struct lock_record *r, struct lock_change *out)
     out->cause = LOCK_CAUSE_ACQUIRED;
     if (r->log && !r->log->has_hole && r->cause != LOCK_CAUSE_UNSEEN) {
         out->gap_ms = out->at_ms > r->since_ms ? out->at_ms - r->since_ms : 0;
-        out->ttl_ms = r->log->changes[r->log->count - 1].ttl_ms;
     }
 }
 
@@ -293,6 +292,7 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
     struct lock_change change = {.at_ms = e->at_ms,
                                  .fence = holder->create_revision,
                                  .gap_ms = LOCK_HISTORY_NO_GAP,
+                                 .term = e->command ? state_term(e->state) : 0,
                                  .previous = r->member,
                                  .cause = LOCK_CAUSE_UNSEEN};
 

@@ -34,6 +34,7 @@ struct lock_change {
     uint64_t fence;   /* of the holder from then on; 0: there is none */
     uint64_t gap_ms;  /* how long the lock was free before this holder, or LOCK_HISTORY_NO_GAP */
     uint64_t ttl_ms;  /* of the previous holder if its lease expired, else 0 */
+    raft_term term;   /* of the entry */
     raft_id member;   /* of the holder; 0: not known */
     raft_id previous; /* the member of the previous holder */
     uint8_t cause;

@@ -8,10 +8,10 @@
 #include "base/mem.h"
 
 enum {
-    FORMAT = 1 + 256 * LOCK_CAUSES, /* the numbers of the causes depend on how many there are */
+    FORMAT = 2 + 256 * LOCK_CAUSES, /* the numbers of the causes depend on how many there are */
     FRAME_BYTES = 4 + 8 + 4,
     RECORD_BYTES = 2 + 4 * 8 + 2,
-    CHANGE_BYTES = 4 * 8 + 2 * 4 + 3,
+    CHANGE_BYTES = 5 * 8 + 2 * 4 + 3,
 };
 enum { IS_CUT = 1, HAS_HOLE = 2, IS_ABANDONED = 4, SAYS_WHY = 8, HAD_WAITER = 16 };
 
@@ -53,6 +53,7 @@ static void put_change(const struct lock_change *c, struct buf *out)
     buf_put_u64(out, c->fence);
     buf_put_u64(out, c->gap_ms);
     buf_put_u64(out, c->ttl_ms);
+    buf_put_u64(out, c->term);
     buf_put_u32(out, c->member);
     buf_put_u32(out, c->previous);
     buf_put_u8(out, c->cause);
@@ -105,6 +106,7 @@ static void take_change(struct cursor *in, struct lock_change *c)
     c->fence = cursor_u64(in);
     c->gap_ms = cursor_u64(in);
     c->ttl_ms = cursor_u64(in);
+    c->term = cursor_u64(in);
     c->member = cursor_u32(in);
     c->previous = cursor_u32(in);
     c->cause = cursor_u8(in);

@@ -8,17 +8,13 @@ enum {
     DAY_MS = 24 * HOUR_MS,
     WEEK_MS = 7 * DAY_MS,
     JOB_RELEASES = 2,
+    REPEAT_MS = 3000, /* a release that waited for a leader arrives within this time */
 };
 
-/* The clocks of two leaders may differ. */
+/* The clocks of two leaders may differ. Unlike mono_left(), it takes off no margin. */
 static uint64_t since(uint64_t then_ms, uint64_t now_ms)
 {
-    return now_ms > then_ms ? now_ms - then_ms : 0;
-}
-
-static uint64_t at_most(uint64_t value, uint64_t most)
-{
-    return value < most ? value : most;
+    return now_ms - mono_earlier(then_ms, now_ms);
 }
 
 /* ---- Words ---- */
@@ -53,6 +49,70 @@ void lock_verdict_put_reason(const struct lock_change *change, const char *name,
     } else if (place) {
         buf_printf(out, " %s node %" PRIu32, place, change->previous);
     }
+}
+
+/* ---- The gap ---- */
+
+/* The number of changes of leadership up to this end of a holder. 0: this node did not see them. A
+ * node may note a new leader a little after that leader's first entries. */
+static uint32_t leaders_until(const struct leader_history *leaders, const struct lock_change *end)
+{
+    uint32_t count = 0;
+
+    while (count < leaders->count && leader_history_get(leaders, count)->at_ms <= end->at_ms) {
+        count++;
+    }
+    const struct leader_history_change *last =
+        count ? leader_history_get(leaders, count - 1) : NULL;
+    if (!last || !last->leader || last->term >= end->term) {
+        return count;
+    }
+    const struct leader_history_change *next = leader_history_get(leaders, count);
+    return count < leaders->count && next->leader && next->term == end->term ? count + 1 : 0;
+}
+
+/* For how long a lack of leaders may have delayed the end of a holder that began at `begin_ms`. A
+ * release waits for a leader. A lease gets more time from each new one, at most its TTL and a grace. */
+static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
+                         const struct leader_history *leaders)
+{
+    uint64_t reach_ms = end->ttl_ms ? end->ttl_ms + end->ttl_ms / 2 : REPEAT_MS;
+    uint64_t from_ms = end->at_ms;
+
+    for (uint32_t i = leaders_until(leaders, end); i-- > 0;) {
+        const struct leader_history_change *c = leader_history_get(leaders, i);
+
+        if (c->leader && (c->at_ms <= begin_ms || since(c->at_ms, from_ms) >= reach_ms)) {
+            return end->at_ms - from_ms;
+        }
+        if (c->cause == LEADER_HISTORY_STARTED_UNCLEAN) {
+            break;
+        }
+        if (!c->leader || end->ttl_ms) {
+            from_ms = mono_earlier(from_ms, c->at_ms);
+        }
+    }
+    return LOCK_HISTORY_NO_GAP;
+}
+
+uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_change *change,
+                              const struct leader_history *leaders)
+{
+    bool was_free = change->cause == LOCK_CAUSE_ACQUIRED;
+
+    if (change->gap_ms == LOCK_HISTORY_NO_GAP || (was_free && change == log->changes)) {
+        return LOCK_HISTORY_NO_GAP;
+    }
+    const struct lock_change *end = was_free ? change - 1 : change;
+    const struct lock_change *begin = end > log->changes && end[-1].term ? end - 1 : NULL;
+    uint64_t begin_ms = begin ? begin->at_ms : 0;
+    uint64_t delay_ms = delay_of(end, begin_ms, leaders);
+
+    if (delay_ms == LOCK_HISTORY_NO_GAP) {
+        return begin && begin->term == end->term ? change->gap_ms + end->ttl_ms : delay_ms;
+    }
+    uint64_t lost_ms = mono_earlier(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms));
+    return change->gap_ms + mono_later(lost_ms, end->ttl_ms);
 }
 
 /* ---- Service or job ---- */
@@ -118,14 +178,14 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
     if (r->fence || is_abandoned || may_flap) {
         bool is_wanted = is_abandoned || may_flap || r->had_waiter;
 
-        return at_most(since(log->first_ms, now_ms),
-                       had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +
+        return mono_earlier(since(log->first_ms, now_ms),
+                            had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +
                (is_wanted ? HOUR_MS : MINUTE_MS);
     }
     if (since(r->since_ms, now_ms) > WEEK_MS) {
         return 0;
     }
-    return at_most(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
+    return mono_earlier(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
 }
 
 struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms)

@@ -4,6 +4,7 @@
 #ifndef RAFTD_NODE_LOCK_VERDICT_H
 #define RAFTD_NODE_LOCK_VERDICT_H
 
+#include "node/leader_history.h"
 #include "node/lock_history.h"
 
 enum { /* conf/prometheus/raftd.rules.yml has the same numbers */
@@ -26,6 +27,11 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms);
 bool lock_verdict_is_abandoned(const struct lock_record *r, uint64_t now_ms);
 bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms); /* held, or lately */
 struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms);
+
+/* The longest time for which no program may have run before this change of the log, or
+ * LOCK_HISTORY_NO_GAP if that is not known. */
+uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_change *change,
+                              const struct leader_history *leaders);
 
 const char *lock_verdict_word(const struct lock_change *change); /* the cause, for programs */
 /* `name`: of the member `previous`, or "". */

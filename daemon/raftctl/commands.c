@@ -113,7 +113,8 @@ const struct command command_table[] = {
                 "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
                 "--lock, each row is a new holder of that lock, or none. REASON says why the "
                 "previous holder left: released, died, expired, check failed, moved or evicted. "
-                "GAP is the time without a holder. After a lease expired, it includes the TTL.",
+                "GAP is the time without a holder. With <= it is a limit that includes the TTL of "
+                "an expired lease, and a time without a leader.",
      .examples = "  raftctl history --lock mail\n",
      .fill = fill_history,
      .render = render_history},

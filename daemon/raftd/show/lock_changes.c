@@ -94,9 +94,10 @@ void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t
     put_if(j, "changes_cut", log.is_cut || first > 0);
 }
 
-static void put_change(struct jw *j, const struct node *node, const struct lock_change *c)
+static void put_change(struct jw *j, const struct node *node, const struct lock_change *c,
+                       uint64_t gap_max_ms)
 {
-    bool has_gap = c->gap_ms != LOCK_HISTORY_NO_GAP;
+    bool has_gap = gap_max_ms != LOCK_HISTORY_NO_GAP;
     struct buf reason = BUF_INIT;
 
     open_change(j, c);
@@ -111,15 +112,15 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     lock_verdict_put_reason(c, node_member_name(node, c->previous), &reason);
     jw_str(j, "reason", buf_str(&reason));
     put_known(j, "gap_ms", has_gap, c->gap_ms);
-    if (has_gap && c->ttl_ms) {
-        jw_u64(j, "gap_max_ms", c->gap_ms + c->ttl_ms);
+    if (has_gap && gap_max_ms > c->gap_ms) {
+        jw_u64(j, "gap_max_ms", gap_max_ms);
     }
     jw_object_end(j);
     buf_done(&reason);
 }
 
-void lock_changes_report(struct buf *out, const struct node *node, struct cursor name,
-                         uint64_t now_ms)
+void lock_changes_report(struct buf *out, const struct node *node,
+                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms)
 {
     const struct lock_history *h = node_lock_history(node);
     const struct lock_record *r = lock_history_find(h, name.data, name.left);
@@ -140,7 +141,7 @@ void lock_changes_report(struct buf *out, const struct node *node, struct cursor
     lock_changes_put_names(&j, node);
     jw_array(&j, "changes");
     for (uint32_t i = 0; i < log.count; i++) {
-        put_change(&j, node, &log.changes[i]);
+        put_change(&j, node, &log.changes[i], lock_verdict_gap_max(&log, &log.changes[i], leaders));
     }
     jw_array_end(&j);
     put_if(&j, "changes_cut", log.is_cut);

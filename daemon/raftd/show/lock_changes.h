@@ -3,6 +3,7 @@
 #define RAFTD_RAFTD_SHOW_LOCK_CHANGES_H
 
 #include "base/jw.h"
+#include "node/leader_history.h"
 #include "node/lock_history.h"
 #include "node/node.h"
 
@@ -12,7 +13,7 @@ void lock_changes_put_names(struct jw *j, const struct node *node);          /* 
  * be NULL. */
 void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,
                              uint64_t now_ms);
-void lock_changes_report(struct buf *out, const struct node *node, struct cursor name,
-                         uint64_t now_ms);
+void lock_changes_report(struct buf *out, const struct node *node,
+                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms);
 
 #endif

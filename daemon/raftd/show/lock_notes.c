@@ -28,14 +28,15 @@ static void note_change(void *server, const struct lock_record *r, const struct 
     uint64_t now_ms = mono_wall_ms();
     bool is_newest = c == &r->log->changes[r->log->count - 1];
     bool is_bad = lock_verdict_is_failure(c) || (is_newest && lock_verdict_is_abandoned(r, now_ms));
+    uint64_t gap_max_ms = lock_verdict_gap_max(r->log, c, &s->history.leaders);
     char gap[TEXT_SIZE] = "", gap_max[TEXT_SIZE] = "", ago[TEXT_SIZE] = "";
     struct buf name = BUF_INIT, why = BUF_INIT;
 
-    if (c->gap_ms != LOCK_HISTORY_NO_GAP) {
+    if (gap_max_ms != LOCK_HISTORY_NO_GAP) {
         units_duration_text(c->gap_ms, gap, sizeof gap);
     }
-    if (c->gap_ms != LOCK_HISTORY_NO_GAP && c->ttl_ms) {
-        units_duration_text(c->gap_ms + c->ttl_ms, gap_max, sizeof gap_max);
+    if (gap_max_ms != LOCK_HISTORY_NO_GAP && gap_max_ms > c->gap_ms) {
+        units_duration_text(gap_max_ms, gap_max, sizeof gap_max);
     }
     if (now_ms > c->at_ms + LATE_MS) {
         units_duration_text((now_ms - c->at_ms) / 1000 * 1000, ago, sizeof ago);

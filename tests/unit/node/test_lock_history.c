@@ -21,7 +21,8 @@ static const struct uuid cluster = {{1}};
 static struct state *s;
 static struct lock_history h;
 static struct buf text;
-static uint64_t now, requests;
+static struct leader_history leaders;
+static uint64_t now, requests, term;
 static bool is_seen, is_new, yields;
 
 static void begin_state(void)
@@ -29,6 +30,8 @@ static void begin_state(void)
     state_free(s);
     s = state_new();
     now = requests = 0;
+    term = 1;
+    leaders = (struct leader_history){0};
 }
 
 static int setup(void **state)
@@ -62,7 +65,7 @@ static int apply(struct blob *txn, bool by_leader)
     requests++;
     command.request = (struct request_id){!by_leader, 1, requests, requests};
     state_command_encode(&command, &entry);
-    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
+    state_apply(s, state_index(s) + 1, term, entry.data, entry.size, &result, NULL, NULL);
     if (is_seen) {
         lock_history_applied(&h, s, &command, is_new);
     }
@@ -119,7 +122,7 @@ static const struct lock_record *record(const char *name)
     return lock_history_find(&h, name, strlen(name));
 }
 
-/* For each change: time, member or -, cause, gap, and the TTL that may add to it. */
+/* For each change: time, member or -, cause, gap, and what may add to it. */
 static const char *changes(const char *name)
 {
     const struct lock_log *log = record(name)->log;
@@ -130,8 +133,9 @@ static const char *changes(const char *name)
 
         buf_printf(&text, "%s%d %c %s", i ? ", " : "", (int)c->at_ms,
                    c->fence ? (char)('0' + c->member) : '-', lock_verdict_word(c));
-        if (c->gap_ms != LOCK_HISTORY_NO_GAP) {
-            buf_printf(&text, " %d+%d", (int)c->gap_ms, (int)c->ttl_ms);
+        uint64_t most = lock_verdict_gap_max(log, c, &leaders);
+        if (most != LOCK_HISTORY_NO_GAP) {
+            buf_printf(&text, " %d+%d", (int)c->gap_ms, (int)(most - c->gap_ms));
         }
     }
     return buf_str(&text);
@@ -184,6 +188,37 @@ static void test_each_cause_and_gap(void **state)
     lock_verdict_put_reason(&record("m")->log->changes[2], "", &text);
     lock_verdict_put_reason(&record("m")->log->changes[4], "web", &text);
     assert_string_equal(buf_str(&text), "the holder died on node 2the lock was moved from web");
+}
+
+static void see(uint64_t at_ms, raft_id leader, enum leader_history_cause cause)
+{
+    now = at_ms;
+    term += leader != 0;
+    leaders.ring[leaders.count++] = (struct leader_history_change){
+        .at_ms = at_ms, .term = term, .leader = leader, .cause = cause};
+}
+
+static void test_the_gap_includes_a_time_without_a_leader(void **state)
+{
+    (void)state;
+    see(0, 1, LEADER_HISTORY_FORMED);
+    for (uint64_t lease = 1; lease <= 6; lease++) {
+        enter(lease <= 4 ? "m" : "late", lease);
+    }
+    see(50000, 0, LEADER_HISTORY_NO_QUORUM);
+    see(68000, 1, LEADER_HISTORY_ELECTED);
+    now = 68500;
+    leave(5, LOCK_END_STOPPED);
+    assert_string_equal(changes("late"), "0 5 acquired, 68500 6 released 0+18500");
+    now = 79000;
+    leave(1, LOCK_END_EXPIRED);
+    see(90000, 2, LEADER_HISTORY_HANDED);
+    leave(2, LOCK_END_DIED);
+    see(200000, 0, LEADER_HISTORY_STARTED_UNCLEAN);
+    see(201000, 1, LEADER_HISTORY_ELECTED);
+    leave(3, LOCK_END_DIED);
+    assert_string_equal(changes("m"), "0 1 acquired, 79000 2 expired 0+39000, 90000 3 died 0+0, "
+                                      "201000 4 died");
 }
 
 static void test_only_a_new_holder_is_a_change(void **state)
@@ -509,6 +544,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_each_cause_and_gap),
+        TEST(test_the_gap_includes_a_time_without_a_leader),
         TEST(test_only_a_new_holder_is_a_change),
         TEST(test_a_job_is_not_abandoned),
         TEST(test_a_service_is_abandoned_for_a_day),
