@@ -129,7 +129,7 @@ static bool is_job(const struct lock_log *log, uint64_t busy_ms)
     uint32_t releases = 0, others = 0; /* that left it free */
     uint64_t gap_ms = 0;
 
-    for (uint32_t i = 0; log && i < log->count; i++) {
+    for (uint32_t i = 0; i < log->count; i++) {
         const struct lock_change *c = &log->changes[i];
 
         releases += !c->fence && c->cause == LOCK_END_RELEASED;
@@ -139,9 +139,16 @@ static bool is_job(const struct lock_log *log, uint64_t busy_ms)
     return releases >= JOB_RELEASES && releases > others && gap_ms > busy_ms;
 }
 
+/* The log ends with the present holder. Did the one before it fail, too? */
+static bool failed_before(const struct lock_log *log)
+{
+    return log->count > 1 && lock_verdict_is_failure(&log->changes[log->count - 2]);
+}
+
 bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change)
 {
     uint64_t busy_ms = since(r->busy_ms + change->ttl_ms, change->at_ms);
+    bool lost_its_lease = r->says_why && change->cause != LOCK_END_DIED;
 
     switch (change->cause) {
     case LOCK_END_RELEASED:
@@ -149,8 +156,9 @@ bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change
     case LOCK_END_DIED:
     case LOCK_END_EXPIRED:
     case LOCK_END_EVICTED:
-        return (r->had_waiter || busy_ms >= MINUTE_MS || (r->log && r->log->is_abandoned)) &&
-               !is_job(r->log, busy_ms);
+        return r->log->is_abandoned || failed_before(r->log) ||
+               ((r->had_waiter || busy_ms >= MINUTE_MS || lost_its_lease) &&
+                !is_job(r->log, busy_ms));
     default:
         return change->cause != LOCK_CAUSE_UNSEEN;
     }

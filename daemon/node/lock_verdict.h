@@ -19,7 +19,8 @@ struct lock_flaps { /* within LOCK_FLAP_MS */
 };
 
 bool lock_verdict_is_failure(const struct lock_change *change);
-/* Is the lock a service's, if its holder leaves by this change and no other one follows? */
+/* Is the lock a service's, if its holder leaves by this change and no other one follows? The
+ * record has a log. */
 bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change);
 
 /* These four need a record with a log. The log with the lowest worth makes room for a new one. */

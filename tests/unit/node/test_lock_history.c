@@ -254,7 +254,7 @@ static void test_a_job_is_not_abandoned(void **state)
     assert_false(is_abandoned("queued"));
     for (int night = 0; night < 4; night++, now += DAY) {
         run_for("nightly", HOUR, night < 2 ? LOCK_END_RELEASED : LOCK_END_DIED);
-        assert_false(is_abandoned("nightly"));
+        assert_true(is_abandoned("nightly") == (night == 3)); /* the second failure in a row */
     }
     assert_false(lock_verdict_is_visible(record("nightly"), now));
 }
@@ -291,6 +291,27 @@ static void test_a_service_is_abandoned_for_a_day(void **state)
     assert_true(is_abandoned("alone") && lock_verdict_is_visible(record("alone"), now));
     now++;
     assert_false(is_abandoned("alone") || lock_verdict_is_visible(record("alone"), now));
+}
+
+static void test_a_service_that_fails_at_its_start_is_abandoned(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        run_for("m", 0, LOCK_END_RELEASED);
+    }
+    for (uint64_t i = 0; i < 4; i++) {
+        now += i * HOUR;
+        run_for("m", SECOND, LOCK_END_DIED);
+        assert_true(is_abandoned("m") == (i > 0));
+    }
+    run_for("m", SECOND, LOCK_END_RELEASED);
+    run_for("m", SECOND, LOCK_END_DIED);
+    assert_false(is_abandoned("m"));
+    run_for("cut off", TTL_S * (uint64_t)SECOND, LOCK_END_EXPIRED);
+    assert_true(is_abandoned("cut off"));
+    yields = false;
+    run_for("other client", TTL_S * (uint64_t)SECOND, LOCK_END_EXPIRED);
+    assert_false(is_abandoned("other client"));
 }
 
 static void test_flapping_ends_by_itself(void **state)
@@ -548,6 +569,7 @@ int main(void)
         TEST(test_only_a_new_holder_is_a_change),
         TEST(test_a_job_is_not_abandoned),
         TEST(test_a_service_is_abandoned_for_a_day),
+        TEST(test_a_service_that_fails_at_its_start_is_abandoned),
         TEST(test_flapping_ends_by_itself),
         TEST(test_many_locks_do_not_push_out_a_service),
         TEST(test_new_locks_do_not_push_out_one_that_flaps),
