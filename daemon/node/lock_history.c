@@ -115,26 +115,46 @@ static void drop_log(struct lock_history *h, struct lock_record *r)
     drop_if_unused(h, r);
 }
 
-/* False: all logs are worth as much or more. */
-static bool make_room(struct lock_history *h, uint64_t worth, uint64_t now_ms)
+/* Logs with a greater claim than this one stay, whatever they are worth. */
+static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_claim)
 {
+    uint64_t best[LOCK_HISTORY_LATEST + 1] = {new_claim}; /* the greatest first */
+
+    for (uint32_t i = 0; i < h->count; i++) {
+        uint64_t claim = lock_verdict_claim(h->logged[i]);
+
+        for (uint32_t at = LOCK_HISTORY_LATEST + 1; at-- > 0 && best[at] < claim;) {
+            best[at] = at > 0 && best[at - 1] < claim ? best[at - 1] : claim;
+        }
+    }
+    return best[LOCK_HISTORY_LATEST];
+}
+
+/* False: all logs are worth as much or more, and this one has no claim to a place. */
+static bool make_room(struct lock_history *h, const struct lock_record *r, uint64_t now_ms)
+{
+    uint64_t worth = lock_verdict_worth(r, now_ms), claim = lock_verdict_claim(r);
     uint32_t lowest = 0;
 
     if (h->count < LOCK_HISTORY_NAMES) {
         return true;
     }
-    if (now_ms < h->floor_until_ms && worth <= h->floor) {
+    if (!claim && now_ms < h->floor_until_ms && worth <= h->floor) {
         return false;
     }
+    uint64_t void_claim = highest_void_claim(h, claim);
+
     h->floor = UINT64_MAX;
     h->floor_until_ms = now_ms + FLOOR_MS;
     for (uint32_t i = 0; i < h->count; i++) {
-        uint64_t other = lock_verdict_worth(h->logged[i], now_ms);
+        bool stays = lock_verdict_claim(h->logged[i]) > void_claim;
+        uint64_t other = stays ? UINT64_MAX : lock_verdict_worth(h->logged[i], now_ms);
+        bool is_younger = h->logged[i]->log->first_ms > h->logged[lowest]->log->first_ms;
 
-        lowest = other < h->floor ? i : lowest;
+        lowest = other < h->floor || (other == h->floor && is_younger) ? i : lowest;
         h->floor = other < h->floor ? other : h->floor;
     }
-    if (worth <= h->floor) {
+    if (worth <= h->floor && claim <= void_claim) {
         return false;
     }
     drop_log(h, h->logged[lowest]);
@@ -322,7 +342,7 @@ static void settle(struct lock_history *h, struct lock_record *r, bool had_log, 
 {
     uint64_t worth = lock_verdict_worth(r, now_ms);
 
-    if (!had_log && !make_room(h, worth, now_ms)) {
+    if (!had_log && !make_room(h, r, now_ms)) {
         drop_log(h, r);
         return;
     }

@@ -16,6 +16,7 @@
 
 enum {
     LOCK_HISTORY_NAMES = 256,
+    LOCK_HISTORY_LATEST = 16,        /* of those, for the locks that lost a holder last */
     LOCK_HISTORY_CHANGES = 128,      /* of one lock; a further change replaces the oldest one */
     LOCK_HISTORY_VALUE_MAX = 100,    /* bytes; a longer value is cut */
     LOCK_HISTORY_SEARCH_STEP = 1024, /* locks in one call of lock_history_catch_up() */
@@ -87,7 +88,7 @@ struct lock_history {
     struct lock_search search;
     uint64_t edits;  /* grows whenever the logs differ */
     uint64_t untold; /* changes that lock_news.h cannot tell, because no log has them */
-    uint64_t floor, floor_until_ms; /* until then, no log is worth less */
+    uint64_t floor, floor_until_ms; /* until then, no log that may be dropped is worth less */
 };
 
 void lock_history_done(struct lock_history *h);

@@ -7,6 +7,7 @@ enum {
     HOUR_MS = 60 * MINUTE_MS,
     DAY_MS = 24 * HOUR_MS,
     WEEK_MS = 7 * DAY_MS,
+    TROUBLE_WORTH = WEEK_MS + DAY_MS, /* more than any lock without trouble */
     JOB_RELEASES = 2,
     REPEAT_MS = 3000, /* a release that waited for a leader arrives within this time */
 };
@@ -183,8 +184,11 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
     bool had_several = log->count > (r->fence ? 1U : 2U) || log->is_cut;
     bool may_flap = log->count >= LOCK_FLAP_FAILURES && since(r->since_ms, now_ms) < LOCK_FLAP_MS;
 
-    if (r->fence || is_abandoned || may_flap) {
-        bool is_wanted = is_abandoned || may_flap || r->had_waiter;
+    if (is_abandoned || (may_flap && lock_verdict_flaps(r, now_ms).is_flapping)) {
+        return TROUBLE_WORTH + mono_earlier(since(log->first_ms, now_ms), WEEK_MS);
+    }
+    if (r->fence || may_flap) {
+        bool is_wanted = may_flap || r->had_waiter;
 
         return mono_earlier(since(log->first_ms, now_ms),
                             had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +
@@ -194,6 +198,17 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
         return 0;
     }
     return mono_earlier(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
+}
+
+/* When it last lost a holder. A failure counts as an hour later. */
+uint64_t lock_verdict_claim(const struct lock_record *r)
+{
+    const struct lock_change *c = &r->log->changes[r->log->count - 1];
+
+    if (c->cause == LOCK_CAUSE_ACQUIRED && r->log->count > 1) {
+        c--;
+    }
+    return c->cause < LOCK_ENDS ? c->at_ms + (lock_verdict_is_failure(c) ? HOUR_MS : 0) : 0;
 }
 
 struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms)

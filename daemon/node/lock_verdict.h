@@ -23,8 +23,10 @@ bool lock_verdict_is_failure(const struct lock_change *change);
  * record has a log. */
 bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change);
 
-/* These four need a record with a log. The log with the lowest worth makes room for a new one. */
+/* These five need a record with a log. The log with the lowest worth makes room for a new one. */
 uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms);
+/* To one of the LOCK_HISTORY_LATEST places, in which trouble has time to show. 0: none. */
+uint64_t lock_verdict_claim(const struct lock_record *r);
 bool lock_verdict_is_abandoned(const struct lock_record *r, uint64_t now_ms);
 bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms); /* held, or lately */
 struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms);

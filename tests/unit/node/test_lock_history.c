@@ -371,6 +371,34 @@ static void test_new_locks_do_not_push_out_one_that_flaps(void **state)
     assert_non_null(record("flaps"));
 }
 
+static void test_a_lock_in_trouble_wins_a_place(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < LOCK_HISTORY_NAMES; i++) {
+        enter(numbered(i), 2);
+        enter(numbered(i), 3);
+    }
+    now += 10 * (uint64_t)DAY;
+    for (unsigned i = 0; i < 100 * LOCK_FLAP_FAILURES; i++) {
+        if (i % 100 == 0) {
+            run_for("a", 1, LOCK_END_DIED);
+            run_for("b", 1, LOCK_END_DIED);
+        }
+        run_for(numbered(1000 + i), 1, LOCK_END_RELEASED);
+    }
+    assert_true(record("a") && lock_verdict_flaps(record("a"), now).is_flapping);
+    assert_true(record("b") && is_abandoned("b"));
+    for (unsigned i = 0; i < 500; i++) {
+        run_for(numbered(2000 + i), 1, LOCK_END_DIED);
+    }
+    assert_true(record("a") && record("b"));
+    uint32_t held = 0;
+    for (uint32_t i = 0; i < h.count; i++) {
+        held += h.logged[i]->fence != 0;
+    }
+    assert_int_equal(held, LOCK_HISTORY_NAMES - LOCK_HISTORY_LATEST - 2);
+}
+
 /* ---- Restarts and snapshots ---- */
 
 static void three_changes(void)
@@ -573,6 +601,7 @@ int main(void)
         TEST(test_flapping_ends_by_itself),
         TEST(test_many_locks_do_not_push_out_a_service),
         TEST(test_new_locks_do_not_push_out_one_that_flaps),
+        TEST(test_a_lock_in_trouble_wins_a_place),
         TEST(test_entries_that_are_applied_again_count_once),
         TEST(test_a_restart_keeps_the_verdict),
         TEST(test_a_snapshot_gives_only_bounds),
