@@ -330,6 +330,7 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
     take_holder(r, e, holder);
     r->cause = change.cause;
     change.member = r->member;
+    change.is_evicted = e->command && change.fence && own_is_evicted(e->state, r->lease);
     set_value(&change, holder);
     append(r->log, &change);
     r->log->untold += e->is_new;

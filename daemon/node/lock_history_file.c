@@ -8,10 +8,10 @@
 #include "base/mem.h"
 
 enum {
-    FORMAT = 2 + 256 * LOCK_CAUSES, /* the numbers of the causes depend on how many there are */
+    FORMAT = 3 + 256 * LOCK_CAUSES, /* the numbers of the causes depend on how many there are */
     FRAME_BYTES = 4 + 8 + 4,
     RECORD_BYTES = 2 + 4 * 8 + 2,
-    CHANGE_BYTES = 5 * 8 + 2 * 4 + 3,
+    CHANGE_BYTES = 5 * 8 + 2 * 4 + 4,
 };
 enum { IS_CUT = 1, HAS_HOLE = 2, IS_ABANDONED = 4, SAYS_WHY = 8, HAD_WAITER = 16 };
 
@@ -57,6 +57,7 @@ static void put_change(const struct lock_change *c, struct buf *out)
     buf_put_u32(out, c->member);
     buf_put_u32(out, c->previous);
     buf_put_u8(out, c->cause);
+    buf_put_u8(out, c->is_evicted);
     buf_put_u8(out, c->is_value_cut);
     buf_put_u8(out, c->value_size);
     buf_put(out, c->value, c->value_size);
@@ -110,6 +111,7 @@ static void take_change(struct cursor *in, struct lock_change *c)
     c->member = cursor_u32(in);
     c->previous = cursor_u32(in);
     c->cause = cursor_u8(in);
+    c->is_evicted = cursor_u8(in);
     c->is_value_cut = cursor_u8(in);
     c->value_size = cursor_u8(in);
     const uint8_t *value = cursor_bytes(in, c->value_size);

@@ -50,6 +50,9 @@ void lock_verdict_put_reason(const struct lock_change *change, const char *name,
     } else if (place) {
         buf_printf(out, " %s node %" PRIu32, place, change->previous);
     }
+    if (change->is_evicted) {
+        buf_put_str(out, "; this client was evicted while it waited, and does not run");
+    }
 }
 
 /* ---- The gap ---- */
@@ -106,6 +109,10 @@ uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_chan
     }
     const struct lock_change *end = was_free ? change - 1 : change;
     const struct lock_change *begin = end > log->changes && end[-1].term ? end - 1 : NULL;
+
+    if (change->is_evicted || (begin && begin->is_evicted)) {
+        return LOCK_HISTORY_NO_GAP;
+    }
     uint64_t begin_ms = begin ? begin->at_ms : 0;
     uint64_t delay_ms = delay_of(end, begin_ms, leaders);
 

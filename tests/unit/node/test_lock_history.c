@@ -190,6 +190,21 @@ static void test_each_cause_and_gap(void **state)
     assert_string_equal(buf_str(&text), "the holder died on node 2the lock was moved from web");
 }
 
+static void test_an_evicted_waiter_does_not_run(void **state)
+{
+    (void)state;
+    for (uint64_t lease = 1; lease <= 3; lease++) {
+        enter("m", lease);
+    }
+    mark(1, OWN_EVICTED);
+    mark(2, OWN_EVICTED);
+    leave(1, LOCK_END_EXPIRED);
+    leave(2, LOCK_END_RELEASED);
+    assert_string_equal(changes("m"), "0 1 acquired, 0 2 evicted, 0 3 evicted");
+    lock_verdict_put_reason(&record("m")->log->changes[1], "", &text);
+    assert_non_null(strstr(buf_str(&text), "does not run"));
+}
+
 static void see(uint64_t at_ms, raft_id leader, enum leader_history_cause cause)
 {
     now = at_ms;
@@ -594,6 +609,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_each_cause_and_gap),
         TEST(test_the_gap_includes_a_time_without_a_leader),
+        TEST(test_an_evicted_waiter_does_not_run),
         TEST(test_only_a_new_holder_is_a_change),
         TEST(test_a_job_is_not_abandoned),
         TEST(test_a_service_is_abandoned_for_a_day),
