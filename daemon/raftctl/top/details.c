@@ -54,7 +54,8 @@ void details_move_cursor(const json_t *overview, struct view *view)
     if (!view_has_locks(view) || !(cursor->size || view->moved || view->details)) {
         return;
     }
-    json_t *rows = list_ordered(&lists[LIST_LOCKS], overview, view->order, view->reversed);
+    json_t *rows =
+        list_ordered(&lists[LIST_LOCKS], overview, view->order, view->reversed, view->page == 0);
     int64_t row = find(cursor, rows);
     if (row >= 0 || cursor->size == 0) {
         place(cursor, rows, row + view->moved);

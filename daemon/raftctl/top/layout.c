@@ -212,7 +212,7 @@ static void mark_locks(struct section *s, const json_t *locks, const struct view
 static struct section section_of(const struct list *l, const struct scene *scene,
                                  const struct view *view)
 {
-    json_t *rows = list_ordered(l, scene->overview, view->order, view->reversed);
+    json_t *rows = list_ordered(l, scene->overview, view->order, view->reversed, view->page == 0);
     struct section s = {
         .list = l, .table.columns = scene->columns, .rows = (uint32_t)json_array_size(rows)};
     struct buf text = BUF_INIT;

@@ -132,12 +132,16 @@ const json_t *list_rows(const struct list *l, const json_t *overview)
     return json_object_get(in_status ? json_object_get(overview, "status") : overview, l->field);
 }
 
-json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed)
+json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed,
+                     bool is_short)
 {
     if (l != &lists[LIST_LOCKS]) {
         return list_sorted(list_rows(l, overview), list_order(l, order), reversed);
     }
     json_t *rows = locks_rows(overview);
+    if (is_short) {
+        locks_yield_to_held(rows);
+    }
     json_t *by_name = list_sorted(rows, list_order(l, LIST_LOCKS_BY_NAME), false);
     json_t *sorted = list_sorted(by_name, list_order(l, order), reversed);
 

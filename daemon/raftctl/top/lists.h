@@ -40,8 +40,10 @@ const struct list_order *list_order(const struct list *l, uint32_t number);
 /* A new array with the same rows. */
 json_t *list_sorted(const json_t *rows, const struct list_order *order, bool reversed);
 
-/* A new array with all rows of the list. Locks that are equal in this order follow their names. */
-json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed);
+/* A new array with all rows of the list. Locks that are equal in this order follow their names.
+ * `is_short`: it shares the window with the other lists. */
+json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed,
+                     bool is_short);
 
 /* Append a line of heads and one line for each row. `columns`: 0 for any width. */
 void list_put(const struct list *l, const json_t *overview, const json_t *rows, size_t columns,

@@ -16,6 +16,7 @@ static bool has(const json_t *row, const char *flag)
 /* ---- States ---- */
 
 enum { ABANDONED, FLAPPING, EVICTED, STOPPING, STARTING, HELD, FREE, STATES };
+enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further places in the order by state */
 
 /* Capitals stand out also without colours. */
 static const struct {
@@ -56,7 +57,8 @@ static void add_rows(json_t *all, const json_t *rows)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_copy(json_array_get(rows, i));
-        (void)json_object_set_new(row, "state", json_integer(state_of(row)));
+        int state = state_of(row);
+        (void)json_object_set_new(row, "state", json_integer(state == FREE ? LAST_RANK : state));
         (void)json_array_append_new(all, row);
     }
 }
@@ -70,6 +72,23 @@ json_t *locks_rows(const json_t *answer)
     return all;
 }
 
+void locks_yield_to_held(json_t *rows)
+{
+    json_t *newest = NULL;
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        if (state_of(row) != ABANDONED) {
+            continue;
+        }
+        (void)json_object_set_new(row, "state", json_integer(BEHIND_HELD));
+        if (!newest || answer_number(row, "since_ms", 0) > answer_number(newest, "since_ms", 0)) {
+            newest = row;
+        }
+    }
+    (void)json_object_set_new(newest, "state", json_integer(ABANDONED));
+}
+
 static uint64_t count_flagged(const json_t *rows, const char *flag)
 {
     uint64_t count = 0;
@@ -80,15 +99,30 @@ static uint64_t count_flagged(const json_t *rows, const char *flag)
     return count;
 }
 
+/* Names as many as fit into a short line. */
 static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
                         const char *const verbs[2], struct buf *out)
 {
-    const json_t *first = cell_find_row(rows, flag, json_true());
+    enum { NAMES_BYTES = 36 };
+    size_t begin = out->size;
+    uint64_t named = 0;
 
-    if (count == 1 && first) {
-        cell_put_bytes(first, "name", out);
-    } else {
-        buf_printf(out, "%" PRIu64, count);
+    for (size_t i = 0; i < json_array_size(rows) && named < count; i++) {
+        size_t before = out->size;
+        if (!has(json_array_get(rows, i), flag)) {
+            continue;
+        }
+        buf_put_str(out, named ? ", " : "");
+        cell_put_bytes(json_array_get(rows, i), "name", out);
+        if (count > 1 && out->size > begin + NAMES_BYTES) {
+            out->size = before;
+            break;
+        }
+        named++;
+    }
+    if (named < count) {
+        buf_printf(out, "%s%" PRIu64 "%s", named ? " and " : "", count - named,
+                   named ? " more" : "");
     }
     buf_printf(out, " %s", verbs[count > 1]);
 }

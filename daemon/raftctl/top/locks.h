@@ -12,10 +12,13 @@
  * that is lower for a lock that needs more attention. */
 json_t *locks_rows(const json_t *answer);
 
+/* Of the abandoned locks in such an array, only the newest one stays before the held ones. */
+void locks_yield_to_held(json_t *rows);
+
 /* Has a service lost all its holders, or does the lock flap? */
 bool lock_is_in_trouble(const json_t *row);
 
-/* Append "mail has no holder; 3 are flapping", or nothing. */
+/* Append "mail has no holder; db, web and 3 more are flapping", or nothing. */
 void locks_put_troubles(const json_t *answer, struct buf *out);
 
 /* Append lines with labels. `row` is one of locks_rows(). */

@@ -220,7 +220,7 @@ int locks_list(struct ctl *ctl, const struct invocation *inv, struct buf *answer
 static void put_for_people(const struct result *r, size_t columns, struct buf *out)
 {
     enum { ROWS_IN_VIEW = 20 };
-    json_t *locks = list_ordered(&lists[LIST_LOCKS], r->answer, 0, false);
+    json_t *locks = list_ordered(&lists[LIST_LOCKS], r->answer, 0, false, false);
     struct buf troubles = BUF_INIT;
 
     if (json_array_size(locks)) {

@@ -273,15 +273,27 @@ static void locks_in_trouble_come_first(void **state)
     add(overview, "{\"free_locks\":[{\"name\":\"a\"},{\"name\":\"mail\",\"abandoned\":true}],"
                   "\"free_locks_count\":2,\"locks_count\":200}");
     add(part("status"), "{\"abandoned_locks\":1,\"flapping_locks\":2}");
-    expect(
-        "2",
-        "\nlocks     mail has no holder; 2 are flapping\n-- Locks: 1-18 of the first 102 of 202,");
+    expect("2", "\nlocks     mail has no holder; job99 and 1 more are flapping\n-- Locks: 1-18 of "
+                "the first 102 of 202,");
     expect("", "\nmail   NO HOLDER -      -      -               - -         -     - -\n"
                "job99  FLAPPING  db1    db     01:59:00        2 db2,?    99 10.0s a63\n"
                "job98  evicted   db1    db     <01:59:00 ");
     assert_int_equal(style_of(6), STYLE_FAULTY);
     assert_int_equal(style_of(7), STYLE_PLAIN);
     expect_cursor("G", "a      free ");
+}
+
+static void old_locks_without_a_holder_leave_room(void **state)
+{
+    (void)state;
+    make(3, 2, "db");
+    add(overview, "{\"free_locks\":[{\"name\":\"a\",\"abandoned\":true,\"since_ms\":1},"
+                  "{\"name\":\"b\",\"abandoned\":true,\"since_ms\":3},"
+                  "{\"name\":\"c\",\"abandoned\":true,\"since_ms\":2}],\"free_locks_count\":3}");
+    expect("", "\nlocks     a, b, c have no holder\n");
+    expect("", "\njob2 ");
+    expect_cursor("j", "b ");
+    expect_cursor("j", "job1 ");
 }
 
 static void the_details_of_a_lock(void **state)
@@ -396,6 +408,7 @@ int main(void)
         cmocka_unit_test(keys_sort_and_scroll),
         cmocka_unit_test(the_cursor_stays_on_its_lock),
         cmocka_unit_test(locks_in_trouble_come_first),
+        cmocka_unit_test(old_locks_without_a_holder_leave_room),
         cmocka_unit_test(the_details_of_a_lock),
         cmocka_unit_test(it_says_what_it_does_not_show),
         cmocka_unit_test(faults_and_old_data_are_marked),
