@@ -581,9 +581,11 @@ const struct command command_table[] = {
      .details =
          "If the member is the leader, it hands over first. The last voter cannot be removed. "
          "The exit status is 6 if too few of the remaining voters would answer. A removed node "
-         "cannot return with its old data: stop it.",
+         "cannot return with its old data: stop it. First move the locks that are held through "
+         "the member, with step-down --lock. A note names those that were left.",
      .fill = fill_member,
-     .render = render_removed},
+     .render = render_removed,
+     .advise = advise_if_holding},
     {.name = "replace-server",
      .group = GROUP_MEMBERS,
      .args = "OLD NEW HOST:PORT",
@@ -600,7 +602,8 @@ const struct command command_table[] = {
          "removed when NEW is a voter, so the cluster never has a voter less. Catching up may "
          "take longer than the usual --timeout; it continues after the command has ended.",
      .fill = fill_replace_server,
-     .render = render_replaced},
+     .render = render_replaced,
+     .advise = advise_if_holding},
     {.name = "set-address",
      .group = GROUP_MEMBERS,
      .args = "ID HOST:PORT",

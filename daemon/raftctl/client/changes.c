@@ -279,3 +279,58 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const struc
                  id, inv->args[1]);
     }
 }
+
+/* ---- Locks of a removed member ---- */
+
+enum { LOCKS_NAMED = 10, LOCKS_ASK_MS = 1000 };
+
+/* NULL: raftd does not say. */
+static json_t *ask_for_locks(struct ctl *ctl)
+{
+    const struct invocation inv = {.command = command_find(ctl->commands, "locks"),
+                                   .set[OPT_TIMEOUT] = true,
+                                   .number[OPT_TIMEOUT] = LOCKS_ASK_MS};
+    struct ctl_error ignored = {0};
+    struct buf text = BUF_INIT;
+    json_t *json = command_call(ctl, &inv, &text, &ignored) == 0 ? answer_parse(&text) : NULL;
+
+    buf_done(&text);
+    return json;
+}
+
+/* Returns their number. */
+static size_t put_locks_of(const json_t *locks, uint64_t member, struct buf *out)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(locks); i++) {
+        const json_t *lock = json_array_get(locks, i);
+        if (answer_number(lock, "member", 0) == member && count++ < LOCKS_NAMED) {
+            buf_put_str(out, count > 1 ? ", " : "");
+            terminal_safe(out, answer_or_dash(lock, "name"));
+        }
+    }
+    if (count > LOCKS_NAMED) {
+        buf_printf(out, " and %zu more", count - LOCKS_NAMED);
+    }
+    return count;
+}
+
+void advise_if_holding(struct ctl *ctl, const struct invocation *inv, const struct buf *answer)
+{
+    json_t *json = answer_parse(answer), *all = ask_for_locks(ctl);
+    uint64_t id = answer_number(json, "removed", answer_number(json, "id", NONE));
+    struct buf names = BUF_INIT;
+
+    (void)inv;
+    if (put_locks_of(json_object_get(all, "locks"), id, &names)) {
+        ctl_note(ctl,
+                 "these locks are held through node %" PRIu64 ": %s. No member answers for them "
+                 "until their holders stop or expire. Before you remove a member, first move its "
+                 "locks with raftctl step-down --lock NAME",
+                 id, buf_str(&names));
+    }
+    buf_done(&names);
+    json_decref(all);
+    json_decref(json);
+}
