@@ -136,6 +136,8 @@ def test_its_lock_and_that_of_raftctl_exclude_each_other(api_node, start):
     until_waiting(api_node, "mail", third)
     second.stdin.close()
     assert lines(third, 1) == ["mail/" + api_node.ok("holder", "mail")["lease"]]
+    changes = api_node.ok("history", "--lock", "mail")["changes"]
+    assert [(c["member"], c["cause"]) for c in changes] == [(1, "acquired"), (1, "released"), (1, "died")]
 
 
 def test_elect(api_node, start):
