@@ -214,7 +214,7 @@ const struct command command_table[] = {
      .takes_rest = true,
      .usage_status = EXEC_FAILED,
      .options = OPTIONS(OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS,
-                        OPT_FLOATING, OPT_INTERFACE, OPT_END),
+                        OPT_FLOATING, OPT_INTERFACE, OPT_FORCE, OPT_END),
      .needs = NEEDS_OPERATOR,
      .help = "run a command only while it holds a lock",
      .details = lock_details,

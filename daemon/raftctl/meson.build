@@ -14,7 +14,7 @@ raftctl_sources = files(
   'sidecar/check.c', 'sidecar/check_plan.c', 'sidecar/checker.c', 'sidecar/details.c',
   # the floating address of a lock
   'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/lifetime.c',
-  'address/netlink.c', 'address/timely.c',
+  'address/netlink.c', 'address/probe.c', 'address/timely.c', 'address/vacancy.c',
   # once
   'top/runs.c', 'sidecar/once.c', 'once.c',
   # top, locks and history

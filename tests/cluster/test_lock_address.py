@@ -213,6 +213,23 @@ def test_the_program_inherits_only_other_capabilities(lan):
     assert job.wait() == 0 and int(job.out.split()[1], 16) == 1 << 10, job.err
 
 
+def test_an_address_of_another_host(lan):
+    shared = holding(lan.lock(lan.a, V4, name="shared"))
+    lan.b.ip(f"address add {V4}/24 dev eth2")
+    refused = [lan.lock(lan.a, address, *SHORT, name=address) for address in ("10.9.0.2", "fd09::2")]
+    lan.b.ip(f"address add {V6}/64 dev eth2 nodad")
+    patient = lan.lock(lan.a, V6)
+    patient.said("waiting up to", 30)
+    lan.b.ip(f"address del {V6}/64 dev eth2")  # as a previous holder does
+    holding(patient)
+    holding(lan.lock(lan.a, "10.9.0.9", "--force", name="forced"))
+    for job in refused:
+        assert job.wait(30) == FAILED and f"given up: another host (MAC {lan.b.mac})" in job.err
+    assert "10.9.0.2/" not in lan.read_log() and len(lan.node.ok("leases")["leases"]) == 3
+    shared.said(f"(MAC {lan.b.mac}) has {V4}, too", 30)
+    assert lan.a.has(V4) and ", too" not in patient.err
+
+
 def test_refusals_come_before_the_line(lan):
     def refusal(*options):
         job = lan.lock(lan.a, *options)

@@ -10,6 +10,8 @@
 #include "raftctl/address/announce.h"
 #include "raftctl/address/host.h"
 #include "raftctl/address/lifetime.h"
+#include "raftctl/address/probe.h"
+#include "raftctl/address/vacancy.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/addon.h"
 #include "raftctl/sidecar/exec.h"
@@ -17,6 +19,8 @@
 enum {
     LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */
     NO_LINK_MS = 1000, /* a holder outlasts this time without a link */
+    PROBE_MS = 5000,   /* between two probes of a holder */
+    WARN_MS = 60000,   /* between two warnings about another host */
 };
 
 struct address {
@@ -25,6 +29,10 @@ struct address {
     struct link link;
     struct lifetime lifetime;
     int announcer;
+    int prober; /* -1 with --force */
+    struct vacancy vacancy;
+    uint64_t probe_at, warn_at; /* of a holder; warn_at is 0 until its first probe */
+    bool told_answered;
     /* The interface that may have the address; 0: none has. The guardians share this memory. */
     volatile uint32_t *put_on;
     bool needs_route;
@@ -137,6 +145,73 @@ static int not_put(const struct address *a, int code, struct ctl_error *e)
                     a->link.name, code == -ETIME ? "the lease ends too soon" : err_text(code));
 }
 
+/* ---- Other hosts that have the address ---- */
+
+/* The status is one after which systemd does not start the unit again. */
+static int refuse_taken(const struct address *a, const struct mac_text *other, struct ctl_error *e)
+{
+    (void)ctl_fail(e, -RD_EINVALID,
+                   "the lock is given up: another host (MAC %s) has %s on the network of %s. "
+                   "Remove the address there, or choose an unused one. All hosts must use the same "
+                   "lock name for it. If that MAC is a proxy that answers for unused addresses, "
+                   "add --force",
+                   other->text, cidr_text(&a->cidr).text, a->link.name);
+    e->status = EXEC_FAILED;
+    return e->code;
+}
+
+static int vet(struct addon *addon, struct holder *h, struct ctl_error *e)
+{
+    struct address *a = (struct address *)addon;
+    struct mac_text other;
+
+    if (a->prober < 0 || !a->link.has_neighbours) {
+        return 0;
+    }
+    if (!a->vacancy.began) {
+        a->vacancy = vacancy_begin(h->other_since, mono_now_ms());
+    }
+    bool is_answered = probe_take(a->prober, &other);
+    enum vacancy_step step = vacancy_step(&a->vacancy, is_answered, mono_now_ms());
+    if (step == VACANCY_TAKEN) {
+        h->lock.end = LOCK_END_CHECK_FAILED;
+        return refuse_taken(a, &other, e);
+    }
+    if (is_answered && !a->told_answered) {
+        ctl_note(h->ctl,
+                 "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
+                 other.text, cidr_text(&a->cidr).text, human_duration_text(VACANCY_DOUBT_MS).text);
+        a->told_answered = true;
+    }
+    if (step == VACANCY_PROBE) {
+        probe_send(a->prober, &a->cidr, &a->link);
+    }
+    addon->due = a->vacancy.due;
+    a->probe_at = a->vacancy.began + VACANCY_DOUBT_MS;
+    return step == VACANCY_FREE ? 0 : ADDON_WAIT;
+}
+
+/* The puts make turns frequent enough. An answer before the first probe may be from the previous
+ * holder. */
+static void watch_others(struct address *a, uint64_t now)
+{
+    struct mac_text other;
+
+    if (probe_take(a->prober, &other) && a->warn_at && now >= a->warn_at) {
+        ctl_warn(
+            "lock",
+            "another host (MAC %s) has %s, too, so clients may reach the wrong one. Remove the "
+            "address there",
+            other.text, cidr_text(&a->cidr).text);
+        a->warn_at = now + WARN_MS;
+    }
+    if (now >= a->probe_at) {
+        probe_send(a->prober, &a->cidr, &a->link);
+        a->probe_at = now + PROBE_MS;
+        a->warn_at = a->warn_at ? a->warn_at : now;
+    }
+}
+
 /* ---- The add-on ---- */
 
 static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
@@ -205,6 +280,9 @@ static int turn(struct addon *addon, struct holder *h, const struct job *j, stru
     } else if (step == LIFETIME_PUT && now >= a->retry_at) {
         code = refresh(a, ends_at, now, e);
     }
+    if (a->prober >= 0 && a->lifetime.put_at) {
+        watch_others(a, now);
+    }
     addon->due = mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at);
     return code;
 }
@@ -234,8 +312,12 @@ static bool orphaned(struct addon *addon, struct holder *h)
 
 static int address_open(struct address *a, const struct invocation *inv, struct ctl_error *e)
 {
-    static const struct addon_kind kind = {
-        .why_unfit = why_down, .won = won, .turn = turn, .ended = ended, .orphaned = orphaned};
+    static const struct addon_kind kind = {.why_unfit = why_down,
+                                           .vet = vet,
+                                           .won = won,
+                                           .turn = turn,
+                                           .ended = ended,
+                                           .orphaned = orphaned};
     uint64_t ttl_ms = inv->set[OPT_TTL] ? inv->number[OPT_TTL] : LOCK_TTL_MS_DEFAULT;
 
     if (ttl_ms < LIFETIME_TTL_MIN_MS) {
@@ -252,6 +334,15 @@ static int address_open(struct address *a, const struct invocation *inv, struct 
     if (a->announcer < 0) {
         return a->announcer;
     }
+    if (!inv->set[OPT_FORCE]) {
+        a->prober = a->cidr.family == AF_INET ? a->announcer : probe_open(&a->cidr);
+    }
+    if (a->prober < 0 && !inv->set[OPT_FORCE]) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "cannot look for other hosts with %s: %s. Allow packet sockets "
+                        "(AF_PACKET), or add --force",
+                        cidr_text(&a->cidr).text, err_text(a->prober));
+    }
     a->put_on =
         mmap(NULL, sizeof *a->put_on, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     return a->put_on == MAP_FAILED ? not_put(a, -errno, e) : 0;
@@ -259,15 +350,15 @@ static int address_open(struct address *a, const struct invocation *inv, struct 
 
 int address_lock_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct address a = {0};
+    struct address a = {.prober = -1};
     struct invocation with_value = *inv;
     int code;
 
     if (inv->set[OPT_FLOATING]) {
         code = address_open(&a, inv, e);
-    } else if (inv->set[OPT_INTERFACE]) {
-        code = ctl_fail(e, -RD_EUSAGE,
-                        "--interface has no effect without an address. Add --address IP");
+    } else if (inv->set[OPT_INTERFACE] || inv->set[OPT_FORCE]) {
+        code = ctl_fail(e, -RD_EUSAGE, "--%s has no effect without an address. Add --address IP",
+                        inv->set[OPT_FORCE] ? "force" : "interface");
     } else {
         return lock_run(ctl, inv, e);
     }

@@ -6,24 +6,25 @@
 #include <netpacket/packet.h>
 #include <string.h>
 
+#include "raftctl/address/probe.h"
 #include "raftctl/address/timely.h"
 
 int announce_open(const struct cidr *c)
 {
     const int hops = 255; /* receivers accept no other value */
     struct icmp6_filter nothing;
-    int fd = c->family == AF_INET ? socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0)
-                                  : socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6);
 
+    if (c->family == AF_INET) {
+        return probe_open(c);
+    }
+    int fd = socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6);
     if (fd < 0) {
         return -errno;
     }
-    if (c->family == AF_INET6) {
-        ICMP6_FILTER_SETBLOCKALL(&nothing);
-        (void)setsockopt(fd, IPPROTO_ICMPV6, ICMP6_FILTER, &nothing, sizeof nothing);
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &hops, sizeof hops);
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_LOOP, &(int){0}, sizeof(int));
-    }
+    ICMP6_FILTER_SETBLOCKALL(&nothing);
+    (void)setsockopt(fd, IPPROTO_ICMPV6, ICMP6_FILTER, &nothing, sizeof nothing);
+    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &hops, sizeof hops);
+    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_LOOP, &(int){0}, sizeof(int));
     return fd;
 }
 

@@ -5,7 +5,9 @@
 
 #include "raftctl/address/netlink.h"
 
-int announce_open(const struct cidr *c); /* a socket that receives nothing, or -errno */
+/* A socket, or -errno. For IPv4 it is one for probes, too, because each packet socket delays the end
+ * of the process by milliseconds. */
+int announce_open(const struct cidr *c);
 
 /* The interface has the address. `is_router`: it forwards IPv6. Returns as timely_send(). */
 int announce(int fd, const struct cidr *c, const struct link *link, bool is_router, uint64_t by);

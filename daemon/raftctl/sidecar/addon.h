@@ -13,6 +13,7 @@
 enum {
     ADDONS_MAX = 4,
     ADDON_SKIP = 1, /* from `won`: the program is not started, and raftctl exits with 0 */
+    ADDON_WAIT = 2, /* from `vet`: call it again, at `due` or before */
 };
 
 struct addon;
@@ -21,6 +22,9 @@ struct addon_kind {
     /* While raftctl waits for a lock, several times a second. If it returns a reason why this host
      * could not do the work, raftctl stays out of the line. NULL: it could. */
     const char *(*why_unfit)(struct addon *a);
+    /* The lock is acquired, and no `won` has been called. raftctl renews the lease between the calls.
+     * Returns 0, ADDON_WAIT, or an error. */
+    int (*vet)(struct addon *a, struct holder *h, struct ctl_error *e);
     /* The program is about to start, and its environment is set. It is not started after
      * deadline_term_at(). `how` has no argv. Returns 0, ADDON_SKIP, or an error. */
     int (*won)(struct addon *a, struct holder *h, const struct spawn *how, struct ctl_error *e);

@@ -63,7 +63,11 @@ const char lock_details[] =
     "holds the address until it gets a signal, and exits with 0. The kernel removes the address "
     "before the lease ends, even if all processes are killed or frozen. This needs a --ttl of at "
     "least 3s, CAP_NET_ADMIN and CAP_NET_RAW. While the interface has no carrier, raftctl stays "
-    "out of the line. raftctl(1) has more.";
+    "out of the line.\n\nIf another host answers for the address for 3.5s, raftctl releases the "
+    "lock "
+    "and exits with 125. After a holder that it has waited behind for 5s, it does not ask first. A "
+    "holder asks every 5s, and only warns. A host that is off or in another network is not found. "
+    "--force turns all of this off. raftctl(1) has more.";
 
 const char once_details[] =
     "Give cron or a timer the same command on each host. In each period of --every, the first "

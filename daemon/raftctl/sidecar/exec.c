@@ -230,6 +230,17 @@ static int waited_enough(const struct exec *x, struct ctl_error *e)
     return e->code;
 }
 
+static void end_if_signalled(struct exec *x)
+{
+    int number = relay_next(&x->relay);
+
+    if (number) {
+        holder_release(&x->holder);
+        guard_end(&x->stand_in);
+        relay_end_by(number);
+    }
+}
+
 static int wait_to_start(struct exec *x, struct ctl_error *e)
 {
     for (;;) {
@@ -253,13 +264,48 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
         }
         uint64_t due = mono_earlier(converse_due(x), x->told ? UINT64_MAX : x->began + SLOW_MS);
         doze(x, -1, mono_earlier(mono_earlier(due, look_at), x->give_up_at));
-        int number = relay_next(&x->relay);
-        if (number) {
-            holder_release(&x->holder);
-            guard_end(&x->stand_in);
-            relay_end_by(number);
+        end_if_signalled(x);
+    }
+}
+
+/* Renews the lease until `until`, or until something happens. */
+static int keep_until(struct exec *x, uint64_t until, struct ctl_error *e)
+{
+    const struct deadline *d = &x->holder.deadline;
+    enum deadline_verdict verdict;
+
+    doze(x, -1, mono_earlier(mono_earlier(until, converse_due(x)), deadline_term_at(d)));
+    end_if_signalled(x);
+    int code = converse(x, &verdict, e);
+    if (code && !holder_may_pass(code)) {
+        return code;
+    }
+    if (!d->lost && mono_now_ms() < deadline_term_at(d)) {
+        return 0;
+    }
+    (void)ctl_fail(e, x->holder.kind->lost_code,
+                   "%s with fence %" PRIu64 " is lost: %s. %s was not started",
+                   x->holder.kind->what, d->fence,
+                   d->lost ? x->holder.where : "its lease was not renewed in time", x->program);
+    e->status = EXEC_LOST;
+    return e->code;
+}
+
+/* This uses time of the lease, so `won` may have to wait for a renewal. */
+static int vet(struct exec *x, struct ctl_error *e)
+{
+    const struct deadline *d = &x->holder.deadline;
+    int code = 0;
+
+    for (struct addon *a = x->addons; a && code == 0; a = a->next) {
+        while (code == 0 && a->kind->vet && (code = a->kind->vet(a, &x->holder, e)) == ADDON_WAIT) {
+            code = keep_until(x, a->due, e);
         }
     }
+    while (code == 0 && d->least_ms && ctl_deadline(d->least_ms - PREPARE_MS / 2) > d->ends_at) {
+        code = keep_until(x, UINT64_MAX, e);
+    }
+    return code;
 }
 
 /* ---- While it runs ---- */
@@ -601,6 +647,7 @@ static int run(struct exec *x, struct ctl_error *e)
         return ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code));
     }
     code = wait_to_start(x, e);
+    code = code ? code : vet(x, e);
     code = code ? code : hold(x, e);
     holder_release(&x->holder);
     guard_end(&x->stand_in);

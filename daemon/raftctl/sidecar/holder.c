@@ -79,6 +79,10 @@ enum deadline_verdict holder_claim(struct holder *h, const json_t *claim, const 
     };
     const char *cluster_id = answer_text(claim, "cluster_id");
 
+    if (!a.is_leader && a.fence != h->other_fence) {
+        h->other_fence = a.fence;
+        h->other_since = mono_now_ms();
+    }
     h->has_to_wait = !a.is_leader;
     h->term = answer_number(claim, "term", 0);
     h->node = (uint32_t)answer_number(claim, "node", 0);

@@ -53,7 +53,8 @@ struct holder { /* the caller sets the first five fields */
     uint32_t leader;  /* 0: none is known */
     bool has_to_wait; /* raftd has answered no */
     bool is_taken;    /* its last answer named another holder, or another node as the leader */
-    char where[1024]; /* the reason, as part of a sentence; "": none yet */
+    uint64_t other_fence, other_since; /* the last other holder, and when it was first seen; or 0 */
+    char where[1024];                  /* the reason, as part of a sentence; "": none yet */
 };
 
 /* Errors that may be gone at the next attempt. */

@@ -13,6 +13,7 @@
 #include "raftctl/address/cidr.h"
 #include "raftctl/address/lifetime.h"
 #include "raftctl/address/timely.h"
+#include "raftctl/address/vacancy.h"
 
 /* ---- Addresses ---- */
 
@@ -167,6 +168,41 @@ static void a_late_message_is_not_sent(void **state)
     (void)close(ends[1]);
 }
 
+/* ---- Other hosts ---- */
+
+enum { WON_AT = 100000 };
+
+/* Another host answers for `answers_ms`. Returns the time until the verdict. */
+static uint64_t vetted(uint64_t behind_ms, uint64_t answers_ms, enum vacancy_step verdict)
+{
+    struct vacancy v = vacancy_begin(behind_ms ? WON_AT - behind_ms : 0, WON_AT);
+    uint64_t now = WON_AT;
+    enum vacancy_step step = vacancy_step(&v, false, now);
+
+    while (step == VACANCY_PROBE || step == VACANCY_WAIT) {
+        bool is_answered = step == VACANCY_PROBE && now < WON_AT + answers_ms;
+
+        step = vacancy_step(&v, is_answered, ++now);
+    }
+    assert_int_equal(step, verdict);
+    return now - WON_AT;
+}
+
+static void only_a_lasting_answer_refuses_the_address(void **state)
+{
+    const struct lifetime longest = lifetime_of(60000);
+    struct vacancy paused = vacancy_begin(0, WON_AT);
+
+    (void)state;
+    assert_int_equal(vetted(0, 0, VACANCY_FREE), 210);
+    assert_int_equal(vetted(100, 0, VACANCY_FREE), 5);
+    assert_int_equal(vetted(5000, 60000, VACANCY_FREE), 0);
+    assert_true(vetted(0, lifetime_linger_ms(&longest), VACANCY_FREE) > 3250);
+    (void)vetted(vetted(0, 60000, VACANCY_TAKEN), 60000, VACANCY_TAKEN);
+    assert_int_equal(vacancy_step(&paused, false, WON_AT), VACANCY_PROBE);
+    assert_int_equal(vacancy_step(&paused, true, WON_AT + 60000), VACANCY_PROBE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +211,7 @@ int main(void)
         cmocka_unit_test(lasts_while_renewals_come_and_ends_before_the_lease),
         cmocka_unit_test(is_not_put_after_a_pause),
         cmocka_unit_test(announcements_become_rare),
+        cmocka_unit_test(only_a_lasting_answer_refuses_the_address),
         cmocka_unit_test(a_late_message_is_not_sent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
