@@ -1,5 +1,6 @@
 """raftctl once. The rule for periods has its tests in tests/unit/native."""
 import contextlib
+import os
 import socket
 import subprocess
 import threading
@@ -23,6 +24,12 @@ def until_state(node, state):
 
 def until_file(path):
     return f"until [ -e {path} ]; do sleep 0.02; done"
+
+
+def descriptors(pid):
+    for name in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            yield os.readlink(f"/proc/{pid}/fd/{name}")
 
 
 def test_once_rounds(make_cluster):
@@ -56,6 +63,7 @@ def test_a_long_run_delays_the_next_period(single, tmp_path):
     until_state(node, "running")
     later = [timer(node, day=1) for _ in range(2)]
     assert timer(node, "echo ran", "--wait-timeout", "0", day=1).result()[0] == 124
+    wait_until(lambda: not any("signalfd" in link for link in descriptors(later[0].pid)), 30, "no attempt leaks")
     (tmp_path / "end").touch()
     assert sorted(each.result() for each in (runner, *later)) == [(0, ""), (0, ""), (0, "ran\n")]
 

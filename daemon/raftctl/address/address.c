@@ -301,11 +301,9 @@ static int ended(struct addon *addon, struct holder *h, const struct job *j, int
     return result;
 }
 
-static bool orphaned(struct addon *addon, struct holder *h)
+static void orphaned(struct addon *addon)
 {
-    (void)h;
     (void)make_sure_it_is_gone((struct address *)addon);
-    return true;
 }
 
 /* ---- The command ---- */

@@ -38,8 +38,8 @@ struct addon_kind {
     int (*ended)(struct addon *a, struct holder *h, const struct job *j, int result,
                  struct ctl_error *e);
     /* Instead of `ended`, in the guardian, if raftctl has died (spawn.h). The guardian's copy of the
-     * memory may be from just before `won`. False: the lock must not be released. */
-    bool (*orphaned)(struct addon *a, struct holder *h);
+     * memory may be from just before `won`. */
+    void (*orphaned)(struct addon *a);
 };
 
 struct

@@ -120,14 +120,13 @@ static uint64_t converse_due(const struct exec *x)
 static void orphaned(void *exec)
 {
     struct exec *x = exec;
-    bool may_release = true;
 
     for (struct addon *a = x->addons; a && x->holder.deadline.fence; a = a->next) {
-        may_release = (!a->kind->orphaned || a->kind->orphaned(a, &x->holder)) && may_release;
+        if (a->kind->orphaned) {
+            a->kind->orphaned(a);
+        }
     }
-    if (may_release) {
-        x->holder.kind->orphaned(&x->holder);
-    }
+    x->holder.kind->orphaned(&x->holder);
 }
 
 /* Without a program. The arguments of raftctl are one after the other in memory. */
@@ -655,6 +654,7 @@ static int run(struct exec *x, struct ctl_error *e)
         job_end(&x->job);
         take_terminal_back(x);
     }
+    (void)close(x->relay.fd);
     relay_end_if_interrupted(&x->relay, code);
     return code;
 }
