@@ -126,8 +126,9 @@ def test_it_moves_with_the_lock(lan, address):
     for end, host in zip(ends, hosts[1:]):
         following = waiting(lan.lock(host, address))
         end(job)
-        job = holding(following)
+        last, job = job, holding(following)
         lan.until_neighbour_is(address, host)
+    assert last.wait() == LOST and "raftctl: lock: the lock with fence" in last.err
     misdirect(address)  # as if the announcement had been lost
     lan.until_neighbour_is(address, lan.a)
     assert lan.stays(address) == hosts

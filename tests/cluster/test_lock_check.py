@@ -114,4 +114,4 @@ def test_the_release_has_a_reason(node, start):
 def test_exec_has_checks_too(node):
     with Exec(node, "sleep", "1d", options=(*PATIENT, *AT_ONCE, "--check", "false")) as job:
         assert job.wait(30) == LOST and "the check failed, and never passed" in job.err
-        assert "not_ready: leadership" in job.err
+        assert "raftctl: exec: leadership with fence" in job.err

@@ -16,6 +16,7 @@ int ctl_fail(struct ctl_error *e, int code, const char *format, ...)
     e->leader = 0;
     e->status = 0;
     e->line = 0;
+    e->is_routine = false;
     va_start(args, format);
     (void)vsnprintf(e->message, sizeof e->message, format, args);
     va_end(args);

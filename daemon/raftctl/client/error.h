@@ -16,6 +16,7 @@ struct ctl_error {
     int code;                       /* negative RD_E... or -errno */
     uint32_t leader;                /* 0: unknown */
     int status;                     /* exit status; 0: the one that belongs to the code */
+    bool is_routine;                /* people are not shown the code */
     char message[CTL_MESSAGE_SIZE]; /* one sentence, UTF-8 without control characters */
     uint64_t line;                  /* of a batch; 0: none */
 };

@@ -51,7 +51,7 @@ int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_erro
     }
     (void)fprintf(stderr, "raftctl: %s%s", command ? command : "", command ? ": " : "");
     /* A bad command line, and a raftd that does not answer, need no code. */
-    if (e->code != -RD_EUSAGE && e->code != -RD_EDAEMON) {
+    if (e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->is_routine) {
         (void)fprintf(stderr, "%s: ", ctl_code_name(e->code));
     }
     (void)fprintf(stderr, "%s", e->message);

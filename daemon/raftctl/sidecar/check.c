@@ -92,6 +92,7 @@ static int ended(struct addon *a, struct holder *h, const struct job *j, int res
     (void)close(c->socket);
     if (result < 0 && h->lock.end == LOCK_END_CHECK_FAILED) { /* nothing was lost */
         e->code = result = -RD_ENOT_READY;
+        e->is_routine = true;
     }
     return result;
 }

@@ -551,6 +551,7 @@ static int stopped(const struct exec *x, struct ctl_error *e)
                    x->job.killing || x->job.forsaken ? "killed" : "stopped",
                    human_duration_text(mono_now_ms() - x->stopped_at).text);
     e->status = x->why_stopped.status;
+    e->is_routine = x->holder.lock.is_asked;
     e->leader = x->holder.leader;
     return e->code;
 }
@@ -607,6 +608,7 @@ static int moved_before_start(const struct exec *x, struct ctl_error *e)
     (void)ctl_fail(e, -RD_ETRANSFER,
                    "the lock with fence %" PRIu64 " is moved on request: %s. %s was not started",
                    x->holder.deadline.fence, why_asked, x->program);
+    e->is_routine = true;
     e->status = EXEC_LOST;
     return e->code;
 }
