@@ -23,6 +23,7 @@ static const struct unit duration_units[] = {{"ms msec msecs millisecond millise
                                              {"m min mins minute minutes", 60000},
                                              {"h hr hrs hour hours", 3600000},
                                              {"d day days", 86400000},
+                                             {"w week weeks", 604800000},
                                              {NULL, 0}};
 static const struct unit size_units[] = {{" B byte bytes", 1},        {"K KB KiB Ki", 1ULL << 10},
                                          {"M MB MiB Mi", 1ULL << 20}, {"G GB GiB Gi", 1ULL << 30},

@@ -52,12 +52,34 @@ static void option_words(const struct option *o, struct buf *out)
     buf_printf(out, "--%s%s%s", o->name, o->value ? " " : "", o->value ? o->value : "");
 }
 
-static void put_option(struct buf *out, const struct option *o)
+/* Options that mean something else for one command. */
+static const struct {
+    const char *command;
+    enum option_id option;
+    const char *help;
+} own_helps[] = {
+    {"lock", OPT_FORCE, "take --address even if another host answers for it"},
+    {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
+    {"once", OPT_WAIT_TIMEOUT,
+     "the longest wait for another run or holder (default and limit: one period, at least 30s)"},
+};
+
+static const char *help_of(const struct command *command, enum option_id id)
+{
+    for (size_t i = 0; i < sizeof own_helps / sizeof own_helps[0]; i++) {
+        if (own_helps[i].option == id && strcmp(own_helps[i].command, command->name) == 0) {
+            return own_helps[i].help;
+        }
+    }
+    return option_table[id].help;
+}
+
+static void put_option(struct buf *out, const struct option *o, const char *help)
 {
     struct buf left = BUF_INIT;
 
     option_words(o, &left);
-    put_entry(out, buf_str(&left), o->help);
+    put_entry(out, buf_str(&left), help);
     buf_done(&left);
 }
 
@@ -65,7 +87,7 @@ static void put_globals(struct buf *out)
 {
     buf_put_str(out, "\nOptions of every command, before or after it:\n");
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
-        put_option(out, &option_table[i]);
+        put_option(out, &option_table[i], option_table[i].help);
     }
 }
 
@@ -176,7 +198,7 @@ void help_command(const struct command *command, struct buf *out)
         buf_put_str(out, "\nOptions:\n");
     }
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
-        put_option(out, &option_table[*o]);
+        put_option(out, &option_table[*o], help_of(command, *o));
     }
     put_globals(out);
 }

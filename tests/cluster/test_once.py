@@ -46,6 +46,8 @@ def test_the_others_do_not_wait_for_the_runner(single, tmp_path):
     assert node.ctl("once", "job", "--forget").error == "conflict"
     (tmp_path / "end").touch()
     assert runner.result() == (3, "job\n")
+    history = node.run("history", "--lock", "job", text=True).stdout
+    assert "released" in history and "died" not in history
     assert timer(node).result() == (0, "")
     for words in (["job"], []):
         row = node.run("once", *words, text=True).stdout.splitlines()[1]

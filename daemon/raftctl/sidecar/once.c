@@ -24,6 +24,8 @@ enum {
     PAUSE_MS_MAX = 1000,
     WAIT_MS_MIN = 30000, /* outlasts the lease of a dead holder, however short the period is */
     SLOW_MS = 2000,
+    RECORD_MS_MIN = 250, /* for a faster host to record its start */
+    RECORD_MS_MAX = 2000,
 };
 
 struct once {
@@ -33,8 +35,9 @@ struct once {
     struct blob *name;
     struct admin_run run;
     mono_ms fired_at;
-    bool has_tried; /* to get the lock */
-    bool has_begun; /* raftd has confirmed that this process runs the job */
+    mono_ms
+        recorded_by; /* a host that was faster has recorded its start; 0: no try of the lock yet */
+    bool has_begun;  /* raftd has confirmed that this process runs the job */
 };
 
 /* ---- Requests ---- */
@@ -94,7 +97,6 @@ static int ended(struct addon *a, struct holder *h, const struct job *j, int res
     struct once *o = (struct once *)a;
     struct ctl_error why;
 
-    (void)h;
     o->run.status = (uint32_t)(result >= 0 ? result : e->status ? e->status : EXEC_FAILED);
     o->run.not_started = !j->gone || j->failure || j->not_run || j->late;
     json_t *answer = ask(o, (struct admin_request){.command = "end-run"},
@@ -102,24 +104,28 @@ static int ended(struct addon *a, struct holder *h, const struct job *j, int res
     if (!answer) {
         ctl_warn("once", "the end of this run may not be recorded, so --retry may repeat it: %s",
                  why.message);
+    } else if (h->lock.end == LOCK_END_DIED && !j->forsaken) { /* the record has the status */
+        h->lock.end = LOCK_END_RELEASED;
     }
     json_decref(answer);
     return result;
 }
 
-/* As `raftctl -q lock --wait-timeout 0`. */
+/* As `raftctl -q lock --wait-timeout 0`. The time that it takes shows how slow the cluster is. */
 static int try_lock(struct once *o, struct ctl_error *e)
 {
     struct ctl quiet = *o->ctl;
     struct invocation inv = *o->inv;
+    const mono_ms began = mono_now_ms();
     sigset_t mask;
 
     quiet.quiet = true;
     inv.set[OPT_WAIT_TIMEOUT] = true;
     inv.number[OPT_WAIT_TIMEOUT] = 0;
-    o->has_tried = true;
     (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
     int code = lock_run_with(&quiet, &inv, &o->addon, e);
+    o->recorded_by =
+        ctl_deadline(mono_earlier(RECORD_MS_MIN + 4 * (mono_now_ms() - began), RECORD_MS_MAX));
     if (!o->has_begun) {
         (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
     }
@@ -167,7 +173,7 @@ static enum step take_step(struct once *o, int *result, struct ctl_error *e)
     }
     json_decref(answer);
     if (is_due) {
-        return is_held && o->has_tried ? WAITS_FOR_LOCK : take_lock(o, result, e);
+        return is_held && o->recorded_by ? WAITS_FOR_LOCK : take_lock(o, result, e);
     }
     return waits ? WAITS_FOR_RUN : FINISHED;
 }
@@ -194,15 +200,13 @@ static uint64_t longest_wait(const struct once *o)
 static int run_if_due(struct once *o, struct ctl_error *e)
 {
     const mono_ms waits_until = o->fired_at + longest_wait(o);
-    /* A host that was faster needs a moment to record its start. */
-    const mono_ms lock_until = mono_later(waits_until, o->fired_at + SLOW_MS);
     mono_ms tells_at = isatty(STDERR_FILENO) ? o->fired_at + SLOW_MS : UINT64_MAX;
     mono_ms fails_at = 0;
     int result;
 
     for (uint64_t pause = PAUSE_MS_MIN;; pause = mono_earlier(2 * pause, PAUSE_MS_MAX)) {
         const enum step step = take_step(o, &result, e);
-        const mono_ms now = mono_now_ms();
+        const mono_ms now = mono_now_ms(), lock_until = mono_later(waits_until, o->recorded_by);
 
         if (step != FAILED_FOR_NOW) {
             fails_at = 0;

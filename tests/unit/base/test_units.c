@@ -80,7 +80,7 @@ static void durations(void **state)
                                       "0.5ms",
                                       "0.0005s",
                                       "1.0000000h",
-                                      "1 week",
+                                      "1 month",
                                       "500us",
                                       "1K",
                                       "99999999999999999999ms",

@@ -41,6 +41,19 @@ static int done(void **state)
     return 0;
 }
 
+static void once_has_weeks_and_its_own_help(void **state)
+{
+    struct buf help = BUF_INIT;
+
+    (void)state;
+    good("once job --every 1w true");
+    assert_int_equal(inv.number[OPT_EVERY], 7 * 86400000);
+    help_command(inv.command, &help);
+    assert_null(strstr(buf_str(&help), "--address"));
+    assert_null(strstr(buf_str(&help), "try once"));
+    buf_done(&help);
+}
+
 static void takes_global_options_on_both_sides(void **state)
 {
     (void)state;
@@ -535,6 +548,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(takes_global_options_on_both_sides),
+        cmocka_unit_test(once_has_weeks_and_its_own_help),
         cmocka_unit_test(takes_a_commands_own_options),
         cmocka_unit_test(takes_the_options_of_changes),
         cmocka_unit_test(takes_the_options_of_offline_commands),
