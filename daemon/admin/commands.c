@@ -67,10 +67,11 @@ static void refuse_permission(struct admin_conn *c, const struct admin_request *
     char text[192];
 
     audit(c->admin, &c->who, r->command);
-    (void)snprintf(text, sizeof text,
-                   "'%s' needs root, raftd's own user or a member of [admin] group; uid %u is "
-                   "none of them",
-                   r->command, (unsigned)c->who.uid);
+    (void)snprintf(
+        text, sizeof text,
+        "this command needs root, raftd's own user or a member of [admin] group; uid %u is "
+        "none of them",
+        (unsigned)c->who.uid);
     admin_conn_reply(c, r->id, -RD_EPERMISSION, text);
 }
 

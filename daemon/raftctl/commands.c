@@ -247,6 +247,7 @@ const struct command command_table[] = {
      .options = OPTIONS(OPT_WATCH, OPT_END),
      .needs = NEEDS_OPERATOR,
      .in_batch = true,
+     .instead = "raftctl leader --lock NAME",
      .help = "the holder of a lock; exit 7 if there is none",
      .details =
          "Prints the holder's value, a tab, and its fence and lease. --watch goes on after a "

@@ -43,6 +43,11 @@ int command_refused(const struct command *command, const struct admin_reply *rep
                            ? ": needs root, raftd's own user or the group in [admin] group"
                            : "");
     }
+    if (reply->code == -RD_EPERMISSION && command->instead) {
+        const struct ctl_error cause = *e;
+
+        (void)ctl_fail(e, cause.code, "%s. Try %s", cause.message, command->instead);
+    }
     e->leader = reply->leader;
     return reply->code;
 }

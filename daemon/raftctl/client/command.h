@@ -67,6 +67,7 @@ struct command {
     enum option_id required;       /* an option of its own that must be given; 0: none */
     const enum option_id *also;    /* more of them, ends with OPT_END; NULL: none */
     enum command_needs needs;
+    const char *instead; /* what a user without that permission can try; NULL: nothing */
     /* For a command that changes something: what to do if no answer came, so that the outcome is
      * unknown. NULL: the command only asks. */
     const char *unanswered;

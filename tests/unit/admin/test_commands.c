@@ -132,7 +132,7 @@ static void a_user_without_rights_may_only_ask(void **state)
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
         client_ask(f, &c, i, refused[i]);
         client_expect(f, &c, i, -RD_EPERMISSION, why, sizeof why);
-        assert_non_null(strstr(why, refused[i]));
+        assert_non_null(strstr(why, "this command needs root"));
         assert_non_null(strstr(why, number));
     }
     assert_int_equal(f->asked_count, 0);

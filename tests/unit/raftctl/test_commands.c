@@ -360,6 +360,7 @@ static void errors_without_a_message_get_one(void **state)
     fake_start("refusing");
     expect("put a b", 8, "", "permission_denied: not permitted: needs root, raftd's own user");
     expect("status", 8, "", "permission_denied: not permitted\n");
+    expect("holder web", 8, "", "group. Try raftctl leader --lock NAME\n");
 }
 
 static void standard_output_on_a_full_disk(void **state)
