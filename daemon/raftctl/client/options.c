@@ -288,9 +288,18 @@ static enum option_id find_letter(char letter)
 
 static void unknown_option(struct parser *p, const char *word)
 {
-    if (p->inv->command) {
+    const struct command *c = p->inv->command;
+    const bool is_lock =
+        strcmp(word, "--lock") == 0 || strncmp(word, "--lock=", strlen("--lock=")) == 0;
+
+    if (c && is_lock && c->group == GROUP_LOCKS && strstr(c->args, "NAME")) {
+        MISTAKE(
+            p,
+            "%s does not take the option '%s': give the name without --lock, as in raftctl %s NAME",
+            c->name, word, c->name);
+    } else if (c) {
         MISTAKE(p, "%s does not take the option '%s' (write -- before a value that begins with -)",
-                p->inv->command->name, word);
+                c->name, word);
     } else {
         MISTAKE(p,
                 "unknown option '%s' before the command (a command's own options stand after it)",
@@ -361,6 +370,21 @@ static void take_command(struct parser *p, const char *word)
     }
 }
 
+static void unexpected_argument(struct parser *p, const char *word)
+{
+    const struct invocation *inv = p->inv;
+    const bool is_watch = strcmp(inv->command->name, "watch") == 0;
+
+    if (inv->args_count && inv->command->group != GROUP_LEADERSHIP) {
+        MISTAKE(p, "unexpected argument '%s' (quote a value that has spaces)", word);
+    } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
+        MISTAKE(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word, word,
+                is_watch ? "; for keys: watch-key" : "");
+    } else {
+        MISTAKE(p, "unexpected argument '%s'%s", word, is_watch ? " (for keys: watch-key)" : "");
+    }
+}
+
 static void take_argument(struct parser *p, const char *word)
 {
     struct invocation *inv = p->inv;
@@ -379,10 +403,7 @@ static void take_argument(struct parser *p, const char *word)
         MISTAKE(p, "an argument is missing before --: %s", inv->command->args);
     }
     if (inv->args_count == inv->command->args_max) {
-        const char *hint = strcmp(inv->command->name, "watch") == 0 ? " (for keys: watch-key)" : "";
-
-        MISTAKE(p, "unexpected argument '%s'%s", word,
-                inv->args_count ? " (quote a value that has spaces)" : hint);
+        unexpected_argument(p, word);
         return;
     }
     inv->args[inv->args_count++] = word;

@@ -97,7 +97,14 @@ int hook_list_make(const char *path, struct hook_list *out, struct ctl_error *e)
 
     hook_list_done(out);
     if (stat(path, &st) != 0) {
-        return ctl_fail(e, -RD_EUSAGE, "--hook: cannot use '%s': %s", path, err_text(-errno));
+        const int code = -errno;
+        const bool is_command = strchr(path, ' ') || !strchr(path, '/');
+
+        return ctl_fail(e, -RD_EUSAGE, "--hook: cannot use '%s': %s%s", path, err_text(code),
+                        code == -ENOENT && is_command
+                            ? ". A hook is the path of a program or a directory, not a shell "
+                              "command: put the command into a script"
+                            : "");
     }
     if (S_ISDIR(st.st_mode)) {
         return list_directory(path, out, e);

@@ -343,6 +343,8 @@ static void refuses_other_paths(void **state)
     (void)state;
     assert_int_equal(hook_list_make(in_dir("none"), &list, &error), -RD_EUSAGE);
     assert_non_null(strstr(error.message, "No such file"));
+    assert_int_equal(hook_list_make("echo changed", &list, &error), -RD_EUSAGE);
+    assert_non_null(strstr(error.message, "not a shell command"));
     assert_int_equal(hook_list_make(make("plain", 0644, ""), &list, &error), -RD_EUSAGE);
     assert_non_null(strstr(error.message, "neither a directory nor an executable file: chmod +x"));
     assert_int_equal(hook_list_make("/dev/null", &list, &error), -RD_EUSAGE);
