@@ -27,6 +27,7 @@ OTHER = {
     "api.listen": "127.0.0.1:17404", "api.advertise": "http://other:2379", "api.https": "yes",
     "api.client_ca": "/etc/other.ca", "api.users": "/etc/other.users", "api.open": "yes", "api.max_streams": 3,
     "api.lease_cgroup": "system.slice/other.service",
+    "dns.listen": "127.0.0.1:17405",
     "tls.cert": "other.crt", "tls.key": "other.key", "tls.ca": "other.ca",
     "tls.optional": "yes", "log.level": "debug", "log.format": "json",
 }
