@@ -128,7 +128,7 @@ static void begin(struct dns *d, struct dns_query *q)
 static void read_queries(struct dns *d, int fd)
 {
     struct dns_query q = {.dns = d};
-    struct dns_packet packet;
+    struct dns_packet packet = {0};
 
     for (int i = 0; i < DNS_READS_MAX && receive(fd, &q.client, &packet); i++) {
         d->stats.queries++;

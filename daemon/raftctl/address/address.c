@@ -216,7 +216,7 @@ static void watch_others(struct address *a, uint64_t now)
 
 static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
-    struct survey s;
+    struct survey s = {0};
 
     if (why_down(&a->addon)) {
         return ctl_fail(e, -RD_EINVALID, "the lock is given up: %s", a->why_down);
