@@ -94,8 +94,8 @@ struct blob *contest_enter(const struct contest *c, const void *value, size_t va
 struct blob *contest_mark(const struct contest *c, const struct state *state)
 {
     const struct own_contestant known = own_contestant(state, c->lease);
-    const struct state_compare is_in_line = compare_of(&c->own, STATE_COMPARE_LEASE, c->lease);
     struct own_member mark;
+    struct state_txn txn;
     const struct state_op put = member_put(c, &mark);
 
     if (!c->member ||
@@ -103,7 +103,14 @@ struct blob *contest_mark(const struct contest *c, const struct state *state)
          own_is_named_by(&known, c->own.bytes, c->own.size))) {
         return NULL;
     }
-    return state_txn_of(&is_in_line, &put);
+    state_txn_init(&txn);
+    txn.compares[txn.compares_count++] = compare_of(&c->own, STATE_COMPARE_LEASE, c->lease);
+    txn.compares[txn.compares_count++] = (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
+                                                                .key = put.key,
+                                                                .key_size = put.key_size,
+                                                                .number = known.named_at};
+    txn.ops[txn.ops_count++] = put;
+    return state_txn_blob(&txn);
 }
 
 void contest_entered(struct contest *c, const struct state_answer *found)

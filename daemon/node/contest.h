@@ -42,7 +42,8 @@ void contest_init(struct contest *c, const void *name, size_t name_size, uint64_
  * transaction grants the lease first. The value has at most STATE_VALUE_MAX bytes (asserted). */
 struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
                            uint64_t grant_ttl_s);
-/* For a contestant that has entered without the right mark. NULL: it has it, or gets none. */
+/* For a contestant that has entered without the right mark. Of several such transactions, only the
+ * first applies. NULL: it has the mark, or gets none. */
 struct blob *contest_mark(const struct contest *c, const struct state *state);
 void contest_entered(struct contest *c, const struct state_answer *found);
 /* Deletes the key, if only this attempt has put it. The order of two puts in the log does not show

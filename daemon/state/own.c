@@ -56,6 +56,7 @@ struct own_contestant own_contestant(const struct state *s, uint64_t lease)
     c.is_evicted = own_is_evicted(s, lease);
     c.is_asked = find_mark(s, OWN_ASKED, lease) != NULL;
     c.is_starting = chosen != NULL;
+    c.named_at = member ? member->mod_revision : 0;
     c.chosen_at = chosen ? chosen->mod_revision : 0;
     c.marks = (uint32_t)(member != NULL) + c.is_evicted + c.is_asked + c.is_starting;
     return c;

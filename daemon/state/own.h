@@ -47,8 +47,8 @@ struct own_contestant {
     bool yields;   /* it steps down if it is asked, and enters again if its key is deleted */
     bool is_unfit; /* it could not start its program */
     bool is_evicted, is_asked, is_starting;
-    uint64_t chosen_at; /* a revision */
-    uint32_t marks;     /* their number */
+    uint64_t named_at, chosen_at; /* the revisions of these marks; 0: none */
+    uint32_t marks;               /* their number */
 };
 
 struct own_member { /* memory for own_member_put() */

@@ -144,7 +144,11 @@ def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, ol
             for name, build in (("up", BUILD), ("down", old), ("again", BUILD)):
                 with Load(cluster.running, 6, name=name) as cluster.load:
                     roll(cluster, build)
-                cluster.load.check(cluster)
+                if name == "up":
+                    wait_until(lambda: [(each["member"], each["waiting_members"])
+                                        for each in cluster[3].ok("locks")["locks"]] == [(1, [2])],
+                               30, "each client has got its member, which takes one revision")
+                cluster.load.check(cluster, other_revisions=2 if name == "up" else 0)
                 assert holder.commands() == held and not waiter.commands()
                 for node in cluster:
                     assert node.ok("holder", "m")["fence"] == held[0].fence

@@ -237,13 +237,16 @@ static void a_release_is_repeated_until_the_quorum_is_back(void **state)
 
 static void a_renewal_gives_a_contestant_its_missing_member(void **state)
 {
+    struct client other;
+
     desk_open(state, 3, 2);
     enter(1, 0, false, LONG_S);
     assert_has(desk_answer(ask(NATIVE_HOLDER, TO(0))), "\"member\":null");
+    uint64_t revision = state_revision(state_now()) + 1;
+    desk_native(&other, desk.port, NATIVE_HOLD, "a", NULL, LEASE(1), 0);
     (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
     desk_until(own_contestant(state_now(), 1).yields);
     assert_has(desk_answer(ask(NATIVE_HOLDER, TO(0))), "\"member\":2");
-    uint64_t revision = state_revision(state_now());
     (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
     desk_run(100);
     assert_int_equal(state_revision(state_now()), revision);
