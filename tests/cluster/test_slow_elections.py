@@ -3,7 +3,7 @@ import re
 
 import pytest
 
-from harness import wait_until
+from harness import ELECTION_TIMEOUT_S, wait_until
 from inject import Attached, Injected, strace_works
 from shaped import Wires, can_make_namespaces
 from slow_elections import run_elections
@@ -35,7 +35,7 @@ def test_a_hand_over_goes_to_the_fast_disk(make_cluster):
     """There are no writes, so both followers have all entries. The one with the lower id would need
     seconds to lead."""
     cluster = make_cluster(3, options={"raft.heartbeat_interval": "100ms"})
-    with Injected(cluster[1], "fdatasync:delay_enter=400000"):
+    with Injected(cluster[1], f"fdatasync:delay_enter={ELECTION_TIMEOUT_S * 800000:.0f}"):
         cluster.formed()
     if cluster.leader() is cluster[1]:
         cluster[1].ok("step-down")
