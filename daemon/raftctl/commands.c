@@ -249,9 +249,9 @@ const struct command command_table[] = {
      .in_batch = true,
      .instead = "raftctl leader --lock NAME",
      .help = "the holder of a lock; exit 7 if there is none",
-     .details =
-         "Prints the holder's value, a tab, and its fence and lease. --watch goes on after a "
-         "restart of raftd, and may leave out a holder that has already been replaced.",
+     .details = "Prints three columns with tabs between them: the holder's value; its fence and "
+                "lease; its member and since when it holds. --watch goes on after a "
+                "restart of raftd, and may leave out a holder that has already been replaced.",
      .examples = "  raftctl holder db | cut -f1\n",
      .fill = fill_holder,
      .render = render_holder,
@@ -472,11 +472,13 @@ const struct command command_table[] = {
          "fast disk. The command waits until the new leader has committed an entry, and prints "
          "how long writes had to wait.\n\n"
          "With --lock, the holder stops its program with its --grace, releases the lock and exits "
-         "with 75. The next holder is the first contestant, on another member if possible, that "
-         "confirms within 2s that it is ready. The command waits until the next program runs and "
+         "with 75. The next holder is the first suitable contestant, on another member if "
+         "possible. A raftctl lock is suitable if it answers within 2s and can run its program. "
+         "The command waits until the next program runs and "
          "has passed its --check. "
          "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
-         "contestant waits, or if the holder is another client than raftctl lock: see evict.",
+         "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
+         "--lock.",
      .examples = "  raftctl step-down\n"
                  "  raftctl step-down --lock mail\n",
      .fill = fill_step_down,
@@ -499,7 +501,7 @@ const struct command command_table[] = {
          "With --lock, it is a step-down after which the contestant on this member holds the lock. "
          "No other program starts in between: the contestants ahead of it go to the end of the "
          "line. Only raftctl lock can do that, so another client ahead of it prevents the move. "
-         "Nothing changes if the lock is held there already.",
+         "Nothing changes if the lock is held there already. --fence needs --lock.",
      .examples = "  raftctl transfer 2\n"
                  "  raftctl transfer web2 --lock mail\n",
      .fill = fill_member,

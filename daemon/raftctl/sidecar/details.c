@@ -50,8 +50,8 @@ const char lock_details[] =
     "cluster elects a leader or raftd restarts, for at least 0.4 of the TTL. Without a "
     "renewal, CMD is ended before the lease is. The lowest sound TTL is 3s.\n\nThe next "
     "holder starts as soon as no process of CMD is left, also if raftctl or its whole control "
-    "group "
-    "was killed. It waits for the TTL if raftctl is frozen or cut off, or if the host "
+    "group was killed. With --address, the kill of the whole group costs about 3s. It waits for "
+    "the TTL if raftctl is frozen or cut off, or if the host "
     "fails.\n\nAfter step-down --lock or transfer --lock, CMD gets SIGTERM, and SIGKILL after the "
     "whole --grace, even if that is longer than the TTL. Then raftctl releases the lock and exits "
     "with 75. Start it again to return to the line.\n\nThe same happens if --check fails: by "
@@ -65,8 +65,9 @@ const char lock_details[] =
     "least 3s, CAP_NET_ADMIN and CAP_NET_RAW. While the interface has no carrier, raftctl stays "
     "out of the line.\n\nIf another host answers for the address for 3.5s, raftctl releases the "
     "lock "
-    "and exits with 125. After a holder that it has waited behind for 5s, it does not ask first. A "
-    "holder asks every 5s, and only warns. A host that is off or in another network is not found. "
+    "and exits with 125. It skips this probe if it has waited behind the previous holder for 5s. "
+    "While it holds the lock, it probes every 5s, and only warns. A host that is off or in another "
+    "network is not found. "
     "--force turns all of this off. raftctl(1) has more.";
 
 const char once_details[] =

@@ -207,6 +207,32 @@ static void a_late_move_neither_passes_nor_asks_another_holder(void **state)
     }
 }
 
+static void a_step_down_asks_only_the_holder_that_it_has_found(void **state)
+{
+    desk_open(state, 3, 2);
+    for (raft_id id = 1; id <= 3; id++) {
+        enter(id, id, true, LONG_S);
+    }
+    desk_run(100);
+    (void)ask(NATIVE_MOVE, TO(0));
+    desk_until(own_contestant(state_now(), 2).is_starting);
+    apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}));
+    assert_int_equal(desk_failure(&c), -RD_ETRANSFER);
+    assert_string_equal(line_text(), "2*3");
+}
+
+static void a_move_looks_at_100_contestants(void **state)
+{
+    desk_open(state, 3, 2);
+    for (uint64_t lease = 1; lease <= 102; lease++) {
+        enter(lease, lease < 102 ? 1 : 3, lease < 102, LONG_S);
+    }
+    assert_refused(TO(3), -RD_ENO_TARGET, "none of the first 100");
+    apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 2}));
+    (void)desk_answer(ask(NATIVE_MOVE, TO(3)));
+    assert_string_equal(line_text(), "1!102");
+}
+
 static void a_second_lock_of_a_lease_changes_nothing_for_the_first(void **state)
 {
     desk_open(state, 3, 2);
@@ -278,6 +304,8 @@ int main(void)
         desk_test(a_contestant_has_to_confirm_before_the_holder_is_asked),
         desk_test(a_step_down_prefers_another_member_with_a_program),
         desk_test(a_late_move_neither_passes_nor_asks_another_holder),
+        desk_test(a_step_down_asks_only_the_holder_that_it_has_found),
+        desk_test(a_move_looks_at_100_contestants),
         desk_test(a_second_lock_of_a_lease_changes_nothing_for_the_first),
         desk_test(a_release_is_repeated_until_the_quorum_is_back),
         desk_test(a_renewal_gives_a_contestant_its_missing_member),
