@@ -7,6 +7,7 @@ raftctl_sources = files(
   'client/pipeline.c', 'client/progress_line.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
   'client/new_user.c', 'client/verdict.c', 'client/leases.c', 'client/watch.c', 'client/watch_key.c', 'client/words.c',
   'client/holders.c', 'client/import.c', 'client/lock_state.c', 'client/moves.c', 'client/resumed.c',
+  'client/node_config.c',
   # programs that run beside raftd: exec, lock, follow
   'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',
   'sidecar/hook_list.c', 'sidecar/job.c', 'sidecar/deadline.c', 'sidecar/relay.c', 'sidecar/round.c', 'sidecar/spawn.c',
@@ -25,8 +26,8 @@ raftctl_sources = files(
   'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, health, raft, state, node, wire, store, jansson, libmd, libmnl, ncurses],
+  include_directories: inc, dependencies: [base, config, health, raft, state, node, wire, store, jansson, libmd, libmnl, ncurses],
   c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
-  dependencies: [base, health, raft, state, node, wire, store, jansson])
+  dependencies: [base, config, health, raft, state, node, wire, store, jansson])
 raftctl_exe = executable('raftctl', 'main.c', dependencies: raftctl, c_args: warnings, install: true)

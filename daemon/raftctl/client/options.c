@@ -8,6 +8,7 @@
 
 #include "base/typed.h"
 #include "base/units.h"
+#include "config/config.h"
 #include "raftctl/client/command.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
@@ -120,6 +121,19 @@ const struct option option_table[OPT_COUNT] = {
                    "a run that failed or whose host died does not count"},
     [OPT_FORGET] = {"forget", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                     "delete the record of the last run"},
+    [OPT_CONFIG] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
+                    "the configuration of this node (default " CONFIG_DEFAULT_PATH ")"},
+    [OPT_NAME] = {"name", 0, OPTION_TEXT, "CLUSTER", 0, 0, NULL, "the name of the new cluster"},
+    [OPT_ADVERTISE] = {"advertise", 0, OPTION_TEXT, "HOST[:PORT]", 0, 0, NULL,
+                       "the address that other members connect to (default port 7400)"},
+    [OPT_CA_KEY] = {"ca-key", 0, OPTION_TEXT, "FILE", 0, 0, NULL,
+                    "the key of the authority (default: tls/ca.key beside the configuration)"},
+    [OPT_DAYS] = {"days", 0, OPTION_NUMBER, "N", 1, 7300, NULL,
+                  "the node's certificate is valid for N days (default: 10 years)"},
+    [OPT_REPLACE] = {"replace", 0, OPTION_TEXT, "OLD", 0, 0, NULL,
+                     "the new host takes the place of this member, given by its id or name"},
+    [OPT_RENEW] = {"renew", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                   "a new certificate for the member NAME; the cluster does not change"},
 };
 
 struct parser {

@@ -63,6 +63,13 @@ enum option_id {
     OPT_EVERY,
     OPT_RETRY,
     OPT_FORGET,
+    OPT_CONFIG,
+    OPT_NAME,
+    OPT_ADVERTISE,
+    OPT_CA_KEY,
+    OPT_DAYS,
+    OPT_REPLACE,
+    OPT_RENEW,
     OPT_COUNT,
     OPT_GLOBALS = OPT_VERSION + 1,
     OPT_END = OPT_COUNT, /* ends a command's list */
