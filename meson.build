@@ -30,6 +30,39 @@ add_project_arguments(hardening, language: 'c')
 add_project_arguments(cc.get_supported_arguments('-fno-semantic-interposition'), language: 'c')
 add_project_link_arguments(cc.get_supported_link_arguments('-Wl,-z,relro,-z,now'), language: 'c')
 
+# A service has its configuration, data and socket in the directories of the system. Any other installation has them
+# below its prefix, and has no units.
+prefix = get_option('prefix')
+etc = prefix / get_option('sysconfdir') / 'raftd'
+unitdir = get_option('systemdsystemunitdir')
+is_service = etc == '/etc/raftd' or not etc.startswith(prefix / '')
+if not is_service
+  # An upgrade of a service must not move its configuration.
+  was_service = fs.exists('/etc/raftd/raftd.conf') and run_command('grep', '-qs', ' -c /etc/raftd/raftd.conf$',
+    prefix / 'lib/systemd/system/raftd.service', check: false).returncode() == 0
+  if prefix == '/usr/local' or unitdir != '' or was_service
+    is_service = true
+    etc = '/etc/raftd'
+  endif
+endif
+if etc != '/etc/raftd'
+  add_project_arguments('-DCONFIG_DEFAULT_PATH="@0@"'.format(etc / 'raftd.conf'), language: 'c')
+endif
+if is_service
+  data_dir = '/var/lib/raftd'
+  admin_socket = '/run/raftd/raftd.sock'
+else
+  data_dir = prefix / 'var/lib/raftd'
+  admin_socket = prefix / 'var/run/raftd.sock'
+  add_project_arguments('-DCTL_SOCKET_DEFAULT="@0@"'.format(admin_socket), language: 'c')
+endif
+summary({
+  'configuration': etc / 'raftd.conf',
+  'data': data_dir,
+  'service': is_service ? 'yes' : 'no (--sysconfdir=/etc installs one)',
+  'tests': get_option('tests') ? 'yes' : 'no (-Dtests=true builds them)',
+})
+
 inc = include_directories('daemon')
 
 libevent = dependency('libevent_core')

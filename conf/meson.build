@@ -1,7 +1,4 @@
-prefix = get_option('prefix')
-etc = '/etc/raftd' # compiled into raftd, whatever the prefix
 docdir = prefix / get_option('datadir') / 'doc/raftd'
-unitdir = get_option('systemdsystemunitdir')
 if unitdir == ''
   unitdir = prefix / 'lib/systemd/system'
 endif
@@ -10,18 +7,22 @@ places = {
   'SBINDIR': prefix / get_option('sbindir'),
   'ETCDIR': etc,
   'DOCDIR': docdir,
+  'DATADIR': data_dir,
+  'SOCKET': admin_socket,
 }
 
-foreach unit : ['raftd', 'raftd-follow', 'raftd-wait-online']
-  configure_file(input: unit + '.service.in', output: unit + '.service',
-    configuration: places, install_dir: unitdir)
-endforeach
-install_data('raftd-api.socket', install_dir: unitdir)
-install_data('raftd.sysusers', rename: 'raftd.conf', install_dir: prefix / 'lib/sysusers.d')
+if is_service
+  foreach unit : ['raftd', 'raftd-follow', 'raftd-wait-online']
+    configure_file(input: unit + '.service.in', output: unit + '.service',
+      configuration: places, install_dir: unitdir)
+  endforeach
+  install_data('raftd-api.socket', install_dir: unitdir)
+  install_data('raftd.sysusers', rename: 'raftd.conf', install_dir: prefix / 'lib/sysusers.d')
+endif
 
 # An existing configuration is never replaced. The sample is always installed.
 install_data('raftd.conf', install_dir: prefix / get_option('datadir') / 'raftd')
-meson.add_install_script('install-config', 'raftd.conf', etc)
+meson.add_install_script('create-missing-config', etc / 'raftd.conf', is_service ? [] : [data_dir, admin_socket])
 
 place_words = []
 foreach name, value : places

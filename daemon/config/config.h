@@ -70,7 +70,9 @@ struct config {
     enum log_format log_format;
 };
 
+#ifndef CONFIG_DEFAULT_PATH /* meson.build defines it for an installation elsewhere */
 #define CONFIG_DEFAULT_PATH "/etc/raftd/raftd.conf"
+#endif
 
 /* Reads `path`, then the overrides ("section.key=value", in order), then checks the whole.
  *

@@ -25,6 +25,7 @@ def installed(tmp_path_factory):
 def install(root):
     done = run("meson", "install", "-C", BUILD, "--no-rebuild", env={**os.environ, "DESTDIR": str(root)})
     assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
 
 
 def prefix_of(root):
@@ -53,22 +54,33 @@ def test_all_files_are_installed(installed):
 
 def test_the_configuration_is_never_replaced(tmp_path):
     conf = tmp_path / "etc/raftd/raftd.conf"
-    install(tmp_path)
+    assert f"Created {conf}" in install(tmp_path)
     assert conf.read_text() == (ROOT / "conf/raftd.conf").read_text() and conf.stat().st_mode & 0o777 == 0o644
     conf.write_text("[node]\nid = 7\n")
-    install(tmp_path)
+    assert f"Kept {conf}" in install(tmp_path)
     assert conf.read_text() == "[node]\nid = 7\n"
 
 
 @pytest.mark.parametrize("user", [0, 65534])
-def test_a_normal_user_installs_without_a_configuration(user):
-    """They use a prefix of their own. For root it is an error if /etc/raftd cannot be written."""
+def test_a_normal_user_installs_a_service_without_a_configuration(user):
+    """They may own /usr/local, but not /etc. For root it is an error if the directory cannot be written."""
     if user != os.getuid() and os.getuid() != 0:
         pytest.skip("only root can be another user")
-    done = run("setpriv", f"--reuid={user}", "sh", "-s", "raftd.conf", "/proc/raftd",
-               input=(ROOT / "conf/install-config").read_text(), env={**os.environ, "MESON_SOURCE_ROOT": str(ROOT)})
+    done = run("setpriv", f"--reuid={user}", "sh", "-s", "/proc/raftd/raftd.conf",
+               input=(ROOT / "conf/create-missing-config").read_text(),
+               env={**os.environ, "MESON_SOURCE_ROOT": str(ROOT)})
     assert (done.returncode == 0) is (user != 0), done.stderr
     assert ("Copy share/raftd/raftd.conf" in done.stdout) is (user != 0)
+
+
+def test_the_configuration_below_a_prefix_names_its_own_paths(tmp_path):
+    prefix = tmp_path / "a & b #1"
+    done = run(ROOT / "conf/create-missing-config", prefix / "etc/raftd.conf", prefix / "lib/raftd", "/run/a b.sock",
+               env={**os.environ, "MESON_SOURCE_ROOT": str(ROOT), "DESTDIR": str(tmp_path)})
+    assert done.returncode == 0, done.stderr
+    dumped = run(RAFTD, "-c", f"{tmp_path}{prefix}/etc/raftd.conf", "--dump-config").stdout
+    assert re.search(rf'^data_dir = "?{re.escape(str(prefix))}/lib/raftd\b', dumped, re.M), dumped
+    assert re.search(r'^socket = "?/run/a b.sock\b', dumped, re.M), dumped
 
 
 @pytest.mark.parametrize("name", ["raftd", "raftd-follow", "raftd-wait-online"])

@@ -14,7 +14,10 @@ from harness import BUILD, ROOT
 PROJECT = """project('sample', default_options: ['buildtype=debug'])
 custom_target('made', output: 'made', command: ['touch', '@OUTPUT@'], build_by_default: true)
 """
-OPTIONS = "option('mine', type: 'string', value: 'default')\noption('wanted', type: 'string', value: 'no')\n"
+OPTIONS = """option('mine', type: 'string', value: 'default')
+option('wanted', type: 'string', value: 'no')
+option('tests', type: 'boolean', value: false)
+"""
 
 
 @pytest.fixture

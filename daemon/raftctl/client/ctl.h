@@ -7,7 +7,9 @@
 
 #include "base/mono.h"
 
+#ifndef CTL_SOCKET_DEFAULT /* meson.build defines it for an installation below a prefix */
 #define CTL_SOCKET_DEFAULT "/run/raftd/raftd.sock"
+#endif
 
 enum {
     CTL_TIMEOUT_DEFAULT_MS = 10000,
