@@ -106,10 +106,10 @@ static bool is_first_with_value(uint32_t id)
 {
     uint32_t first = 0;
 
-    while (strcmp(option_table[first].name, option_table[id].name) != 0) {
+    while (strcmp(ctl_options[first].name, ctl_options[id].name) != 0) {
         first++;
     }
-    return first == id && option_table[id].value;
+    return first == id && ctl_options[id].value;
 }
 
 static void put_valued(struct buf *out, const char *before, const char *between)
@@ -117,7 +117,7 @@ static void put_valued(struct buf *out, const char *before, const char *between)
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
         if (is_first_with_value(i)) {
             buf_put_str(out, before);
-            put_option(out, &option_table[i], between);
+            put_option(out, &ctl_options[i], between);
             before = between;
         }
     }
@@ -139,7 +139,7 @@ static void bash_valued(struct buf *out)
 static void bash_values(struct buf *out)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        const struct option *o = &option_table[i];
+        const struct option *o = &ctl_options[i];
         if (!is_first_with_value(i)) {
             continue;
         }
@@ -160,7 +160,7 @@ static void bash_options(struct buf *out)
         buf_printf(out, "        %s) words+=\"", c->name);
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
             buf_put_u8(out, ' ');
-            put_option(out, &option_table[*o], " ");
+            put_option(out, &ctl_options[*o], " ");
         }
         buf_put_str(out, "\" ;;\n");
     }
@@ -191,7 +191,7 @@ int completions_bash(const char *which, struct buf *out)
         buf_put_str(out, "        words=\"");
         for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
             buf_put_str(out, i ? " " : "");
-            put_option(out, &option_table[i], " ");
+            put_option(out, &ctl_options[i], " ");
         }
         buf_put_str(out, "\"\n");
     } else if (strcmp(which, "options") == 0) {
@@ -250,7 +250,7 @@ static void zsh_case(struct buf *out, const struct command *c)
     buf_printf(out, "        %s) arguments=(", c->name);
     for (const enum option_id *o = c->options; *o != OPT_END; o++) {
         buf_put_str(out, "\n            ");
-        zsh_option(out, &option_table[*o]);
+        zsh_option(out, &ctl_options[*o]);
     }
     if (c->args[0]) {
         buf_put_str(out, "\n            '*:");
@@ -272,7 +272,7 @@ int completions_zsh(const char *which, struct buf *out)
     }
     for (uint32_t i = 0; globals && i < OPT_GLOBALS; i++) {
         buf_put_str(out, "        ");
-        zsh_option(out, &option_table[i]);
+        zsh_option(out, &ctl_options[i]);
         buf_put_u8(out, '\n');
     }
     for (const struct command *c = command_table; !globals && c->name; c++) {
@@ -329,14 +329,14 @@ int completions_fish(const char *which, struct buf *out)
         return 0;
     }
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
-        fish_option(out, NULL, &option_table[i]);
+        fish_option(out, NULL, &ctl_options[i]);
     }
     for (const struct command *c = command_table; c->name; c++) {
         buf_printf(out, "complete -c raftctl -n '__raftctl_is \"\"' -a %s -d ", c->name);
         fish_text(out, c->help);
         buf_put_u8(out, '\n');
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
-            fish_option(out, c->name, &option_table[*o]);
+            fish_option(out, c->name, &ctl_options[*o]);
         }
         if (kind_of(c->args) != VALUE_TEXT) {
             buf_printf(out, "complete -c raftctl -n '__raftctl_is %s'", c->name);

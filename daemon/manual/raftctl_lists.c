@@ -57,7 +57,7 @@ static void put_command(struct buf *out, const struct command *c)
         buf_put_str(out, ".Bl -tag -width Ds\n");
     }
     for (const enum option_id *o = c->options; *o != OPT_END; o++) {
-        put_option(out, &option_table[*o], command_requires(c, *o));
+        put_option(out, &ctl_options[*o], command_requires(c, *o));
     }
     if (c->options[0] != OPT_END) {
         buf_put_str(out, ".El\n");
@@ -95,7 +95,7 @@ static int put_globals(const char *word, struct buf *out)
 {
     buf_put_str(out, ".Bl -tag -width Ds\n");
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
-        put_option(out, &option_table[i], false);
+        put_option(out, &ctl_options[i], false);
     }
     buf_put_str(out, ".El\n");
     return *word ? -1 : 0;

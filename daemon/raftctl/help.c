@@ -71,7 +71,7 @@ static const char *help_of(const struct command *command, enum option_id id)
             return own_helps[i].help;
         }
     }
-    return option_table[id].help;
+    return ctl_options[id].help;
 }
 
 static void put_option(struct buf *out, const struct option *o, const char *help)
@@ -87,7 +87,7 @@ static void put_globals(struct buf *out)
 {
     buf_put_str(out, "\nOptions of every command, before or after it:\n");
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
-        put_option(out, &option_table[i], option_table[i].help);
+        put_option(out, &ctl_options[i], ctl_options[i].help);
     }
 }
 
@@ -126,7 +126,7 @@ void help_usage_line(const struct command *command, struct buf *out)
     }
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
         words.size = 0;
-        put_option_use(&option_table[*o], command_requires(command, *o), &words);
+        put_option_use(&ctl_options[*o], command_requires(command, *o), &words);
         put_use(out, &line, &words);
     }
     if (rest) { /* options have to stand before it */
@@ -198,7 +198,7 @@ void help_command(const struct command *command, struct buf *out)
         buf_put_str(out, "\nOptions:\n");
     }
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
-        put_option(out, &option_table[*o], help_of(command, *o));
+        put_option(out, &ctl_options[*o], help_of(command, *o));
     }
     put_globals(out);
 }

@@ -19,7 +19,7 @@ static const char *const op_choices[] = {"put", "get", NULL};
 
 #define DAY_MS CTL_TIMEOUT_MAX_MS
 
-const struct option option_table[OPT_COUNT] = {
+const struct option ctl_options[OPT_COUNT] = {
     [OPT_SOCKET] = {"socket", 's', OPTION_TEXT, "PATH", 0, 0, NULL,
                     "raftd's admin socket (or RAFTCTL_SOCKET; default " CTL_SOCKET_DEFAULT ")"},
     [OPT_JSON] = {"json", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -134,6 +134,8 @@ const struct option option_table[OPT_COUNT] = {
                      "the new host takes the place of this member, given by its id or name"},
     [OPT_RENEW] = {"renew", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "a new certificate for the member NAME; the cluster does not change"},
+    [OPT_HOST] = {"host", 0, OPTION_TEXT, "NAME[,...]", 0, 0, NULL,
+                  "more names or IP addresses for the certificate, which HTTPS clients use"},
 };
 
 struct parser {
@@ -233,14 +235,14 @@ static void take_number(struct parser *p, const struct option *o, const char *te
 static void take_flag(struct parser *p, enum option_id id, const char *text)
 {
     if (text && units_parse_yes_no(text, &p->inv->set[id])) {
-        MISTAKE(p, "--%s: '%s' is neither yes nor no", option_table[id].name, text);
+        MISTAKE(p, "--%s: '%s' is neither yes nor no", ctl_options[id].name, text);
     }
 }
 
 /* Remove quotes and a comment. A key, name, value or script is taken byte for byte. */
 static const char *read_typed(enum option_id id, char *typed)
 {
-    const unsigned how = option_table[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
+    const unsigned how = ctl_options[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
 
     return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || id == OPT_CHECK
                ? typed
@@ -250,7 +252,7 @@ static const char *read_typed(enum option_id id, char *typed)
 /* `typed` is NULL for a flag without a value. */
 static void take_value(struct parser *p, enum option_id id, char *typed)
 {
-    const struct option *o = &option_table[id];
+    const struct option *o = &ctl_options[id];
     uint64_t *number = &p->inv->number[id];
     const char *text = typed ? read_typed(id, typed) : "";
 
@@ -282,7 +284,7 @@ static void take_value(struct parser *p, enum option_id id, char *typed)
 static enum option_id find_long(const struct command *command, const char *name, size_t size)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (strlen(option_table[i].name) == size && memcmp(option_table[i].name, name, size) == 0 &&
+        if (strlen(ctl_options[i].name) == size && memcmp(ctl_options[i].name, name, size) == 0 &&
             option_applies(command, (enum option_id)i)) {
             return (enum option_id)i;
         }
@@ -293,7 +295,7 @@ static enum option_id find_long(const struct command *command, const char *name,
 static enum option_id find_letter(char letter)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (option_table[i].letter && option_table[i].letter == letter) {
+        if (ctl_options[i].letter && ctl_options[i].letter == letter) {
             return (enum option_id)i;
         }
     }
@@ -328,7 +330,7 @@ static void take_option(struct parser *p, enum option_id id, const char *word, c
         unknown_option(p, word);
         return;
     }
-    const struct option *o = &option_table[id];
+    const struct option *o = &ctl_options[id];
     if (!o->value) {
         take_value(p, id, inside);
         return;
@@ -360,7 +362,7 @@ static void take_letters(struct parser *p, char *word)
 {
     for (char *c = word + 1; *c; c++) {
         enum option_id id = find_letter(*c);
-        bool with_value = id < OPT_COUNT && option_table[id].value;
+        bool with_value = id < OPT_COUNT && ctl_options[id].value;
         take_option(p, id, word, with_value && c[1] ? c + 1 : NULL);
         if (id == OPT_COUNT || with_value) {
             return;
@@ -440,7 +442,7 @@ static void check_complete(struct parser *p)
     }
     for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
         if (command_requires(inv->command, *o) && !inv->set[*o]) {
-            MISTAKE(p, "--%s %s is missing", option_table[*o].name, option_table[*o].value);
+            MISTAKE(p, "--%s %s is missing", ctl_options[*o].name, ctl_options[*o].value);
         }
     }
 }

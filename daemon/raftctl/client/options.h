@@ -70,6 +70,7 @@ enum option_id {
     OPT_DAYS,
     OPT_REPLACE,
     OPT_RENEW,
+    OPT_HOST,
     OPT_COUNT,
     OPT_GLOBALS = OPT_VERSION + 1,
     OPT_END = OPT_COUNT, /* ends a command's list */
@@ -93,7 +94,7 @@ struct option {
     const char *const *choices; /* NULL-terminated */
     const char *help;
 };
-extern const struct option option_table[OPT_COUNT];
+extern const struct option ctl_options[OPT_COUNT];
 
 struct command;
 

@@ -186,7 +186,7 @@ static void show(struct wait *w, bool answers)
 
     if (answers) {
         (void)snprintf(words, sizeof words, "waiting for %s (see raftctl %s) ...",
-                       option_table[OPT_FOR].choices[w->what], w->lock ? "locks" : "status");
+                       ctl_options[OPT_FOR].choices[w->what], w->lock ? "locks" : "status");
     } else {
         (void)snprintf(words, sizeof words,
                        "waiting for raftd, which does not answer (systemctl status raftd) ...");
@@ -320,7 +320,7 @@ static int give_up(struct wait *w, struct ctl_error *e)
         return e->code;
     }
     (void)ctl_fail(e, w->absent ? w->absence.code : -RD_ETIMEOUT, "waited for %s for %s: %s",
-                   option_table[OPT_FOR].choices[w->what],
+                   ctl_options[OPT_FOR].choices[w->what],
                    human_duration_text(mono_now_ms() - w->started).text, why);
     e->leader = w->leader;
     return e->code;
@@ -333,7 +333,7 @@ static int print_waited(const struct wait *w, struct ctl_error *e)
     if (w->ctl->json) {
         return ctl_printf(e, "{\"waited_ms\":%" PRIu64 "}\n", waited_ms);
     }
-    return ctl_printf(e, "%s after %s\n", option_table[OPT_FOR].choices[w->what],
+    return ctl_printf(e, "%s after %s\n", ctl_options[OPT_FOR].choices[w->what],
                       human_duration_text(waited_ms).text);
 }
 
@@ -354,7 +354,7 @@ int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
         return ctl_fail(
             e, -RD_EUSAGE,
             "--for %s is about this node, not about a lock: with --lock, give has-leader or leader",
-            option_table[OPT_FOR].choices[w.what]);
+            ctl_options[OPT_FOR].choices[w.what]);
     }
     progress_begin(&w.progress, command_style(ctl, w.command), w.started);
     show(&w, true);

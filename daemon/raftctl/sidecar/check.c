@@ -118,7 +118,7 @@ int check_attach(const struct invocation *inv, struct addon **list, struct ctl_e
 
         if (inv->set[id] && !inv->set[OPT_CHECK]) {
             return ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a check. Add --check CMD",
-                            option_table[id].name);
+                            ctl_options[id].name);
         }
         *settings[i].value = inv->set[id] ? inv->number[id] : *settings[i].value;
     }

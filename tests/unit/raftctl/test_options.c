@@ -502,14 +502,14 @@ static void the_table_is_complete(void **state)
         help_command(c, &help);
         assert_non_null(strstr(buf_str(&help), c->name));
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
-            assert_non_null(strstr(buf_str(&help), option_table[*o].name));
+            assert_non_null(strstr(buf_str(&help), ctl_options[*o].name));
         }
         buf_done(&help);
     }
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        assert_non_null(option_table[i].name);
-        assert_non_null(option_table[i].help);
-        assert_true((option_table[i].kind == OPTION_FLAG) == (option_table[i].value == NULL));
+        assert_non_null(ctl_options[i].name);
+        assert_non_null(ctl_options[i].help);
+        assert_true((ctl_options[i].kind == OPTION_FLAG) == (ctl_options[i].value == NULL));
     }
 }
 
