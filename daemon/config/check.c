@@ -26,12 +26,46 @@ static struct place place_of(const struct load *l, const char *section, const ch
     return l->options[row(section, key)].place;
 }
 
+static void set_computed(struct load *l, const char *section, const char *key)
+{
+    l->config.origins[row(section, key)].is_computed = true;
+}
+
+struct remedy {
+    char text[96];
+};
+
+/* How to set an option, in the way in which the value at `place` was set. */
+static const char *remedy(struct remedy *out, struct place place, const char *section,
+                          const char *key, const char *value)
+{
+    const struct config_option_info info = option_info(option_find(section, key));
+
+    if (place.variable) {
+        (void)snprintf(out->text, sizeof out->text, "set %s=%s", info.variable, value);
+    } else {
+        (void)snprintf(out->text, sizeof out->text, "write \"%s = %s\" in [%s]", key, value,
+                       section);
+    }
+    return out->text;
+}
+
 static void check_id(struct load *l)
 {
-    if (l->config.node_id == 0 && !is_refused(l, "node", "id")) {
-        load_error(l, (struct place){.line = l->node_line},
-                   "node.id is missing; write \"id = N\" in [node], a number of 1..4294967295 that "
-                   "no other node of the cluster has");
+    const struct place place = {.line = l->node_line};
+
+    if (l->config.node_id || is_refused(l, "node", "id")) {
+        return;
+    }
+    if (l->has_no_file) {
+        load_error(l, place,
+                   "does not exist, and RAFTD_NODE_ID is not set; run `raftctl init` or `raftctl "
+                   "join`, name another file with -c, or set the variables of raftd.conf(5)");
+    } else {
+        load_error(l, place,
+                   "node.id is missing; write \"id = N\" in [node] or set RAFTD_NODE_ID, to a "
+                   "number of 1..4294967295 "
+                   "that no other node of the cluster has");
     }
 }
 
@@ -44,6 +78,7 @@ static void fill_name(struct load *l)
     if (c->node_name[0] || is_refused(l, "node", "name")) {
         return;
     }
+    set_computed(l, "node", "name");
     (void)gethostname(host, sizeof host - 1);
     if (host[0] == 0 || option_set(&option_table[row("node", "name")], host, c, &ignored)) {
         (void)snprintf(c->node_name, sizeof c->node_name, "node%" PRIu32, c->node_id);
@@ -56,6 +91,7 @@ static void fill_show_locks(struct load *l)
     struct config *c = &l->config;
 
     if (!l->options[row("http", "show_locks")].given) {
+        set_computed(l, "http", "show_locks");
         c->http_show_locks = !c->api_users[0] && !c->api_client_ca[0];
     }
 }
@@ -91,24 +127,30 @@ static void fill_advertise(struct load *l)
         return;
     }
     if (!units_is_wildcard(&c->listen)) {
+        set_computed(l, "node", "advertise");
         address_text(&c->listen, c->advertise);
         return;
     }
     if (c->members_count) {
+        const struct place place =
+            is_given(l, "node", "listen") ? place_of(l, "node", "listen") : l->member_places[0];
         char listen[UNITS_ADDRESS_SIZE];
+        struct remedy r;
+
         address_text(&c->listen, listen);
-        load_error(
-            l, is_given(l, "node", "listen") ? place_of(l, "node", "listen") : l->member_places[0],
-            "node.listen is %s, which the other members cannot dial; write \"advertise = "
-            "HOST:PORT\" in [node], the address of this node in the member list",
-            listen);
+        load_error(l, place,
+                   "node.listen is %s, which the other members cannot dial; %s, the address of "
+                   "this node in the member list",
+                   listen, remedy(&r, place, "node", "advertise", "HOST:PORT"));
     }
 }
 
 /* "line 7", or the argument of -o. */
 static void put_place(struct buf *out, struct place place)
 {
-    if (place.text) {
+    if (place.variable) {
+        buf_put_str(out, "in this variable");
+    } else if (place.text) {
         buf_printf(out, "-o %s", place.text);
     } else {
         buf_printf(out, "line %d", place.line);
@@ -200,9 +242,10 @@ static void check_self(struct load *l)
     }
     if (!is_refused(l, "cluster", "member")) {
         load_error(l, l->member_places[0],
-                   "cluster.member does not list this node, id %" PRIu32 "; add \"member = %" PRIu32
+                   "cluster.member does not list this node, id %" PRIu32 "; add \"%s%" PRIu32
                    "@%s\" on every node, or correct node.id",
-                   c->node_id, c->node_id, c->advertise[0] ? c->advertise : "HOST:PORT");
+                   c->node_id, l->member_places[0].variable ? "" : "member = ", c->node_id,
+                   c->advertise[0] ? c->advertise : "HOST:PORT");
     }
 }
 
@@ -234,7 +277,8 @@ static void check_members(struct load *l)
 static void check_tls(struct load *l)
 {
     static const char *const keys[] = {"cert", "key", "ca"};
-    struct config *c = &l->config;
+    const struct config *c = &l->config;
+    struct remedy r;
     const char *values[] = {c->tls_cert, c->tls_key, c->tls_ca};
     const char *set = NULL;
     const char *missing = NULL;
@@ -243,7 +287,6 @@ static void check_tls(struct load *l)
         if (is_refused(l, "tls", keys[i])) {
             return;
         }
-        c->tls_lines[i] = place_of(l, "tls", keys[i]).line;
         set = *values[i] && !set ? keys[i] : set;
         missing = !*values[i] && !missing ? keys[i] : missing;
     }
@@ -252,11 +295,10 @@ static void check_tls(struct load *l)
                    "tls.%s is set and tls.%s is not; set all of cert, key and ca, or none of them",
                    set, missing);
     } else if (set && c->cluster_name[0] == 0 && !is_refused(l, "cluster", "name")) {
-        load_error(
-            l, place_of(l, "tls", set),
-            "tls.%s is set and cluster.name is not, but certificates include that name; write "
-            "\"name = NAME\" in [cluster], the same on every node",
-            set);
+        load_error(l, place_of(l, "tls", set),
+                   "tls.%s is set and cluster.name is not, but certificates include that name; %s, "
+                   "the same on every node",
+                   set, remedy(&r, place_of(l, "tls", set), "cluster", "name", "NAME"));
     }
 }
 
@@ -380,16 +422,23 @@ static void check_api(struct load *l)
         check_unused(l, "api", &c->api_listen, c->http_listen.items[i], "[http] listen");
     }
     if (c->api_client_ca[0] && !c->api_https && !is_refused(l, "api", "https")) {
-        load_error(l, place_of(l, "api", "client_ca"),
-                   "api.client_ca is set, but clients show certificates only over HTTPS; write "
-                   "\"https = yes\" in [api]");
+        const struct place place = place_of(l, "api", "client_ca");
+        struct remedy r;
+
+        load_error(l, place,
+                   "api.client_ca is set, but clients show certificates only over HTTPS; %s",
+                   remedy(&r, place, "api", "https", "yes"));
     }
     if (*address && !is_unix(address) && !units_is_loopback(address) &&
         !config_api_may_be_remote(c) && !is_unclear) {
-        load_error(l, place_of(l, "api", "listen"),
+        const struct place place = place_of(l, "api", "listen");
+
+        load_error(l, place,
                    "api.listen: through %s, other hosts could read and change all keys; listen on "
-                   "127.0.0.1, or set users, client_ca or \"open = yes\" in [api]",
-                   address);
+                   "127.0.0.1, or set %s",
+                   address,
+                   place.variable ? "RAFTD_API_USERS, RAFTD_API_CLIENT_CA or RAFTD_API_OPEN=yes"
+                                  : "users, client_ca or \"open = yes\" in [api]");
     }
     check_api_url(l);
 }

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/typed.h"
+#include "base/utf8.h"
 #include "config/load.h"
 
 static void set_defaults(struct load *l)
@@ -22,21 +23,22 @@ static void set_defaults(struct load *l)
     buf_done(&why);
 }
 
-int config_load(const char *path, const char *const *overrides, uint32_t overrides_count,
-                struct config *out, struct buf *errors, struct buf *warnings)
+int config_source_load(const struct config_source *source, struct config *out, struct buf *errors,
+                       struct buf *warnings)
 {
     struct load *l = mem_zalloc(sizeof *l);
     int rc = -RD_ECONFIG;
 
-    l->path = path;
+    l->path = source->path;
     l->errors = errors;
     l->warnings = warnings;
     set_defaults(l);
-    bool readable = load_file(l);
-    for (uint32_t i = 0; i < overrides_count; i++) {
-        load_override(l, overrides[i]);
+    bool readable = load_file(l, source);
+    for (uint32_t i = 0; i < source->overrides_count; i++) {
+        load_override(l, source->overrides[i]);
     }
-    if (readable) {
+    if (readable) { /* else it is not known which variables count */
+        load_environment(l);
         load_check(l);
     }
     if (l->errors_count == 0) {
@@ -45,6 +47,44 @@ int config_load(const char *path, const char *const *overrides, uint32_t overrid
     }
     mem_free(l);
     return rc;
+}
+
+int config_load(const char *path, const char *const *overrides, uint32_t overrides_count,
+                struct config *out, struct buf *errors, struct buf *warnings)
+{
+    const struct config_source source = {
+        .path = path ? path : CONFIG_DEFAULT_PATH,
+        .overrides = overrides,
+        .overrides_count = overrides_count,
+        .is_missing = !path && load_is_missing(CONFIG_DEFAULT_PATH),
+    };
+
+    return config_source_load(&source, out, errors, warnings);
+}
+
+struct config_origin config_origin(const struct config *c, const char *section, const char *key)
+{
+    const struct option *o = option_find(section, key);
+
+    rd_assert(o);
+    return c->origins[o - option_table];
+}
+
+void config_put_place(const struct config *c, const char *path, const char *section,
+                      const char *key, struct buf *out)
+{
+    const struct config_origin origin = config_origin(c, section, key);
+    const struct option *o = option_find(section, key);
+    struct buf override = BUF_INIT;
+
+    buf_printf(&override, "%s.%s=", section, key);
+    option_print(o, c, 0, &override);
+    const struct place place = {.line = origin.line,
+                                .text = origin.is_override ? buf_str(&override) : NULL,
+                                .variable = origin.is_variable ? o : NULL};
+    load_put_place(path, place, out);
+    buf_printf(out, "%s.%s: ", section, key);
+    buf_done(&override);
 }
 
 /* Writes the help of an option as comment lines. */
@@ -66,13 +106,40 @@ static void dump_help(const struct option *o, FILE *out)
     (void)fprintf(out, "\n");
 }
 
-static void dump_option(const struct option *o, const struct config *c, FILE *out)
+/* A line of its own: a comment after the value would change cluster_name_sent. */
+static void dump_origin(const struct option *o, const struct config_origin *origin,
+                        const char *path, FILE *out)
+{
+    const struct config_option_info info = option_info(o);
+    struct buf text = BUF_INIT;
+
+    if (origin->is_computed) {
+        buf_put_str(&text, "computed");
+    } else if (origin->is_variable) {
+        buf_put_str(&text, info.variable);
+    } else if (origin->line) {
+        buf_printf(&text, "%s:%d", path, origin->line);
+        if (origin->last_line != origin->line) {
+            buf_printf(&text, "-%d", origin->last_line);
+        }
+        buf_put_str(&text, origin->is_override ? " and -o" : "");
+    } else {
+        buf_put_str(&text, origin->is_override ? "-o" : "default");
+    }
+    if (origin->hides_variable) {
+        buf_printf(&text, " (%s is ignored)", info.variable);
+    }
+    utf8_make_printable(text.data, text.size);
+    (void)fprintf(out, "# Source: %s\n", buf_str(&text));
+    buf_done(&text);
+}
+
+static void dump_values(const struct option *o, const struct config *c, FILE *out)
 {
     struct buf value = BUF_INIT;
     struct buf typed = BUF_INIT;
     uint32_t lines = option_lines(o, c);
 
-    dump_help(o, out);
     if (lines == 0) {
         (void)fprintf(out, "%s =\n", o->key);
     }
@@ -87,15 +154,16 @@ static void dump_option(const struct option *o, const struct config *c, FILE *ou
     buf_done(&typed);
 }
 
-void config_dump(const struct config *c, FILE *out)
+void config_dump(const struct config *c, const char *path, FILE *out)
 {
-    (void)fprintf(out,
-                  "# The configuration in effect: the file, the -o options and the defaults.\n");
+    (void)fprintf(out, "# The configuration in effect, with the source of each value.\n");
     for (size_t i = 0; i < OPTIONS; i++) {
         const struct option *o = &option_table[i];
         if (i == 0 || strcmp(o->section, option_table[i - 1].section) != 0) {
             (void)fprintf(out, "\n[%s]\n", o->section);
         }
-        dump_option(o, c, out);
+        dump_help(o, out);
+        dump_origin(o, &c->origins[i], path, out);
+        dump_values(o, c, out);
     }
 }

@@ -1,4 +1,5 @@
-/* config.h - reads raftd.conf. All options are in one table; every error has its file and line.
+/* config.h - reads raftd.conf, -o and the environment. All options are in one table; every error
+ * has its place.
  *
  * Threads: loop thread (at the start and at a reload). Ownership: struct config is plain data. */
 #ifndef RAFTD_CONFIG_CONFIG_H
@@ -12,11 +13,20 @@
 #include "base/log.h"
 #include "base/units.h"
 
-enum { CONFIG_FOUNDERS_MAX = 9, CONFIG_LIST_MAX = 8 };
+enum { CONFIG_FOUNDERS_MAX = 9, CONFIG_LIST_MAX = 8, CONFIG_OPTIONS_MAX = 64 };
 
 struct config_list {
     uint32_t count;
     char items[CONFIG_LIST_MAX][UNITS_ADDRESS_SIZE]; /* "host:port", "unix:/path" or "/group" */
+};
+
+/* Where the value of an option came from. All zero: it is the default. */
+struct config_origin {
+    int line, last_line; /* in the file; 0: not there. They differ for a repeated key */
+    bool is_override;    /* by -o, which may have added to the lines of a repeated key */
+    bool is_variable;
+    bool is_computed;    /* from other options or from the host */
+    bool hides_variable; /* its variable is set, too, and has no effect */
 };
 
 struct config {
@@ -64,25 +74,53 @@ struct config {
     /* [tls] */
     char tls_cert[1024], tls_key[1024], tls_ca[1024]; /* all set or all empty */
     bool tls_optional;                                /* members without TLS are accepted, too */
-    int tls_lines[3]; /* their lines in the file, for error messages; 0: set by -o */
     /* [log] */
     enum log_level log_level;
     enum log_format log_format;
+
+    struct config_origin origins[CONFIG_OPTIONS_MAX]; /* read them with config_origin() */
 };
 
 #ifndef CONFIG_DEFAULT_PATH /* meson.build defines it for an installation elsewhere */
 #define CONFIG_DEFAULT_PATH "/etc/raftd/raftd.conf"
 #endif
 
-/* Reads `path`, then the overrides ("section.key=value", in order), then checks the whole.
+/* Reads `path`, then the overrides ("section.key=value", in order), then the variables
+ * RAFTD_SECTION_KEY of the options that neither has set. Then it checks the whole. If `path` is
+ * NULL, it is CONFIG_DEFAULT_PATH, and that file may be missing.
  *
  * `errors` gets a line "file:line: message\n" for each error, with what to do. Line 0 means the
- * whole file; an error in an override begins with "-o section.key=value: ". An override replaces
- * the value in the file. For a repeatable key it adds one, and an empty value removes all before
- * it; the first value also removes the default. `warnings` (may be NULL) gets lines for values
- * that may mean something else. 0, or -RD_ECONFIG after any error; then `out` is unchanged. */
+ * whole file; an error in an override begins with "-o section.key=value: ", and one in a variable
+ * with its name. An override replaces the value in the file. For a repeatable key it adds one, and
+ * an empty value removes all before it; the first value also removes the default. `warnings` (may
+ * be NULL) gets lines for values that may mean something else, and for misspelt variables. 0, or
+ * -RD_ECONFIG after any error; then `out` is unchanged. */
 int config_load(const char *path, const char *const *overrides, uint32_t overrides_count,
                 struct config *out, struct buf *errors, struct buf *warnings);
+
+/* The same for a process that loads its configuration again later. Its file may be a pipe. */
+struct config_source {
+    const char *path;
+    const char *const *overrides;
+    uint32_t overrides_count;
+    bool is_missing; /* the default file did not exist at the start */
+    bool is_piped;   /* `piped` has the text, because a pipe can be read only once */
+    struct buf piped;
+};
+
+/* `path` as for config_load(); it is borrowed. Waits for the end of a pipe. Leaves the overrides as
+ * they are. 0, or -RD_ECONFIG with a line in `errors`. Call config_source_done() in both cases. */
+int config_source_open(struct config_source *source, const char *path, struct buf *errors);
+int config_source_load(const struct config_source *source, struct config *out, struct buf *errors,
+                       struct buf *warnings);
+void config_source_done(struct config_source *source);
+
+/* The option has to exist. */
+struct config_origin config_origin(const struct config *c, const char *section, const char *key);
+/* Appends the beginning of an error in the value of this option, which takes one value:
+ * "file:line: section.key: ", or the same with its override or variable. */
+void config_put_place(const struct config *c, const char *path, const char *section,
+                      const char *key, struct buf *out);
 
 /* Does this node's member line differ from the address that it advertises? Then a sentence is
  * appended to `why`. If the data directory has a log, config_load() only warns of this, and the
@@ -94,13 +132,14 @@ bool config_api_may_be_remote(const struct config *c);
 /* The URL of the [api] port for clients. If it has none, its first address; "": it is off. */
 void config_api_url(const struct config *c, char *url, size_t size);
 
-/* Writes the configuration in force as a raftd.conf, with every key and its description. Reading
- * it gives the same configuration. */
-void config_dump(const struct config *c, FILE *out);
+/* Writes the configuration in force as a raftd.conf, with every key, its description and its
+ * origin. `path` names the file that was loaded. Reading the text gives the same values. */
+void config_dump(const struct config *c, const char *path, FILE *out);
 
 /* For manuals and tests: calls cb for each key, in the order of the table. */
 struct config_option_info {
     const char *section, *key, *default_text, *help;
+    char variable[48];
     bool repeatable, reloadable;
 };
 typedef void config_option_cb(void *arg, const struct config_option_info *info);

@@ -6,9 +6,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ini.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -237,13 +239,23 @@ static bool is_text(struct load *l, const struct buf *content)
     return true;
 }
 
-static int read_all(int fd, struct buf *out)
+/* `fd` does not block, so that a signal ends the wait for a pipe. */
+static int read_all(int fd, bool is_pipe, struct buf *out)
 {
+    struct pollfd wait = {.fd = fd, .events = POLLIN};
+
     for (;;) {
         buf_reserve(out, 4096);
         ssize_t n = read(fd, out->data + out->size, 4096);
+        /* A named pipe also reads as empty before its writer has opened it. */
+        bool is_early = n == 0 && is_pipe && out->size == 0 && wait.revents == 0;
+
         if (n > 0) {
             out->size += (size_t)n;
+        } else if (is_early || (n < 0 && is_pipe && errno == EAGAIN)) {
+            if (poll(&wait, 1, -1) < 0) {
+                return -errno;
+            }
         } else if (n == 0) {
             return 0;
         } else if (errno != EINTR) {
@@ -255,23 +267,29 @@ static int read_all(int fd, struct buf *out)
     }
 }
 
-/* Reads the file. False: an error was reported. */
-static bool read_file(struct load *l, int fd, struct buf *content)
+static bool is_dev_null(const struct stat *st)
+{
+    return S_ISCHR(st->st_mode) && st->st_rdev == makedev(1, 3);
+}
+
+/* False: an error was reported. */
+static bool read_open_file(struct load *l, int fd, bool may_wait, struct buf *content)
 {
     struct stat st;
     const struct place whole = {0};
     int rc = fstat(fd, &st) == 0 ? 0 : -errno;
+    const bool is_pipe = rc == 0 && may_wait && S_ISFIFO(st.st_mode);
 
     if (rc == 0 && S_ISDIR(st.st_mode)) {
         load_error(l, whole, "is a directory; name the file in it");
         return false;
     }
-    if (rc == 0 && !S_ISREG(st.st_mode)) {
-        load_error(l, whole, "is not a regular file; it could not be read again at a reload");
+    if (rc == 0 && !S_ISREG(st.st_mode) && !is_pipe && !is_dev_null(&st)) {
+        load_error(l, whole, "is not a regular file; name one, or /dev/null for no file");
         return false;
     }
     if (rc == 0) {
-        rc = read_all(fd, content);
+        rc = read_all(fd, is_pipe, content);
     }
     if (rc == -EFBIG) {
         load_error(l, whole, "is larger than %d bytes; this is not a raftd.conf", FILE_BYTES_MAX);
@@ -281,10 +299,10 @@ static bool read_file(struct load *l, int fd, struct buf *content)
     return rc == 0;
 }
 
-bool load_file(struct load *l)
+/* False: an error was reported. */
+static bool read_file(struct load *l, bool may_wait, struct buf *content)
 {
     const struct place whole = {0};
-    struct buf content = BUF_INIT;
     int fd = open(l->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 
     if (fd < 0) {
@@ -297,11 +315,51 @@ bool load_file(struct load *l)
         load_error(l, whole, "cannot be opened: %s%s", err_text(-errno), remedy);
         return false;
     }
-    bool readable = read_file(l, fd, &content) && is_text(l, &content);
-    if (readable) {
-        parse(l, &content);
-    }
+    bool readable = read_open_file(l, fd, may_wait, content);
     (void)close(fd);
+    return readable;
+}
+
+/* A broken link is an error, and so is a directory that this user cannot search. */
+bool load_is_missing(const char *path)
+{
+    struct stat st;
+
+    return lstat(path, &st) != 0 && errno == ENOENT;
+}
+
+bool load_file(struct load *l, const struct config_source *source)
+{
+    struct buf content = BUF_INIT;
+    const struct buf *text = source->is_piped ? &source->piped : &content;
+
+    l->has_no_file = source->is_missing && load_is_missing(l->path);
+    if (l->has_no_file) {
+        return true;
+    }
+    bool readable = (source->is_piped || read_file(l, false, &content)) && is_text(l, text);
+    if (readable) {
+        parse(l, text);
+    }
     buf_done(&content);
     return readable;
+}
+
+int config_source_open(struct config_source *source, const char *path, struct buf *errors)
+{
+    struct stat st;
+
+    source->path = path ? path : CONFIG_DEFAULT_PATH;
+    source->is_missing = !path && load_is_missing(source->path);
+    source->is_piped = stat(source->path, &st) == 0 && S_ISFIFO(st.st_mode);
+    if (!source->is_piped) {
+        return 0;
+    }
+    struct load l = {.path = source->path, .errors = errors};
+    return read_file(&l, true, &source->piped) ? 0 : -RD_ECONFIG;
+}
+
+void config_source_done(struct config_source *source)
+{
+    buf_done(&source->piped);
 }

@@ -1,5 +1,5 @@
-/* load.c - checks and stores one value from the file or from -o, and reports errors with their
- * place. */
+/* load.c - checks and stores one value from the file, from -o or from a variable, and reports
+ * errors with their place. */
 #include "config/load.h"
 
 #include <stdarg.h>
@@ -10,12 +10,15 @@
 #include "base/typed.h"
 #include "base/utf8.h"
 
-static void put_place(const struct load *l, struct place place, struct buf *out)
+void load_put_place(const char *path, struct place place, struct buf *out)
 {
-    if (place.text) {
+    if (place.variable) {
+        const struct config_option_info info = option_info(place.variable);
+        buf_printf(out, "%s: ", info.variable);
+    } else if (place.text) {
         buf_printf(out, "-o %s: ", place.text);
     } else {
-        buf_printf(out, "%s:%d: ", l->path, place.line);
+        buf_printf(out, "%s:%d: ", path, place.line);
     }
 }
 
@@ -24,7 +27,7 @@ void load_error(struct load *l, struct place place, const char *format, ...)
     size_t start = l->errors->size;
     va_list args;
 
-    put_place(l, place, l->errors);
+    load_put_place(l->path, place, l->errors);
     va_start(args, format);
     buf_vprintf(l->errors, format, args);
     va_end(args);
@@ -40,7 +43,7 @@ void load_warning(struct load *l, const struct option *o, struct place place, co
     if (!l->warnings || why->size == 0) {
         return;
     }
-    put_place(l, place, l->warnings);
+    load_put_place(l->path, place, l->warnings);
     buf_printf(l->warnings, "warning: %s.%s: ", o->section, o->key);
     buf_put(l->warnings, why->data, why->size);
     utf8_make_printable(l->warnings->data + start, l->warnings->size - start);
@@ -107,7 +110,7 @@ static int set_typed(struct load *l, const struct option *o, char *typed, struct
                      struct buf *why)
 {
     struct buf doubt = BUF_INIT;
-    char *value = typed_read(typed, typed_how(o, typed), &doubt);
+    char *value = place.variable ? typed : typed_read(typed, typed_how(o, typed), &doubt);
 
     load_warning(l, o, place, &doubt);
     buf_done(&doubt);
@@ -123,6 +126,18 @@ static int set_typed(struct load *l, const struct option *o, char *typed, struct
         l->member_places[l->config.members_count - 1] = place;
     }
     return 0;
+}
+
+static void note_origin(struct load *l, const struct option *o, struct place place)
+{
+    struct config_origin *origin = &l->config.origins[o - option_table];
+
+    if (!(o->flags & OPTION_REPEATABLE) || option_lines(o, &l->config) <= 1) {
+        *origin = (struct config_origin){.line = place.line}; /* no earlier value is left */
+    }
+    origin->last_line = place.line ? place.line : origin->last_line;
+    origin->is_override = place.text != NULL;
+    origin->is_variable = place.variable != NULL;
 }
 
 void load_value(struct load *l, const struct option *o, const char *typed, struct place place)
@@ -143,11 +158,12 @@ void load_value(struct load *l, const struct option *o, const char *typed, struc
         l->refused_count++;
         load_error(l, place, "%s.%s: %s", o->section, o->key, buf_str(&why));
     } else if (o->offset == offsetof(struct config, cluster_name)) {
-        keep_sent_name(&l->config, typed);
+        keep_sent_name(&l->config, place.variable ? l->config.cluster_name : typed);
     }
     mem_free(text);
     l->options[row].given = true;
     l->options[row].place = place;
+    note_origin(l, o, place);
     buf_done(&why);
 }
 

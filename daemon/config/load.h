@@ -1,7 +1,8 @@
 /* load.h - the steps of config_load(), for the files of this directory only.
  *
- * config_load() reads the file (file.c), then the -o options (load.c), and then checks the whole
- * (check.c). All steps store values in struct load, and report errors by load_error(). */
+ * config_load() reads the file (file.c), the -o options (load.c) and the variables
+ * (environment.c), and then checks the whole (check.c). All steps store values in struct load,
+ * and report errors by load_error(). */
 #ifndef RAFTD_CONFIG_LOAD_H
 #define RAFTD_CONFIG_LOAD_H
 
@@ -14,19 +15,21 @@
 
 /* Where a value was written. */
 struct place {
-    int line;         /* of the file; 0: the whole file */
-    const char *text; /* or the argument of -o; borrowed */
+    int line;                      /* of the file; 0: the whole file */
+    const char *text;              /* or the argument of -o; borrowed */
+    const struct option *variable; /* or the variable of this option */
 };
 
 struct load {
     const char *path;
+    bool has_no_file; /* the default file does not exist */
     struct buf *errors;
     struct buf *warnings; /* may be NULL */
     uint32_t errors_count;
     uint32_t refused_count; /* the errors that concern the value of a known option */
     struct config config;
     struct {
-        bool given;   /* in the file or by -o */
+        bool given;   /* in the file, by -o or by its variable */
         bool refused; /* a value was refused, so checks of several options skip this one */
         struct place place;
     } options[OPTIONS];
@@ -34,6 +37,8 @@ struct load {
     int node_line;                                   /* of "[node]"; 0: it is missing */
 };
 
+/* "file:line: ", "-o section.key=value: " or "VARIABLE: ". */
+void load_put_place(const char *path, struct place place, struct buf *out);
 void load_error(struct load *l, struct place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Does nothing if `why` is empty. */
@@ -45,9 +50,13 @@ void load_value(struct load *l, const struct option *o, const char *typed, struc
 /* The same for the argument of one -o: "section.key=value". */
 void load_override(struct load *l, const char *typed);
 
-/* Reads the file at l->path. False: it cannot be read, which was reported; then do not report
- * missing options. */
-bool load_file(struct load *l);
+/* Reads the file. False: it cannot be read, which was reported; then do not report missing
+ * options. */
+bool load_file(struct load *l, const struct config_source *source);
+bool load_is_missing(const char *path);
+
+/* Reads the variables of the options that are not set yet, and warns of misspelt ones. */
+void load_environment(struct load *l);
 
 /* Computes options that depend on others, and checks options that depend on each other. Checks
  * nothing if a line could not be understood, because the missing or wrong value may be on that

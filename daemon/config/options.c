@@ -295,9 +295,9 @@ void option_suggest_key(const char *section, const char *key, struct buf *out)
     }
 }
 
-static struct config_option_info info_of(const struct option *o)
+struct config_option_info option_info(const struct option *o)
 {
-    return (struct config_option_info){
+    struct config_option_info info = {
         .section = o->section,
         .key = o->key,
         .default_text = o->default_text,
@@ -305,12 +305,18 @@ static struct config_option_info info_of(const struct option *o)
         .repeatable = o->flags & OPTION_REPEATABLE,
         .reloadable = o->flags & OPTION_RELOADABLE,
     };
+
+    (void)snprintf(info.variable, sizeof info.variable, "RAFTD_%s_%s", o->section, o->key);
+    for (char *p = info.variable; *p; p++) {
+        *p = (char)toupper((unsigned char)*p);
+    }
+    return info;
 }
 
 void config_each_option(config_option_cb *cb, void *arg)
 {
     for (size_t i = 0; i < OPTIONS; i++) {
-        const struct config_option_info info = info_of(&option_table[i]);
+        const struct config_option_info info = option_info(&option_table[i]);
         cb(arg, &info);
     }
 }
@@ -340,7 +346,7 @@ void config_each_change(const struct config *old, const struct config *fresh, co
 {
     for (size_t i = 0; i < OPTIONS; i++) {
         if (!is_same(&option_table[i], old, fresh)) {
-            const struct config_option_info info = info_of(&option_table[i]);
+            const struct config_option_info info = option_info(&option_table[i]);
             cb(arg, &info);
         }
     }

@@ -50,6 +50,10 @@ struct option {
 
 enum { OPTIONS = 39 };
 extern const struct option option_table[OPTIONS];
+_Static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
+
+/* The row for users of config.h, with the name of its variable. */
+struct config_option_info option_info(const struct option *o);
 
 /* Does the user mean this name? Case does not matter, and '-' or a blank stands for '_'. */
 bool option_is_named(const char *name, const char *typed);

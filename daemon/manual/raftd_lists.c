@@ -36,6 +36,7 @@ static void option_cb(void *arg, const struct config_option_info *info)
     if (info->reloadable) {
         roff_put_text(o->out, "Reloadable.");
     }
+    buf_printf(o->out, "Variable:\n.Ev %s .\n", info->variable);
 }
 
 static int put_options(const char *word, struct buf *out)

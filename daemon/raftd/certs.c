@@ -9,20 +9,14 @@
 
 enum { CERTS_DAY_S = 24 * 60 * 60, CERTS_WARN_S = 14 * CERTS_DAY_S };
 
-/* Like all errors of the configuration: "FILE:LINE: tls.cert: ..." or "-o tls.cert=VALUE: ...". */
 static void put_error(const struct config *files, const char *path, enum tls_file which,
                       const char *why, struct buf *errors)
 {
-    static const char *const keys[] = {[TLS_CERT] = "cert", [TLS_KEY] = "key", [TLS_CA] = "ca"};
-    const char *const values[] = {files->tls_cert, files->tls_key, files->tls_ca};
+    static const char *const keys[] = {
+        [TLS_CERT] = "cert", [TLS_KEY] = "key", [TLS_CA] = "ca", [TLS_CLIENT_CA] = "client_ca"};
 
-    if (which == TLS_CLIENT_CA) {
-        buf_printf(errors, "%s:0: api.client_ca: %s\n", path, why);
-    } else if (files->tls_lines[which]) {
-        buf_printf(errors, "%s:%d: tls.%s: %s\n", path, files->tls_lines[which], keys[which], why);
-    } else {
-        buf_printf(errors, "-o tls.%s=%s: %s\n", keys[which], values[which], why);
-    }
+    config_put_place(files, path, which == TLS_CLIENT_CA ? "api" : "tls", keys[which], errors);
+    buf_printf(errors, "%s\n", why);
 }
 
 int raftd_certs_load(const struct config *files, const struct config *names, const char *client_ca,

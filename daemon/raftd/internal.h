@@ -9,7 +9,7 @@
  * `systemd` stay the caller's and must outlive the server, which changes `config` at a reload.
  * 0, or a negative code after at least one log line; -ECANCELED: a signal asked for the end
  * (stop.h). */
-int raftd_open(struct config *config, const struct server_source *source, struct systemd *systemd,
+int raftd_open(struct config *config, const struct config_source *source, struct systemd *systemd,
                struct server **out);
 
 /* Runs until a signal or a fatal error. 0, or the negative code to exit with. */

@@ -20,6 +20,7 @@ static const char help[] =
     "Examples:\n"
     "  raftd -c /etc/raftd/raftd.conf\n"
     "  raftd -c raftd.conf -o node.id=2 -o node.listen=10.0.0.2:7400 --check-config\n"
+    "  RAFTD_NODE_ID=2 RAFTD_NODE_DATA_DIR=/srv/raftd raftd --dump-config\n"
     "\n"
     "Usage: raftd [-c FILE] [-o SECTION.KEY=VALUE]... [--check-config] [--dump-config]\n"
     "\n"
@@ -28,17 +29,20 @@ static const char help[] =
     "  -c, --config FILE            configuration; default " CONFIG_DEFAULT_PATH "\n"
     "  -o, --option SECTION.KEY=V   overrides the file; repeatable\n"
     "      --check-config           check the configuration, then exit\n"
-    "      --dump-config            print the configuration in effect, then exit\n"
+    "      --dump-config            print each value and its source, then exit\n"
     "  -h, --help                   this text\n"
     "  -V, --version                print the version\n"
     "\n"
+    "Environment: RAFTD_SECTION_KEY sets a key that neither the file nor -o sets.\n"
+    "Commas separate several values. The default file may be missing.\n"
     "Signals: SIGTERM, SIGINT stop cleanly; SIGHUP reads the configuration again\n"
     "(raftctl reload says what changed and what needs a restart).\n"
     "Exit status: 0 clean stop, 64 bad command line, 78 bad configuration or identity,\n"
     "79 data refused, 80 disk full, 81 I/O error or unavailable address, 70 bug.\n";
 
 struct options {
-    struct server_source source;
+    const char *path; /* of -c; NULL: the default */
+    struct config_source source;
     const char **overrides; /* owned */
     bool check, dump;
 };
@@ -102,7 +106,7 @@ static int options_parse(int argc, char **argv, struct options *o)
     while ((c = getopt_long(argc, argv, "c:o:hV", long_options, NULL)) != -1) {
         switch (c) {
         case 'c':
-            o->source.path = optarg;
+            o->path = optarg;
             break;
         case 'o':
             if (add_override(o, optarg)) {
@@ -151,12 +155,12 @@ static int check_files(const struct options *o, const struct config *config)
     return code;
 }
 
-static int load_config(const struct options *o, struct config *config, struct buf *warnings)
+static int load_config(struct options *o, struct config *config, struct buf *warnings)
 {
     struct buf errors = BUF_INIT;
-    int code = config_load(o->source.path, o->source.overrides, o->source.overrides_count, config,
-                           &errors, warnings);
+    int code = config_source_open(&o->source, o->path, &errors);
 
+    code = code ? code : config_source_load(&o->source, config, &errors, warnings);
     print_errors(&errors);
     return code;
 }
@@ -174,7 +178,7 @@ static void raise_descriptor_limit(void)
     }
 }
 
-static int serve(struct config *config, const struct server_source *source, struct buf *warnings)
+static int serve(struct config *config, const struct config_source *source, struct buf *warnings)
 {
     struct systemd systemd;
     struct server *server = NULL;
@@ -195,7 +199,7 @@ static int serve(struct config *config, const struct server_source *source, stru
     return err_exit_daemon(code);
 }
 
-static int run(const struct options *o)
+static int run(struct options *o)
 {
     static struct config config; /* large */
     struct buf warnings = BUF_INIT;
@@ -208,7 +212,7 @@ static int run(const struct options *o)
         return err_exit_daemon(code);
     }
     if (o->dump) {
-        config_dump(&config, stdout);
+        config_dump(&config, o->source.path, stdout);
         return printed();
     }
     code = check_files(o, &config);
@@ -217,12 +221,13 @@ static int run(const struct options *o)
         return err_exit_daemon(code);
     }
     if (o->check) {
+        const char *name = o->source.is_missing ? "environment" : o->source.path;
         struct buf advice = BUF_INIT;
-        raftd_certs_advise(&config, o->source.path, &advice);
-        server_address_advise(&config, o->source.path, &advice);
-        server_groups_advise(&config, o->source.path, &advice);
+        raftd_certs_advise(&config, name, &advice);
+        server_address_advise(&config, name, &advice);
+        server_groups_advise(&config, name, &advice);
         print_errors(&advice);
-        (void)printf("%s: valid\n", o->source.path);
+        (void)printf("%s: valid\n", name);
         return printed();
     }
     return serve(&config, &o->source, &warnings);
@@ -231,7 +236,7 @@ static int run(const struct options *o)
 int main(int argc, char **argv)
 {
     static char name[] = "raftd";
-    struct options o = {.source.path = CONFIG_DEFAULT_PATH};
+    struct options o = {0};
 
     stop_init();
     if (stdfd_ensure()) {
@@ -244,6 +249,7 @@ int main(int argc, char **argv)
     o.source.overrides = o.overrides;
     int code = options_parse(argc, argv, &o);
     int status = code == 0 ? run(&o) : code > 0 ? 0 : err_exit_daemon(code);
+    config_source_done(&o.source);
     mem_free(o.overrides);
     return status;
 }

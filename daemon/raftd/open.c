@@ -399,7 +399,7 @@ static int open_parts(struct server *s)
     return code;
 }
 
-int raftd_open(struct config *config, const struct server_source *source, struct systemd *systemd,
+int raftd_open(struct config *config, const struct config_source *source, struct systemd *systemd,
                struct server **out)
 {
     struct server *s = mem_zalloc(sizeof *s);

@@ -146,8 +146,7 @@ int raftd_reload(struct server *s, struct buf *said)
     struct tls_context *certs = NULL;
     struct raftd_access access;
     struct buf warnings = BUF_INIT;
-    int code = config_load(s->source->path, s->source->overrides, s->source->overrides_count, fresh,
-                           said, &warnings);
+    int code = config_source_load(s->source, fresh, said, &warnings);
 
     raftd_config_warn(&warnings);
 

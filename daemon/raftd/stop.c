@@ -2,6 +2,7 @@
 
 #include <signal.h>
 #include <stddef.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/last_words.h"
@@ -29,6 +30,7 @@ static void end_now(int number)
     (void)sigaddset(&mask, number);
     (void)raise(number);
     (void)pthread_sigmask(SIG_UNBLOCK, &mask, NULL); /* it is blocked within its own handler */
+    _exit(128 + number); /* the first process of a container ignores its own signal */
 }
 
 void stop_take(int number)

@@ -87,6 +87,8 @@ def test_every_option_of_the_configuration(tmp_path):
         described = text.partition(f"Section [{section}]\n")[2].partition("   Section [")[0]
         missing = set(re.findall(r"^(\w+) =", keys, re.M)) - heads(described)
         assert not missing, (section, missing)
+        for key in re.findall(r"^(\w+) =", keys, re.M):
+            assert f"RAFTD_{section}_{key}.".upper() in described
 
 
 def test_every_command_and_its_options():

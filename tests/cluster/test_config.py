@@ -73,7 +73,7 @@ def test_dump_config_round_trip(conf, tmp_path):
     again.write_text(first.stdout)
     second = raftd("-c", again, "--dump-config")
     assert second.returncode == 0, second.stderr
-    assert second.stdout == first.stdout
+    assert re.sub("# Source: .*", "", second.stdout) == re.sub("# Source: .*", "", first.stdout)
 
 
 def test_options_override_the_file(conf):

@@ -79,7 +79,7 @@ static void dump(const struct config *c, char **text, size_t *size)
     FILE *out = open_memstream(text, size);
 
     rd_assert(out);
-    config_dump(c, out);
+    config_dump(c, "F", out);
     rd_assert(fclose(out) == 0);
 }
 
@@ -102,6 +102,7 @@ static void read_back(const struct config *c)
     rd_assert(config_load(path, NULL, 0, &again, &errors, NULL) == 0 && errors.size == 0);
     (void)close(fd);
     config_each_change(c, &again, on_change, NULL);
+    memcpy(again.origins, c->origins, sizeof again.origins);
     dump(&again, &text_again, &size_again);
     rd_assert(size == size_again && memcmp(text, text_again, size) == 0);
     free(text_again);

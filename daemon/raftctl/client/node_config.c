@@ -30,7 +30,7 @@ int node_config_load(const struct invocation *inv, struct config *out, struct ct
                         "file with --config",
                         path);
     }
-    int code = config_load(path, NULL, 0, out, &errors, NULL);
+    int code = config_load(inv->set[OPT_CONFIG] ? path : NULL, NULL, 0, out, &errors, NULL);
     code = code ? node_config_fail(&errors, e) : 0;
     buf_done(&errors);
     return code;

@@ -25,12 +25,6 @@
 
 enum { SERVER_PIECE_BYTES = 256 << 10 }; /* of a snapshot or a backup, in one message */
 
-struct server_source { /* where the configuration came from, for a reload */
-    const char *path;
-    const char *const *overrides;
-    uint32_t overrides_count;
-};
-
 struct server_counts {         /* since the process started */
     struct call_count changes; /* of the membership or the leader */
     uint64_t leader_changes;   /* how often the known leader or its term changed */
@@ -103,7 +97,7 @@ struct server_health {
 
 struct server {
     struct config *config; /* in force; a reload changes it */
-    const struct server_source *source;
+    const struct config_source *source;
     struct systemd *systemd;
     struct event_base *base;
     struct store *store;

@@ -127,7 +127,7 @@ static inline char *dump_text(const struct config *c)
     FILE *out = open_memstream(&text, &size);
 
     assert_non_null(out);
-    config_dump(c, out);
+    config_dump(c, "F", out);
     assert_int_equal(fclose(out), 0);
     return text; /* free() */
 }

@@ -1,5 +1,5 @@
 sample = meson.project_source_root() / 'conf/raftd.conf'
-foreach file : ['api', 'check', 'config', 'file', 'options', 'value']
+foreach file : ['api', 'check', 'config', 'environment', 'file', 'options', 'value']
   test('config/' + file,
     executable('test_config_' + file, 'test_@0@.c'.format(file),
       dependencies: [config, cmocka], include_directories: inc,

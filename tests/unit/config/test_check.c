@@ -3,7 +3,8 @@
 static void the_id_is_required(void **state)
 {
 #define ID_MISSING                                                                                 \
-    "node.id is missing; write \"id = N\" in [node], a number of 1..4294967295 that no other "     \
+    "node.id is missing; write \"id = N\" in [node] or set RAFTD_NODE_ID, to a number of "         \
+    "1..4294967295 that no other "                                                                 \
     "node of the cluster has\n"
     (void)state;
     assert_refused("\n[log]\n\n[node]\nname = x\n", "F:4: " ID_MISSING);
@@ -224,9 +225,9 @@ static void tls_needs_all_three_files(void **state)
     assert_string_equal(c.tls_cert, "/c");
     assert_string_equal(c.tls_key, "/k");
     assert_string_equal(c.tls_ca, "/a");
-    assert_int_equal(c.tls_lines[0], 7);
-    assert_int_equal(c.tls_lines[1], 6);
-    assert_int_equal(c.tls_lines[2], 0);
+    assert_int_equal(config_origin(&c, "tls", "cert").line, 7);
+    assert_int_equal(config_origin(&c, "tls", "key").line, 6);
+    assert_int_equal(config_origin(&c, "tls", "ca").line, 0);
     assert_refused("[node]\nid=1\n[tls]\nkey=/k\n", "F:4: " NO_TLS("key", "cert"));
     assert_refused("[node]\nid=1\n[tls]\ncert=/c\nca=/a\n", "F:4: " NO_TLS("cert", "key"));
     assert_refused_with("[node]\nid=1\n", option, "-o tls.ca=/a: " NO_TLS("ca", "cert"));

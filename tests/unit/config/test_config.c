@@ -129,12 +129,14 @@ static void changes_are_reported_and_applied(void **state)
     assert_string_equal(keys, "cluster.member raft.election_timeout http.listen ");
 }
 
-/* If a configuration is dumped, loaded and dumped again, both dumps are the same, and all values
- * are. */
+/* If a configuration is dumped, loaded and dumped again, both dumps are the same except for the
+ * sources, and all values are. */
 static void assert_round_trip(const struct config *c)
 {
     char *first = dump_text(c);
     struct config again = load_good(first, NULL);
+
+    memcpy(again.origins, c->origins, sizeof again.origins);
     char *second = dump_text(&again);
 
     assert_string_equal(first, second);
@@ -219,7 +221,7 @@ static void dumps_explain_every_key(void **state)
         assert_true(strcspn(line, "\n") <= 80);
         assert_true(*line != ' ');
     }
-    assert_non_null(strstr(dump, "# IPv6.\nlisten = 0.0.0.0:7400\n"));
+    assert_non_null(strstr(dump, "# IPv6.\n# Source: default\nlisten = 0.0.0.0:7400\n"));
     assert_non_null(strstr(dump, "\nuri =\n\n[cluster]\n"));
     free(dump);
 }
@@ -388,6 +390,8 @@ static void the_installed_file_is_all_defaults(void **state)
     char *sample = sample_read();
     struct config c = load_good(sample, NULL);
     struct config plain = load_good("[node]\nid = 1\n", NULL);
+
+    plain.origins[0] = config_origin(&c, "node", "id"); /* on another line */
     char *dump = dump_text(&c);
     char *plain_dump = dump_text(&plain);
 

@@ -312,9 +312,9 @@ static void messages_are_printable(void **state)
 
 static void empty_files(void **state)
 {
-    static const char missing[] =
-        "F:0: node.id is missing; write \"id = N\" in [node], a number of 1..4294967295 that no "
-        "other node of the cluster has\n";
+    static const char missing[] = "F:0: node.id is missing; write \"id = N\" in [node] or set "
+                                  "RAFTD_NODE_ID, to a number of 1..4294967295 that no "
+                                  "other node of the cluster has\n";
 
     (void)state;
     assert_refused("", missing);
@@ -361,8 +361,8 @@ static void paths_that_are_not_files(void **state)
     assert_path_refused("/etc/passwd/raftd.conf",
                         "/etc/passwd/raftd.conf:0: cannot be opened: Not a directory; create it, "
                         "or name another file with -c\n");
-    assert_path_refused("/dev/null", "/dev/null:0: is not a regular file; it could not be read "
-                                     "again at a reload\n");
+    assert_path_refused("/dev/zero",
+                        "/dev/zero:0: is not a regular file; name one, or /dev/null for no file\n");
 }
 
 static void a_file_that_fails(void **state)
@@ -372,7 +372,7 @@ static void a_file_that_fails(void **state)
     assert_path_refused("/proc/self/mem", "/proc/self/mem:0: cannot be read: Input/output error\n");
 }
 
-/* Opening a FIFO must not block. */
+/* A reload must not wait for a FIFO. Only config_source_open() reads one. */
 static void a_fifo_is_refused(void **state)
 {
     char path[64] = "/tmp/raftd-config-fifo-XXXXXX";
@@ -384,7 +384,7 @@ static void a_fifo_is_refused(void **state)
     memcpy(path + size, "/f", 3);
     assert_int_equal(mkfifo(path, 0600), 0);
     (void)snprintf(errors, sizeof errors,
-                   "%s:0: is not a regular file; it could not be read again at a reload\n", path);
+                   "%s:0: is not a regular file; name one, or /dev/null for no file\n", path);
     assert_path_refused(path, errors);
     assert_int_equal(unlink(path), 0);
     path[size] = 0;

@@ -1,0 +1,172 @@
+/* environment.c - reads the variables RAFTD_SECTION_KEY.
+ *
+ * Other programs set variables with this prefix, too. So an unknown name is never an error, and a
+ * variable is not even checked if the file or -o sets its option. */
+#include <fnmatch.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/similar.h"
+#include "base/utf8.h"
+#include "config/load.h"
+
+#define PREFIX "RAFTD_"
+#define SEPARATORS ", \t\r\n"
+
+/* Patterns of variables that are no settings. */
+static const struct {
+    const char *name, *value;
+} foreign[] = {
+    /* raftctl sets them for the programs that it runs */
+    {"RAFTD_CLUSTER_ID", "*"},
+    {"RAFTD_MEMBER", "*"},
+    /* Kubernetes and Docker's links set them for a service named raftd or raftd-ANYTHING */
+    {"*_SERVICE_HOST", "*"},
+    {"*_SERVICE_PORT*", "*"},
+    {"*_PORT", "*://*"},
+    {"*_PORT_[0-9]*", "*"},
+    {"*_ENV_*", "*"},
+    {"*_NAME", "/*/raftd*"}, /* a link named raftd-node sets RAFTD_NODE_NAME=/web/raftd-node */
+};
+
+static bool is_foreign(const char *name, const char *value)
+{
+    for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++) {
+        if (fnmatch(foreign[i].name, name, 0) == 0 &&
+            fnmatch(foreign[i].value, value, FNM_CASEFOLD) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Values ---- */
+
+/* `docker run --env-file` keeps quotes that a shell would remove. */
+static void warn_of_quotes(struct load *l, const struct option *o, const char *value)
+{
+    const size_t size = strlen(value);
+    struct buf why = BUF_INIT;
+
+    if (o->kind == OPTION_TEXT && size > 1 && strchr("\"'", *value) && value[size - 1] == *value) {
+        buf_printf(&why, "the quotes of %.300s are part of the value; remove them", value);
+    }
+    load_warning(l, o, (struct place){.variable = o}, &why);
+    buf_done(&why);
+}
+
+static void take_list(struct load *l, const struct option *o, const char *value)
+{
+    const struct place place = {.variable = o};
+    char *text = mem_strdup(value);
+    char *rest = NULL;
+
+    if (strcasecmp(value, "none") == 0) {
+        load_value(l, o, "", place);
+    } else {
+        for (char *item = strtok_r(text, SEPARATORS, &rest); item;
+             item = strtok_r(NULL, SEPARATORS, &rest)) {
+            load_value(l, o, item, place);
+        }
+    }
+    mem_free(text);
+}
+
+static void take(struct load *l, const struct option *o, const char *value)
+{
+    const size_t row = (size_t)(o - option_table);
+
+    if (l->options[row].given) {
+        l->config.origins[row].hides_variable = !l->config.origins[row].is_variable;
+    } else if (o->flags & OPTION_REPEATABLE) {
+        take_list(l, o, value);
+    } else {
+        warn_of_quotes(l, o, value);
+        load_value(l, o, value, (struct place){.variable = o});
+    }
+}
+
+/* ---- Names ---- */
+
+/* Does the name begin with the prefix and the section of this option? */
+static bool is_in_section(const char *name, const struct option *o)
+{
+    const char *rest = name + strlen(PREFIX);
+    const size_t size = strlen(o->section);
+
+    return strncasecmp(rest, o->section, size) == 0 && rest[size] == '_';
+}
+
+/* 0 is the best; UINT32_MAX: the name was not meant for this option. */
+static uint32_t unlikeness(const char *name, const struct option *o)
+{
+    enum { TYPO_MAX = 2 };
+    const struct config_option_info info = option_info(o);
+    const char *written = name + strlen(PREFIX);
+    const char *known = info.variable + strlen(PREFIX);
+    const char *after_section = strchr(written, '_');
+    const uint32_t distance = similar_distance(written, known);
+
+    if (strcasecmp(written, known) == 0 || strcasecmp(written, o->key) == 0) {
+        return 0; /* in lower case, or without its section */
+    }
+    if (!is_in_section(name, o)) {
+        return distance <= TYPO_MAX ? distance : UINT32_MAX;
+    }
+    bool is_beginning = after_section[1] && strncasecmp(written, known, strlen(written)) == 0;
+    return is_beginning ? 1 : distance;
+}
+
+static void warn_of_name(struct load *l, const char *name)
+{
+    const struct option *best = NULL;
+    uint32_t best_unlikeness = UINT32_MAX;
+
+    for (size_t i = 0; i < OPTIONS; i++) {
+        const uint32_t u = unlikeness(name, &option_table[i]);
+        if (u < best_unlikeness) {
+            best_unlikeness = u;
+            best = &option_table[i];
+        }
+    }
+    if (best && l->warnings) {
+        const struct config_option_info info = option_info(best);
+        const size_t start = l->warnings->size;
+
+        buf_printf(l->warnings, "%.100s: warning: unknown variable, ignored; did you mean %s?",
+                   name, info.variable);
+        utf8_make_printable(l->warnings->data + start, l->warnings->size - start);
+        buf_put_u8(l->warnings, '\n');
+    }
+}
+
+static void read_variable(struct load *l, const char *name, const char *value)
+{
+    if (*value == 0 || is_foreign(name, value)) { /* compose makes an unset ${X} empty */
+        return;
+    }
+    for (size_t i = 0; i < OPTIONS; i++) {
+        const struct config_option_info info = option_info(&option_table[i]);
+        if (strcmp(name, info.variable) == 0) {
+            take(l, &option_table[i], value);
+            return;
+        }
+    }
+    warn_of_name(l, name);
+}
+
+void load_environment(struct load *l)
+{
+    for (char **entry = environ; entry && *entry; entry++) {
+        if (strncmp(*entry, PREFIX, strlen(PREFIX)) == 0 && strchr(*entry, '=')) {
+            char *name = mem_strdup(*entry);
+            char *equals = strchr(name, '=');
+
+            *equals = 0;
+            read_variable(l, name, equals + 1);
+            mem_free(name);
+        }
+    }
+}
