@@ -28,8 +28,9 @@ static bool is_usable(const char *url, bool is_on_this_host)
 static Etcd__Member *describe(struct call *call, const struct raft_member *member,
                               const struct peer_hello *own)
 {
+    const struct node *node = call->calls->config.node;
     const struct peer_hello *hello =
-        member->id == own->id ? own : node_peer_hello(call->calls->config.node, member->id);
+        member->id == own->id ? own : node_peer_hello(node, member->id);
     Etcd__Member *out = etcd_message(call, &etcd__member__descriptor);
     char peer[sizeof "raftd://" + RAFT_ADDRESS_SIZE];
 
@@ -38,8 +39,8 @@ static Etcd__Member *describe(struct call *call, const struct raft_member *membe
     out->islearner = member->role == RAFT_LEARNER;
     out->n_peerurls = 1;
     out->peerurls = list_of(call, peer);
+    out->name = pool_text(&call->calls->scratch, node_member_name(node, member->id));
     if (hello) {
-        out->name = pool_text(&call->calls->scratch, hello->name);
         out->n_clienturls =
             is_usable(hello->api_url, hello == own || units_is_loopback(member->address));
         out->clienturls = list_of(call, hello->api_url);

@@ -411,7 +411,7 @@ static void name_member(struct call *call)
     }
     r->member_id = r->text[0] ? node_member_named(node, r->text) : r->member_id;
     if (r->text[0] && !r->member_id) {
-        (void)snprintf(call->why, sizeof call->why, NODE_NO_SUCH_NAME, r->text);
+        node_name_refusal(node, r->text, call->why);
     } else if (r->member_id && !membership_find(raft_membership(node_raft(node)), r->member_id)) {
         (void)snprintf(call->why, sizeof call->why, "node %" PRIu32 " is not a member",
                        r->member_id);

@@ -46,6 +46,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         out->bindings[i].id = m->members[i].id;
         out->bindings[i].store = m->members[i].store;
         promises_tell(n, &out->bindings[i]);
+        names_tell(n, &m->members[i], &out->bindings[i]);
     }
 }
 
@@ -66,6 +67,7 @@ uint64_t hello_mark(const struct node *n)
     mark = hash64_mix(mark, level_protocol_min(n));
     mark = hash64_mix(mark, n->disk.space.low);
     mark = hash64_mix(mark, n->disk.state);
+    mark = hash64_mix(mark, n->names.edits);
     /* Our hello stays the same, but node_hello_check() may give another result. */
     mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
     for (uint32_t i = 0; raft_leaving(n->raft, i, &id, &address); i++) {

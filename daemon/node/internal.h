@@ -24,6 +24,7 @@
 /* From the bottom to the top. */
 /* clang-format off */
 #include "node/known.h"
+#include "node/names.h"
 #include "node/contact.h"
 #include "node/self.h"
 #include "node/lag.h"
@@ -87,6 +88,7 @@ struct node {
     mono_ms wake_by; /* when the next turn is due; UINT64_MAX: never */
 
     struct known known;
+    struct names names;
     struct lag lag;
     struct output output;
     struct refusals refusals;

@@ -99,31 +99,6 @@ const struct peer_hello *node_peer_hello(const struct node *n, raft_id id)
     return peer ? &peer->hello : NULL;
 }
 
-const char *node_member_name(const struct node *n, raft_id id)
-{
-    const struct node_peer *peer = known_find(n, id);
-
-    if (id == n->config.raft.id) {
-        return n->config.name;
-    }
-    return peer ? peer->hello.name : "";
-}
-
-raft_id node_member_named(const struct node *n, const char *name)
-{
-    const struct raft_membership *m = raft_membership(n->raft);
-    uint32_t count = 0;
-    raft_id found = 0;
-
-    for (uint32_t i = 0; i < m->members_count; i++) {
-        if (strcmp(node_member_name(n, m->members[i].id), name) == 0) {
-            found = m->members[i].id;
-            count++;
-        }
-    }
-    return count == 1 ? found : 0;
-}
-
 /* Both earlier releases report this version. */
 bool node_hides_own_keys(const struct node *n)
 {

@@ -383,6 +383,7 @@ static turn_step *const steps[] = {
     leases_serve,
     report_turn,
     bootstrap_turn,
+    names_turn,   /* after all changes of the membership */
     note_changes, /* last: compares this turn with the one before */
 };
 

@@ -355,7 +355,15 @@ const struct peer_hello *node_peer_hello(const struct node *n, raft_id id);
 const char *node_member_name(const struct node *n, raft_id id); /* "": not known. Borrowed */
 /* The member with this name; 0: there is none, or more than one. */
 raft_id node_member_named(const struct node *n, const char *name);
-#define NODE_NO_SUCH_NAME "'%s' is not the name of exactly one member: give its id"
+/* The sentence for a name for which node_member_named() has returned 0. */
+void node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE]);
+/* The names of the members, for the next process. Save them when their edits have changed. Restore
+ * them before the first turn; false: the bytes are corrupt, or of another cluster. Other bytes may
+ * follow them. */
+enum { NODE_NAMES_BYTES_MAX = 8 << 10 };
+uint64_t node_names_edits(const struct node *n);
+void node_save_names(const struct node *n, struct buf *out);
+bool node_restore_names(struct node *n, const void *data, size_t size);
 /* False: a member is known to run a raftd that shows the keys of state/own.h to its clients. */
 bool node_hides_own_keys(const struct node *n);
 

@@ -40,10 +40,21 @@ struct peer_memory {
     bool voted;         /* it voted for the node that remembers this */
 };
 
+/* The name of a member, as another member knows it (names.h). */
+struct peer_name {
+    raft_index session;        /* of the member */
+    uint64_t incarnation;      /* of its store when it had this name; 0: from its invitation */
+    char text[PEER_NAME_SIZE]; /* "": not known */
+};
+
 struct peer_binding { /* which data directory an id belongs to */
     raft_id id;
     struct uuid store;
     struct peer_memory seen; /* what the sender remembers of its promises */
+    struct peer_name name;
+    /* Not sent. The sender reaches this member, so the receiver is likely to get its name from
+     * the member itself. Such names are left out first if the hello is too long. */
+    bool is_linked;
 };
 
 enum { PEER_FOUND_MAX = 3 };

@@ -52,6 +52,12 @@ void raftd_lock_history_turn(struct server *s);
 mono_ms raftd_lock_history_due(const struct server *s); /* UINT64_MAX: nothing waits */
 void raftd_lock_history_close(struct server *s);
 
+/* names.c: the same for the names of the members */
+void raftd_names_open(struct server *s);
+void raftd_names_turn(struct server *s);
+mono_ms raftd_names_due(const struct server *s); /* UINT64_MAX: nothing waits */
+void raftd_names_close(struct server *s);
+
 /* key_history.c */
 void raftd_key_history_load(struct server *s); /* before node_start() */
 void raftd_key_history_save(struct server *s); /* right before store_close() */

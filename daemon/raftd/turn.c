@@ -116,6 +116,7 @@ static int take_output(struct server *s, const struct node_out *out)
     }
     /* before answers to clients, because other members wait for these messages */
     net_flush(s->net);
+    raftd_names_turn(s);
     commands_answer(s, out->answers, out->answers_count);
     commands_status_forget(s); /* it is rendered once for all of these answers */
     show_notes_turn(s, out);
@@ -212,6 +213,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, raftd_checkpoint_due(s));
     at = mono_earlier(at, raftd_lock_history_due(s));
+    at = mono_earlier(at, raftd_names_due(s));
     at = mono_earlier(at, raftd_certs_due(s));
     at = mono_earlier(at, commands_backups_due(s));
     if (s->draining) {

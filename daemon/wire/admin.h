@@ -50,10 +50,10 @@ struct admin_request {
     struct blob *from;  /* list: no key before this one; NULL: from the first */
     bool keys_only;     /* list */
     uint32_t member_id; /* membership commands */
+    uint32_t replaces;  /* replace-server: the member that leaves */
     char address[270];  /* membership commands */
     bool learner, no_wait, force;
-    uint32_t replaces;        /* replace-server: the member that leaves */
-    char text[64];            /* log-level; a member's name; a cluster id; remove-lease: why */
+    char text[65];            /* log-level; a member's name; a cluster id; remove-lease: why */
     uint64_t lease;           /* 0: none */
     uint64_t ttl_ms;          /* of a new lease; 0: none */
     struct blob *cgroup;      /* the client's control group, whose end ends the lease; NULL: none */

@@ -4,8 +4,8 @@
 #include "wire/peer_internal.h"
 
 /* A frame fits the longest hello without bindings, and the longest one without the member list.
- * If both together do not fit, the encoder omits the list, and then the URL. Each field has 3 bytes
- * of tag and length. */
+ * If both together do not fit, the encoder omits the list, then names of other members, and then
+ * the URL. Each field has 3 bytes of tag and length. */
 enum {
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
@@ -23,7 +23,9 @@ _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HE
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
 {
     return b->id != 0 && field_is_uuid(&b->store) && field_is_number(b->seen_term) &&
-           field_is_number(b->seen_index) && b->seen_log_term <= b->seen_term;
+           field_is_number(b->seen_index) && b->seen_log_term <= b->seen_term &&
+           field_text_fits(&b->name, PEER_NAME_SIZE) && field_is_number(b->name_session) &&
+           field_is_number(b->name_incarnation);
 }
 
 static bool bindings_are_valid(const Raftd__Peer__Hello *m)
@@ -88,6 +90,9 @@ static void binding_pack(struct peer_binding *from, Raftd__Peer__Binding *to)
     to->seen_index = from->seen.index;
     to->seen_log_term = from->seen.log_term;
     to->seen_vote = from->seen.voted;
+    to->name = field_mended(from->name.text, sizeof from->name.text);
+    to->name_session = from->name.session;
+    to->name_incarnation = from->name.incarnation;
 }
 
 static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding *to)
@@ -99,6 +104,9 @@ static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding
                                     .index = from->seen_index,
                                     .log_term = from->seen_log_term,
                                     .voted = from->seen_vote != 0};
+    field_copy_text(&from->name, to->name.text);
+    to->name.session = from->name_session;
+    to->name.incarnation = from->name_incarnation;
 }
 
 static void found_pack(struct peer_found *from, Raftd__Peer__Found *to)
@@ -156,17 +164,44 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     peer_end(out, field_pack(&e.base, 0, out));
 }
 
+static bool omit_text(char *text)
+{
+    bool had_one = text[0] != 0;
+
+    text[0] = 0;
+    return had_one;
+}
+
+/* Each sender begins at another member, so that a receiver gets from one what another omits. */
+static bool omit_name(struct peer_hello *h, bool is_linked)
+{
+    for (uint32_t i = 0; i < h->bindings_count; i++) {
+        struct peer_binding *b = &h->bindings[(h->id % h->bindings_count + i) % h->bindings_count];
+
+        if (b->is_linked == is_linked &&
+            (b->name.text[0] || b->name.session || b->name.incarnation)) {
+            b->name = (struct peer_name){0};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node with bindings is in a cluster, and its list is ignored. */
+static bool omit_next(struct peer_hello *h)
+{
+    return omit_text(h->member_list) || omit_name(h, true) || omit_name(h, false) ||
+           omit_text(h->api_url);
+}
+
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 {
     struct peer_hello copy = *hello;
-    /* a node with bindings is in a cluster, and its list is ignored */
-    char *const optional[] = {copy.member_list, copy.api_url};
     size_t at = out->size;
 
     hello_pack(&copy, out);
-    for (size_t i = 0; i < 2 && out->size - at > FRAME_HELLO_MAX; i++) {
+    while (out->size - at > FRAME_HELLO_MAX && omit_next(&copy)) {
         out->size = at;
-        optional[i][0] = 0;
         hello_pack(&copy, out);
     }
     rd_assert(out->size - at <= FRAME_HELLO_MAX);

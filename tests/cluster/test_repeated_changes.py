@@ -46,4 +46,4 @@ def test_members_by_name(trio):
     assert leader.ok("demote", f"n{other.id}")["role"] == "learner"
     assert leader.ok("promote", f"n{other.id}")["role"] == "voter"
     answer = leader.ctl("transfer", "n99")
-    assert answer.code == 7 and "'n99' is not the name of exactly one member" in answer.message
+    assert answer.code == 7 and "no member has the name 'n99'" in answer.message

@@ -82,11 +82,22 @@ int fill_set_address(const struct ctl *ctl, const struct invocation *inv, struct
     return code ? code : fill_address(inv->args[1], req, e);
 }
 
-/* Take the id of a member, or its name, which raftd looks up. */
+/* Also one that is no id, such as -1 or 1.5. */
+static bool is_number(const char *text)
+{
+    static const char digits[] = "0123456789";
+
+    text += text[0] == '-' || text[0] == '+';
+    text += strspn(text, digits);
+    text += text[0] == '.';
+    return text[strspn(text, digits)] == 0;
+}
+
+/* A number is the id of a member. Any other word is its name, which raftd looks up. */
 static int fill_id_or_name(const char *what, const char *text, uint32_t *id,
                            struct admin_request *req, struct ctl_error *e)
 {
-    if (((text[0] | 0x20) >= 'a' && (text[0] | 0x20) <= 'z') && strlen(text) < sizeof req->text) {
+    if (!is_number(text) && strlen(text) < sizeof req->text) {
         memcpy(req->text, text, strlen(text) + 1);
         return 0;
     }

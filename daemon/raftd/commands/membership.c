@@ -62,11 +62,11 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
 static void ask_named(struct server *s, struct admin_call *call, const struct admin_request *r,
                       struct peer_change *change, raft_id *id)
 {
-    char why[128];
+    char why[NODE_MESSAGE_SIZE];
 
     *id = *id ? *id : node_member_named(s->node, r->text);
     if (!*id) {
-        (void)snprintf(why, sizeof why, NODE_NO_SUCH_NAME, r->text);
+        node_name_refusal(s->node, r->text, why);
         admin_answer(call, -RD_ENOT_FOUND, 0, why, NULL, 0);
     } else if (change->id == change->replaces) {
         admin_answer(call, -RD_EINVALID, 0, request_replaces_itself, NULL, 0);

@@ -61,6 +61,11 @@ struct server_lock_history { /* the node has the history itself */
     mono_ms show_at;         /* they hasten none earlier */
 };
 
+struct server_names {        /* the node has the names themselves */
+    struct store_memo *file; /* may be NULL */
+    uint64_t saved;          /* their edits as of the last write */
+};
+
 struct server_lock_list {
     struct buf json;
     raft_index index; /* of the state that it shows */
@@ -183,6 +188,7 @@ struct server {
     struct server_shown shown;
     struct server_history history;
     struct server_lock_history lock_history;
+    struct server_names names;
     struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
 };
 

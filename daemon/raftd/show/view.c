@@ -12,19 +12,18 @@
 
 /* What a member says of itself in its hello, or what this node knows of itself. */
 struct words {
-    const char *name, *uri, *version;
+    const char *uri, *version;
     uint16_t protocol;
 };
 
 static struct words words_of(const struct server *s, raft_id id)
 {
     if (id == s->config->node_id) {
-        return (struct words){s->config->node_name, s->config->uri, RAFTD_VERSION,
-                              PEER_PROTOCOL_MAX};
+        return (struct words){s->config->uri, RAFTD_VERSION, PEER_PROTOCOL_MAX};
     }
     const struct peer_hello *hello = node_peer_hello(s->node, id);
-    return hello ? (struct words){hello->name, hello->uri, hello->version, peer_protocol(hello)}
-                 : (struct words){"", "", "", 0};
+    return hello ? (struct words){hello->uri, hello->version, peer_protocol(hello)}
+                 : (struct words){"", "", 0};
 }
 
 struct report_leader show_leader(const struct server *s, const struct node_public *p)
@@ -76,7 +75,7 @@ static void view_member(const struct server *s, const struct raft_member *member
     *out = (struct report_member){.id = member->id,
                                   .role = member->role,
                                   .auto_promote = member->auto_promote,
-                                  .name = words.name,
+                                  .name = node_member_name(s->node, member->id),
                                   .address = member->address,
                                   .uri = words.uri,
                                   .version = words.version,
@@ -293,7 +292,7 @@ static void judge(const struct server *s, const struct node_health *now, struct 
 
     for (uint32_t i = 0; i < facts.members_count; i++) {
         members[i] = (struct health_member){.id = now->members[i].id,
-                                            .name = words_of(s, now->members[i].id).name,
+                                            .name = node_member_name(s->node, now->members[i].id),
                                             .answers = now->members[i].answers,
                                             .silent_ms = now->members[i].silent_ms,
                                             .disk = peer_disk_text(now->members[i].disk)};

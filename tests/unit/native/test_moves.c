@@ -127,7 +127,8 @@ static void a_move_without_a_suitable_contestant_changes_nothing(void **state)
     enter(2, 2, false, LONG_S);
     assert_refused(TO(3), -RD_ENO_TARGET, "no other contestant waits on ");
     assert_refused(TO(9), -RD_ENOT_FOUND, "node 9 is not a member");
-    assert_refused((struct admin_request){.text = "web9"}, -RD_ENOT_FOUND, "'web9' is not");
+    assert_refused((struct admin_request){.text = "web9"}, -RD_ENOT_FOUND,
+                   "no member has the name 'web9'");
     assert_refused((struct admin_request){.fence_set = true, .fence = 999}, -RD_ESTALE_FENCE,
                    "999");
     enter(3, 3, true, LONG_S);

@@ -328,7 +328,8 @@ static void test_a_member_is_named(void **state)
 
     start_leader(p);
     expect_has(process_ask(p, &unknown),
-               "error not_found: 'n9' is not the name of exactly one member: give its id");
+               "error not_found: no member has the name 'n9': raftctl members shows the "
+               "names and ids");
     expect_has(process_ask(p, &itself), "error invalid: replaces: a node cannot replace itself");
 }
 

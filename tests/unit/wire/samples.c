@@ -412,6 +412,9 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
         assert_int_equal(a->bindings[i].seen.index, b->bindings[i].seen.index);
         assert_int_equal(a->bindings[i].seen.log_term, b->bindings[i].seen.log_term);
         assert_int_equal(a->bindings[i].seen.voted, b->bindings[i].seen.voted);
+        assert_string_equal(a->bindings[i].name.text, b->bindings[i].name.text);
+        assert_int_equal(a->bindings[i].name.session, b->bindings[i].name.session);
+        assert_int_equal(a->bindings[i].name.incarnation, b->bindings[i].name.incarnation);
     }
     assert_int_equal(a->found_count, b->found_count);
     for (uint32_t i = 0; i < a->found_count; i++) {

@@ -219,8 +219,8 @@ static void test_request_fields(void **arg)
     ACCEPTS("address at its limit", request.address.len = 269);
     TOO_LARGE("address above its limit", request.address.len = 270);
     REFUSES("address in Latin-1", request.address = field_view("\xe9", 1));
-    ACCEPTS("text at its limit", request.text.len = 63);
-    TOO_LARGE("text above its limit", request.text.len = 64);
+    ACCEPTS("text at its limit", request.text.len = 64);
+    TOO_LARGE("text above its limit", request.text.len = 65);
     REFUSES("text in Latin-1", request.text = field_view("\xe9", 1));
 }
 

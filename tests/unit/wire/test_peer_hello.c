@@ -173,6 +173,41 @@ static void test_largest_hellos_fit(void **arg)
     buf_done(&b);
 }
 
+/* The names of members that the sender does not reach stay, and so does its own URL. */
+static void test_names_that_do_not_fit_are_left_out(void **arg)
+{
+    struct peer_hello h;
+    struct peer_msg msg = {.type = PEER_HELLO, .hello = &h}, out;
+    struct buf b = BUF_INIT;
+    uint32_t omitted = 0;
+
+    (void)arg;
+    largest_hello(&h);
+    h.member_list[0] = 0;
+    h.bindings_count = RAFT_MEMBERS_MAX;
+    for (uint32_t i = 0; i < h.bindings_count; i++) {
+        h.bindings[i] = (struct peer_binding){.id = UINT32_MAX - i,
+                                              .store = h.store,
+                                              .name = {.session = INT64_MAX - i, .incarnation = i},
+                                              .is_linked = i % 2};
+        fill_text(h.bindings[i].name.text, PEER_NAME_SIZE);
+    }
+    peer_encode(&msg, &b);
+    assert_in_range(b.size, FRAME_HELLO_MAX - 100, FRAME_HELLO_MAX);
+    struct frame f = sample_frame(&b, 0);
+    assert_int_equal(peer_decode(&f, &out), 0);
+    for (uint32_t i = 0; i < h.bindings_count; i++) {
+        if (h.bindings[i].is_linked && !out.hello->bindings[i].name.text[0]) {
+            h.bindings[i].name = (struct peer_name){0};
+            omitted++;
+        }
+    }
+    assert_true(omitted > 0);
+    assert_peer_equal(&msg, &out);
+    peer_msg_done(&out);
+    buf_done(&b);
+}
+
 /* A hello above 4 KiB is refused, although frames of 8 MiB are allowed. */
 static void test_hello_above_its_limit(void **arg)
 {
@@ -326,6 +361,11 @@ static void test_bindings_and_found(void **arg)
     REFUSES("remembered index 2^63", bindings[1].seen_index = 1ULL << 63);
     REFUSES("remembered log above its term", bindings[1].seen_log_term = 1);
     ACCEPTS("any remembered process", bindings[1].seen_process = UINT64_MAX);
+    ACCEPTS("name of 64", bindings[1].name = field_view(some_bytes, 64));
+    REFUSES("name of 65", bindings[1].name = field_view(some_bytes, 65));
+    REFUSES("NUL in a name", bindings[1].name = field_view("a\0b", 3));
+    REFUSES("name of session 2^63", bindings[1].name_session = 1ULL << 63);
+    REFUSES("name of incarnation 2^63", bindings[1].name_incarnation = 1ULL << 63);
     ACCEPTS("3 found", hello.n_found = 3);
     REFUSES("4 found", hello.n_found = 4);
     REFUSES("id 0 found", found[1].id = 0);
@@ -358,6 +398,7 @@ int main(void)
         cmocka_unit_test(test_golden_memory),
         cmocka_unit_test(test_golden_api_url),
         cmocka_unit_test(test_largest_hellos_fit),
+        cmocka_unit_test(test_names_that_do_not_fit_are_left_out),
         cmocka_unit_test(test_hello_above_its_limit),
         cmocka_unit_test(test_text_is_repaired),
         cmocka_unit_test(test_numbers_and_ids),

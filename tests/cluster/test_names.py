@@ -1,0 +1,41 @@
+"""The names of members that are down."""
+import peer
+from gateway import Client
+from harness import wait_until
+
+FILE = "log/names"
+LONG = "2" + "x" * 63
+
+
+def names(node):
+    return {m["id"]: m["name"] for m in node.ok("members")["members"]}
+
+
+def has_saved(node, name):
+    return (node.data / FILE).exists() and name.encode() in (node.data / FILE).read_bytes()
+
+
+def test_a_member_that_is_down_is_replaced_by_its_name(make_cluster):
+    cluster = make_cluster(3, api=True)
+    first, gone, third = cluster
+    gone.options["node.name"] = LONG
+    cluster.formed()
+    wait_until(lambda: has_saved(first, LONG) and has_saved(third, LONG), 10, "the name is in the files")
+    cluster.kill()
+    all_names = {1: "n1", 2: LONG, 3: "n3"}
+    assert names(first.start()) == all_names  # alone, without a quorum
+    assert [m["name"] for m in Client(first.api).ok("cluster/member/list")["members"]] == list(all_names.values())
+    with peer.connect(first) as s:
+        peer.send(s, peer.hello(9))
+        answer = s.recv(4096)
+        assert b"n1" in answer and LONG.encode() not in answer
+
+    (third.data / FILE).write_bytes(b"\x01" * 100)
+    third.start()
+    assert f"{FILE} is incomplete" in third.log_text()
+    wait_until(lambda: names(third) == all_names, 10, "n3 has learned the name from n1")
+    wait_until(lambda: LONG in third.run("status", text=True).stdout, 10, "status shows it")
+
+    new = cluster.add_node()
+    assert third.ok("replace-server", LONG, new.id, new.address, timeout="30s")["removed"] == 2
+    wait_until(lambda: names(new) == {1: "n1", 3: "n3", 4: "n4"}, 10, "n4 knows the others")

@@ -1,0 +1,260 @@
+/* The names of members: from their hellos, from other members, and from the last process. */
+#include "fixture.h"
+
+#include <stdio.h>
+
+static const char *names[RIG_NODES_MAX + 1]; /* from the next start on; NULL: n1, n2, ... */
+
+static void configure(raft_id id, struct node_config *c)
+{
+    if (names[id]) {
+        (void)snprintf(c->name, sizeof c->name, "%s", names[id]);
+    }
+}
+
+static void grow(struct rig *g, uint32_t count, uint32_t voters)
+{
+    memset(names, 0, sizeof names);
+    rig_grow(g, count, voters);
+    g->configure = configure;
+    rig_run(g, 500);
+}
+
+static void rename_node(struct rig *g, raft_id id, const char *name)
+{
+    names[id] = name;
+    rig_restart(g, id);
+    rig_run(g, 2000);
+}
+
+static void restart_with_names(struct rig *g, raft_id id)
+{
+    struct buf saved = BUF_INIT;
+
+    node_save_names(g->nodes[id], &saved);
+    buf_put_str(&saved, "the rest of a longer file");
+    rig_restart(g, id);
+    assert_true(node_restore_names(g->nodes[id], saved.data, saved.size));
+    buf_done(&saved);
+}
+
+#define assert_name(g, at, id, name) assert_string_equal(node_member_name((g)->nodes[at], id), name)
+
+static void a_name_outlasts_the_restart_of_all_others(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g, 3, 3);
+    rig_kill(&g, 2);
+    restart_with_names(&g, 1);
+    restart_with_names(&g, 3);
+    assert_name(&g, 1, 2, "n2");
+    rig_run(&g, 2000);
+    assert_int_equal(node_member_named(g.nodes[3], "n2"), 2);
+    rig_done(&g);
+}
+
+static void others_tell_the_name_of_a_member_that_is_down(void **state)
+{
+    (void)state;
+    struct peer_change add = rig_add(4);
+    struct rig g;
+
+    grow(&g, 4, 3);
+    rig_kill(&g, 2);
+    rig_restart(&g, 3);
+    assert_name(&g, 3, 2, "");
+    rig_run(&g, 2000);
+    assert_name(&g, 3, 2, "n2");
+    add.learner = true;
+    assert_code(rig_do(&g, 1, &add), 0);
+    rig_run(&g, 500);
+    assert_name(&g, 4, 2, "n2");
+    rig_done(&g);
+}
+
+static void an_old_name_does_not_come_back(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g, 3, 3);
+    rig_cut(&g, 3, true);
+    rename_node(&g, 2, "new");
+    rig_kill(&g, 2);
+    restart_with_names(&g, 1);
+    assert_name(&g, 3, 2, "n2");
+    rig_cut(&g, 3, false);
+    rig_run(&g, 2000);
+    assert_name(&g, 1, 2, "new");
+    assert_name(&g, 3, 2, "new");
+    uint64_t edits = node_names_edits(g.nodes[1]) + node_names_edits(g.nodes[3]);
+    rig_run(&g, 5000);
+    assert_int_equal(node_names_edits(g.nodes[1]) + node_names_edits(g.nodes[3]), edits);
+    rig_done(&g);
+}
+
+static void a_member_may_take_its_first_name_again(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g, 3, 3);
+    rig_cut(&g, 1, true);
+    rename_node(&g, 2, "between");
+    rig_cut(&g, 3, true);
+    rig_kill(&g, 2);
+    rig_cut(&g, 1, false);
+    rename_node(&g, 2, "n2");
+    rig_kill(&g, 2);
+    rig_cut(&g, 3, false);
+    rig_run(&g, 2000);
+    assert_name(&g, 1, 2, "n2");
+    assert_name(&g, 3, 2, "n2");
+    rig_done(&g);
+}
+
+/* Node 1 gets a hello of node 3 that gives node 2 this name. */
+static void tell(struct rig *g, const char *text, void (*change)(struct peer_hello *hello))
+{
+    struct peer_hello hello;
+
+    node_hello_get(g->nodes[3], &hello);
+    hello.bindings[1].name.incarnation += 100;
+    (void)snprintf(hello.bindings[1].name.text, PEER_NAME_SIZE, "%s", text);
+    if (change) {
+        change(&hello);
+    }
+    node_hello(g->nodes[1], &hello);
+    g->woken[1] = true;
+    rig_run(g, 10);
+}
+
+static void of_another_session(struct peer_hello *hello)
+{
+    hello->bindings[1].name.session++;
+}
+
+static void of_another_store(struct peer_hello *hello)
+{
+    hello->bindings[1].store.bytes[9]++;
+}
+
+static void of_another_cluster(struct peer_hello *hello)
+{
+    hello->cluster.bytes[9]++;
+}
+
+static void what_others_tell_has_to_fit_and_the_member_wins(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g, 3, 3);
+    tell(&g, "told", NULL);
+    assert_name(&g, 1, 2, "n2");
+    rig_kill(&g, 2);
+    tell(&g, "", NULL);
+    tell(&g, "told", of_another_session);
+    tell(&g, "told", of_another_store);
+    tell(&g, "told", of_another_cluster);
+    assert_name(&g, 1, 2, "n2");
+    tell(&g, "told", NULL);
+    assert_name(&g, 1, 2, "told");
+    rename_node(&g, 2, "own");
+    assert_name(&g, 1, 2, "own");
+    assert_name(&g, 3, 2, "own");
+    rig_done(&g);
+}
+
+static void an_id_that_is_used_again_inherits_no_name(void **state)
+{
+    (void)state;
+    struct peer_change add = rig_add(2);
+    struct buf saved = BUF_INIT;
+    struct rig g;
+
+    grow(&g, 4, 4);
+    rename_node(&g, 2, "old"); /* its incarnation is above that of its successor */
+    rig_cut(&g, 3, true);
+    assert_code(rig_do(&g, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 2}), 0);
+    names[2] = "new";
+    rig_empty(&g, 2);
+    assert_code(rig_do(&g, 1, &add), 0);
+    rig_kill(&g, 2);
+    node_save_names(g.nodes[3], &saved);
+    rig_cut(&g, 3, false);
+    rig_run(&g, 2000);
+    assert_name(&g, 1, 2, "new");
+    assert_name(&g, 3, 2, "new");
+    rig_restart(&g, 3);
+    assert_true(node_restore_names(g.nodes[3], saved.data, saved.size));
+    assert_name(&g, 3, 2, "");
+    buf_done(&saved);
+    rig_done(&g);
+}
+
+static void corrupt_bytes_only_lose_the_names(void **state)
+{
+    (void)state;
+    struct buf saved = BUF_INIT;
+    struct rig g;
+
+    grow(&g, 4, 3);
+    node_save_names(g.nodes[1], &saved);
+    assert_false(node_restore_names(g.nodes[4], saved.data, saved.size)); /* in no cluster */
+    rig_restart(&g, 1);
+    for (size_t i = 0; i < saved.size; i++) {
+        assert_false(node_restore_names(g.nodes[1], saved.data, i));
+        saved.data[i] ^= 0x81;
+        assert_false(node_restore_names(g.nodes[1], saved.data, saved.size));
+        saved.data[i] ^= 0x81;
+        assert_name(&g, 1, 2, "");
+    }
+    buf_done(&saved);
+    rig_done(&g);
+}
+
+static void assert_refusal(const struct node *n, const char *name, const char *expected)
+{
+    char why[NODE_MESSAGE_SIZE];
+
+    assert_int_equal(node_member_named(n, name), 0);
+    node_name_refusal(n, name, why);
+    assert_string_equal(why, expected);
+}
+
+static void a_refusal_says_what_is_wrong_with_the_name(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g, 3, 3);
+    assert_refusal(g.nodes[1], "n9",
+                   "no member has the name 'n9': raftctl members shows the names and ids");
+    rename_node(&g, 3, "n2");
+    assert_refusal(g.nodes[1], "n2",
+                   "2 members have the name 'n2', nodes 2 and 3: give an id instead");
+    rig_restart(&g, 1);
+    assert_refusal(g.nodes[1], "n2",
+                   "no member is known by the name 'n2', and the name of node 2 is not known "
+                   "here: give an id instead (raftctl members)");
+    rig_done(&g);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_name_outlasts_the_restart_of_all_others),
+        cmocka_unit_test(others_tell_the_name_of_a_member_that_is_down),
+        cmocka_unit_test(an_old_name_does_not_come_back),
+        cmocka_unit_test(a_member_may_take_its_first_name_again),
+        cmocka_unit_test(what_others_tell_has_to_fit_and_the_member_wins),
+        cmocka_unit_test(an_id_that_is_used_again_inherits_no_name),
+        cmocka_unit_test(corrupt_bytes_only_lose_the_names),
+        cmocka_unit_test(a_refusal_says_what_is_wrong_with_the_name),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
