@@ -58,8 +58,9 @@ int net_open(struct event_base *base, const struct net_config *config, const str
 {
     struct net *n = mem_zalloc(sizeof *n);
 
-    int err =
-        listener_new(base, &config->listen, config->user_timeout_ms, net_accepted, n, &n->listener);
+    int err = config->only_dials ? 0
+                                 : listener_new(base, &config->listen, config->user_timeout_ms,
+                                                net_accepted, n, &n->listener);
     if (err) {
         mem_free(n);
         return err;
@@ -120,7 +121,9 @@ void net_close(struct net *n)
     conn_env_done(&n->conns);
     tls_context_unref(n->conns.tls);
     resolver_free(n->resolver);
-    listener_free(n->listener);
+    if (n->listener) {
+        listener_free(n->listener);
+    }
     (void)event_del(&n->reports);
     (void)event_del(&n->renewal);
     for (int i = 0; i < NET_STANDINGS; i++) {
@@ -134,7 +137,9 @@ void net_close(struct net *n)
 void net_turn(struct net *n)
 {
     conn_env_shake(&n->conns);
-    listener_hold(n->listener, net_is_full(n));
+    if (n->listener) {
+        listener_hold(n->listener, net_is_full(n));
+    }
     net_reap(n);
 }
 
@@ -150,7 +155,9 @@ static void net_start(struct net *n)
 {
     struct link *l;
 
-    listener_start(n->listener);
+    if (n->listener) {
+        listener_start(n->listener);
+    }
     TAILQ_FOREACH (l, &n->links, entry) {
         link_dial(l);
     }

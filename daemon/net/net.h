@@ -74,6 +74,7 @@ struct net_ops {
 
 struct net_config {
     struct host_port listen;
+    bool only_dials; /* there is no listener: do not call net_port(), net_bound(), net_is_local() */
     /* The longest time between two dials. It starts small and doubles until a hello is accepted. */
     uint32_t backoff_max_ms;
     /* TCP_USER_TIMEOUT: a link with unacknowledged bytes for this long is dead. */

@@ -413,15 +413,21 @@ static int load_all(struct tls_context *x, const struct tls_files *files, enum t
     return load_client_ca(x, files->client_ca, why);
 }
 
-int tls_context_new(const struct tls_files *files, struct tls_context **out, enum tls_file *which,
-                    struct buf *why)
+static struct tls_context *open_context(const char *cluster, raft_id id)
 {
     struct tls_context *x = mem_zalloc(sizeof *x);
 
     x->refs = 1;
-    x->id = files->id;
-    tls_name_prefix(files->cluster, x->prefix);
+    x->id = id;
+    tls_name_prefix(cluster, x->prefix);
     open_member_context(x);
+    return x;
+}
+
+int tls_context_new(const struct tls_files *files, struct tls_context **out, enum tls_file *which,
+                    struct buf *why)
+{
+    struct tls_context *x = open_context(files->cluster, files->id);
     int code = load_all(x, files, which, why);
     ERR_clear_error();
     if (code) {
@@ -431,6 +437,52 @@ int tls_context_new(const struct tls_files *files, struct tls_context **out, enu
     note_times(x);
     *out = x;
     return 0;
+}
+
+static bool use_objects(const struct tls_context *x, const struct tls_objects *from)
+{
+    bool is_used =
+        SSL_CTX_use_cert_and_key(x->ctx, sk_X509_value(from->chain, 0), from->key, NULL, 1) == 1;
+
+    for (int i = 1; is_used && i < sk_X509_num(from->chain); i++) {
+        is_used = SSL_CTX_add1_chain_cert(x->ctx, sk_X509_value(from->chain, i)) == 1;
+    }
+    for (int i = 0; is_used && i < sk_X509_num(from->ca); i++) {
+        is_used =
+            X509_STORE_add_cert(SSL_CTX_get_cert_store(x->ctx), sk_X509_value(from->ca, i)) == 1;
+    }
+    return is_used;
+}
+
+static bool take_objects(const struct tls_context *x, const struct tls_objects *from,
+                         struct buf *why)
+{
+    const struct tls_files words = {.cert = "it"};
+
+    if (!use_objects(x, from)) {
+        buf_put_str(why, openssl_reason());
+        return false;
+    }
+    int error = verify(x, false);
+    if (error != X509_V_OK) {
+        buf_put_str(why, X509_verify_cert_error_string(error));
+        return false;
+    }
+    return check_name(x, &words, why) == 0;
+}
+
+struct tls_context *tls_context_from(const struct tls_objects *from, struct buf *why)
+{
+    struct tls_context *x = open_context(from->cluster, from->id);
+    bool is_taken = take_objects(x, from, why);
+
+    ERR_clear_error();
+    if (!is_taken) {
+        tls_context_unref(x);
+        return NULL;
+    }
+    note_times(x);
+    return x;
 }
 
 struct tls_context *tls_context_ref(struct tls_context *x)

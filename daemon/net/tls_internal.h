@@ -5,6 +5,7 @@
 #include <openssl/ssl.h>
 
 #include "net/tls.h"
+#include "net/tls_x509.h"
 
 #define TLS_ALPN "raftd/1"
 #define TLS_ALPN_WEB "http/1.1"
@@ -24,10 +25,6 @@ bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_e
 
 void tls_allow_http2_in(SSL *ssl);
 
-/* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
-void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
-/* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */
-void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE]);
 /* Does the URI name this node of the cluster with this prefix? Returns what tls_peer_check()
  * does. */
 int tls_name_check(const char *uri, const char *prefix, raft_id id, char *why, size_t why_size);

@@ -7,6 +7,14 @@
 
 enum { MEMBERSHIP_VERSION = 1, MEMBER_AUTO_PROMOTE = 1 };
 
+const struct uuid membership_invited = {
+    {'r', 'a', 'f', 't', 'd', ' ', 'i', 'n', 'v', 'i', 't', 'a', 't', 'i', 'o', 'n'}};
+
+bool membership_is_invitation(const struct uuid *store)
+{
+    return uuid_equal(store, &membership_invited);
+}
+
 const struct raft_member *membership_find(const struct raft_membership *m, raft_id id)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {

@@ -7,6 +7,11 @@
 #include "base/buf.h"
 #include "raft/types.h"
 
+/* The store of an invitation: a learner whose data directory is not known yet. It gets no entries,
+ * and cannot be promoted. */
+extern const struct uuid membership_invited;
+bool membership_is_invitation(const struct uuid *store);
+
 /* The member with this id, or NULL. Borrowed. */
 const struct raft_member *membership_find(const struct raft_membership *m, raft_id id);
 

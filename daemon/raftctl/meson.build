@@ -24,10 +24,12 @@ raftctl_sources = files(
   # backups and data directories
   'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/look.c', 'data/numbers.c',
   'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c',
+  # certificates, and the line of an invitation
+  'setup/authority.c', 'setup/certificate.c', 'setup/inquiry.c', 'setup/invitation.c', 'setup/pem.c', 'setup/secret.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, config, health, raft, state, node, wire, store, jansson, libmd, libmnl, ncurses],
+  include_directories: inc, dependencies: [base, config, health, raft, state, node, wire, store, net, jansson, libmd, libmnl, ncurses],
   c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
-  dependencies: [base, config, health, raft, state, node, wire, store, jansson])
+  dependencies: [base, config, health, raft, state, node, wire, store, net, jansson])
 raftctl_exe = executable('raftctl', 'main.c', dependencies: raftctl, c_args: warnings, install: true)

@@ -1,0 +1,27 @@
+/* tls_x509.h - raftd's rules for certificates, for code that has them as OpenSSL's objects.
+ * Threads: one. */
+#ifndef RAFTD_NET_TLS_X509_H
+#define RAFTD_NET_TLS_X509_H
+
+#include <openssl/x509.h>
+
+#include "net/tls.h"
+
+/* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
+void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
+/* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */
+void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE]);
+
+struct tls_objects {        /* borrowed */
+    STACK_OF(X509) * chain; /* the node's certificate, then those between it and the authority */
+    EVP_PKEY *key;
+    STACK_OF(X509) * ca;
+    const char *cluster;
+    raft_id id;
+};
+
+/* As tls_context_new(), with the same checks, but not for TLS_SERVES. NULL: a phrase was appended
+ * to `why`. */
+struct tls_context *tls_context_from(const struct tls_objects *from, struct buf *why);
+
+#endif

@@ -1,0 +1,447 @@
+#include "raftctl/setup/authority.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <openssl/err.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/units.h"
+#include "raftctl/setup/pem.h"
+#include "raftctl/setup/secret.h"
+
+enum { CHAIN_MAX = 8, DAY_S = 24 * 3600 };
+
+struct authority {
+    EVP_PKEY *key;
+    STACK_OF(X509) * known; /* the certificates of `ca` and of the key's file */
+    X509 *chain[CHAIN_MAX]; /* the key's certificate, then its issuers; borrowed from `known` */
+    uint32_t chain_count;
+    struct buf trusted;
+};
+
+static int fail_in_openssl(const char *what, struct ctl_error *e)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+
+    ERR_clear_error();
+    return ctl_fail(e, -RD_EINVALID, "OpenSSL cannot make %s: %s", what,
+                    reason ? reason : "it gives no reason");
+}
+
+/* ---- What all certificates have ---- */
+
+struct extension {
+    int nid; /* 0 ends a table */
+    const char *value;
+};
+
+/* Strict clients of HTTPS need all of these. */
+static const struct extension authority_extensions[] = {
+    {NID_basic_constraints, "critical,CA:true"},
+    {NID_key_usage, "critical,keyCertSign,cRLSign"},
+    {NID_subject_key_identifier, "hash"},
+    {0},
+};
+static const struct extension node_extensions[] = {
+    {NID_basic_constraints, "critical,CA:false"},   {NID_key_usage, "critical,digitalSignature"},
+    {NID_ext_key_usage, "serverAuth,clientAuth"},   {NID_subject_key_identifier, "hash"},
+    {NID_authority_key_identifier, "keyid,issuer"}, {0},
+};
+
+static EVP_PKEY *new_key(void)
+{
+    return EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+}
+
+static bool add_to_subject(X509 *cert, int nid, const char *text)
+{
+    return X509_NAME_add_entry_by_NID(X509_get_subject_name(cert), nid, MBSTRING_UTF8,
+                                      (const unsigned char *)text, -1, -1, 0) == 1;
+}
+
+/* The validity begins a day ago, because the clock of another host may be behind. */
+static bool begin(X509 *cert, EVP_PKEY *key, uint32_t days)
+{
+    BIGNUM *serial = BN_new();
+    bool is_done = serial && BN_rand(serial, 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+                   BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert));
+
+    BN_free(serial);
+    return is_done && X509_set_version(cert, X509_VERSION_3) == 1 &&
+           X509_set_pubkey(cert, key) == 1 && X509_gmtime_adj(X509_getm_notBefore(cert), -DAY_S) &&
+           X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, NULL);
+}
+
+static bool sign(X509 *cert, const struct extension *extensions, X509 *issuer, EVP_PKEY *key)
+{
+    X509V3_CTX context = {0};
+    bool is_done = X509_set_issuer_name(cert, X509_get_subject_name(issuer)) == 1;
+
+    X509V3_set_ctx(&context, issuer, cert, NULL, NULL, 0);
+    for (const struct extension *x = extensions; is_done && x->nid; x++) {
+        X509_EXTENSION *made = X509V3_EXT_nconf_nid(NULL, &context, x->nid, x->value);
+        is_done = made && X509_add_ext(cert, made, -1) == 1;
+        X509_EXTENSION_free(made);
+    }
+    return is_done && X509_sign(cert, key, NULL) > 0; /* with the usual digest for that key */
+}
+
+/* ---- A new authority ---- */
+
+/* Its name has a random part, so that it differs from that of the cluster's next authority. */
+static bool name_authority(X509 *cert, const char *cluster)
+{
+    uint32_t number = 0;
+    char name[32];
+
+    if (RAND_bytes((unsigned char *)&number, sizeof number) != 1) {
+        return false;
+    }
+    (void)snprintf(name, sizeof name, "raftd CA %08" PRIx32, number);
+    return add_to_subject(cert, NID_organizationName, cluster) &&
+           add_to_subject(cert, NID_commonName, name);
+}
+
+int authority_make(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e)
+{
+    EVP_PKEY *pair = new_key();
+    X509 *made = X509_new();
+    bool is_made = pair && made && begin(made, pair, AUTHORITY_DAYS) &&
+                   name_authority(made, cluster) && sign(made, authority_extensions, made, pair);
+
+    if (is_made) {
+        pem_put_certificate(made, cert);
+        pem_put_key(pair, key);
+    }
+    X509_free(made);
+    EVP_PKEY_free(pair);
+    return is_made ? 0 : fail_in_openssl("an authority", e);
+}
+
+/* ---- An existing authority ---- */
+
+static bool ends_before(const X509 *a, const X509 *b)
+{
+    return ASN1_TIME_compare(X509_get0_notAfter(a), X509_get0_notAfter(b)) < 0;
+}
+
+/* The issuer of `cert`; if that is NULL, the authority that has the key. An authority may have
+ * several certificates: the one that is valid longest counts. NULL: there is none. */
+static X509 *find(const struct authority *a, X509 *cert)
+{
+    X509 *best = NULL;
+
+    for (int i = 0; i < sk_X509_num(a->known); i++) {
+        X509 *ca = sk_X509_value(a->known, i);
+        bool fits = cert ? X509_check_issued(ca, cert) == X509_V_OK
+                         : X509_check_ca(ca) && X509_check_private_key(ca, a->key) == 1;
+        if (fits && (!best || ends_before(best, ca))) {
+            best = ca;
+        }
+    }
+    ERR_clear_error();
+    return best;
+}
+
+static bool is_root(X509 *cert)
+{
+    return X509_self_signed(cert, 0) == 1;
+}
+
+static void find_chain(struct authority *a)
+{
+    for (X509 *ca = find(a, NULL); ca && a->chain_count < CHAIN_MAX;
+         ca = is_root(ca) ? NULL : find(a, ca)) {
+        a->chain[a->chain_count++] = ca;
+    }
+}
+
+static int check_times(const struct authority *a, const char *key_path, struct ctl_error *e)
+{
+    for (uint32_t i = 0; i < a->chain_count; i++) {
+        const ASN1_TIME *from = X509_get0_notBefore(a->chain[i]);
+        const ASN1_TIME *until = X509_get0_notAfter(a->chain[i]);
+        if (X509_cmp_current_time(until) <= 0) {
+            return ctl_fail(e, -RD_EINVALID,
+                            "the authority of %s expired on %s. Check the clock of this host, or "
+                            "change to a new authority as docs/tls.md describes",
+                            key_path, pem_date(until).text);
+        }
+        if (X509_cmp_current_time(from) > 0) {
+            return ctl_fail(e, -RD_EINVALID,
+                            "the authority of %s is not valid before %s. Check the clock of this "
+                            "host",
+                            key_path, pem_date(from).text);
+        }
+    }
+    return 0;
+}
+
+static int take_key(struct authority *a, const struct buf *key, const char *key_path,
+                    struct ctl_error *e)
+{
+    bool has_password = false;
+
+    a->key = pem_key(key, &has_password);
+    if (has_password) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s is protected by a password. Let openssl ask for it: "
+                        "--ca-key <(openssl pkey -in %s)",
+                        key_path, key_path);
+    }
+    if (!a->key) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s contains no private key in PEM format. Give the key of the authority "
+                        "with --ca-key",
+                        key_path);
+    }
+    return 0;
+}
+
+static int take(struct authority *a, const char *ca_path, const struct buf *key,
+                const char *key_path, struct ctl_error *e)
+{
+    if (sk_X509_num(a->known) == 0) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s contains no certificate. Copy that file from another member", ca_path);
+    }
+    for (int i = 0; i < sk_X509_num(a->known); i++) {
+        pem_put_certificate(sk_X509_value(a->known, i), &a->trusted);
+    }
+    int code = take_key(a, key, key_path, e);
+    if (code) {
+        return code;
+    }
+    STACK_OF(X509) *beside = pem_certificates(key);
+    rd_assert(X509_add_certs(a->known, beside, X509_ADD_FLAG_UP_REF) == 1);
+    pem_free_certificates(beside);
+    find_chain(a);
+    if (a->chain_count == 0) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s is not the key of an authority in %s. Give the key of this cluster's "
+                        "authority with --ca-key",
+                        key_path, ca_path);
+    }
+    return check_times(a, key_path, e);
+}
+
+int authority_from(const struct buf *ca, const char *ca_path, const struct buf *key,
+                   const char *key_path, struct authority **out, struct ctl_error *e)
+{
+    struct authority *a = mem_zalloc(sizeof *a);
+
+    a->known = pem_certificates(ca);
+    int code = take(a, ca_path, key, key_path, e);
+    if (code) {
+        authority_free(a);
+        return code;
+    }
+    *out = a;
+    return 0;
+}
+
+static int read_file(const char *path, struct buf *out, struct ctl_error *e)
+{
+    int code = secret_read_file(path, out);
+
+    if (code == -EACCES) {
+        return ctl_fail(e, -RD_EPERMISSION, "this user may not read %s: run the command as root",
+                        path);
+    }
+    return code ? ctl_fail(e, -RD_EINVALID, "%s cannot be read: %s", path, err_text(code)) : 0;
+}
+
+int authority_open(const struct authority_files *files, struct authority **out, struct ctl_error *e)
+{
+    struct buf ca = BUF_INIT, key = BUF_INIT;
+    int code = read_file(files->key, &key, e);
+
+    if (code == 0) {
+        code = read_file(files->ca, &ca, e);
+    }
+    if (code == 0 && files->cert) {
+        buf_put_u8(&key, '\n');
+        (void)secret_read_file(files->cert, &key); /* it may be the file that has to be renewed */
+    }
+    if (code == 0) {
+        code = authority_from(&ca, files->ca, &key, files->key, out, e);
+    }
+    secret_done(&ca);
+    secret_done(&key);
+    return code;
+}
+
+void authority_free(struct authority *a)
+{
+    if (a) {
+        EVP_PKEY_free(a->key);
+        pem_free_certificates(a->known);
+        buf_done(&a->trusted);
+        mem_free(a);
+    }
+}
+
+const struct buf *authority_trusted(const struct authority *a)
+{
+    return &a->trusted;
+}
+
+/* ---- The names of a node ---- */
+
+/* The last label has a letter, so that a mistyped IP address is no host name. */
+static bool is_host_name(const char *text)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
+
+    for (text += strncmp(text, "*.", 2) == 0 ? 2 : 0;; text++) {
+        size_t size = strspn(text, allowed), digits = strspn(text, "0123456789");
+        if (size == 0 || size > 63 || text[0] == '-') {
+            return false;
+        }
+        text += size;
+        if (*text != '.') {
+            return *text == 0 && digits < size;
+        }
+    }
+}
+
+static void add_name(GENERAL_NAMES *names, int type, const char *text)
+{
+    GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, type, text, 0);
+
+    rd_assert(name);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        if (GENERAL_NAME_cmp(sk_GENERAL_NAME_value(names, i), name) == 0) {
+            GENERAL_NAME_free(name);
+            return;
+        }
+    }
+    rd_assert(sk_GENERAL_NAME_push(names, name) > 0);
+}
+
+/* False: it is neither an IP address nor a host name. */
+static bool add_host(GENERAL_NAMES *names, const char *text, size_t size)
+{
+    char host[UNITS_HOST_SIZE];
+    struct in6_addr address;
+
+    size -= size > 1 && text[size - 1] == '.';
+    if (size >= sizeof host) {
+        return false;
+    }
+    (void)snprintf(host, sizeof host, "%.*s", (int)size, text);
+    bool is_ip =
+        inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
+    if (!is_ip && !is_host_name(host)) {
+        return false;
+    }
+    add_name(names, is_ip ? GEN_IPADD : GEN_DNS, host);
+    return true;
+}
+
+static int add_hosts(GENERAL_NAMES *names, const char *list, struct ctl_error *e)
+{
+    for (; list; list = strchr(list, ',') ? strchr(list, ',') + 1 : NULL) {
+        list += strspn(list, " ");
+        size_t size = strcspn(list, ",");
+        if (!add_host(names, list, size)) {
+            return ctl_fail(e, -RD_EUSAGE,
+                            "--host: '%.*s' is neither a host name nor an IP address; write it "
+                            "without a port, as in n1.example.org or 10.0.0.1",
+                            (int)size, list);
+        }
+    }
+    return 0;
+}
+
+static int add_names(GENERAL_NAMES *names, const struct authority_request *r, struct ctl_error *e)
+{
+    char prefix[TLS_URI_SIZE], uri[TLS_URI_SIZE + 16];
+    struct host_port address;
+
+    tls_name_prefix(r->cluster, prefix);
+    (void)snprintf(uri, sizeof uri, "%s%" PRIu32, prefix, r->id);
+    add_name(names, GEN_URI, uri);
+    if (r->name) {
+        (void)add_host(names, r->name, strlen(r->name));
+    }
+    if (units_parse_host_port(r->address, &address) == 0) {
+        (void)add_host(names, address.host, strcspn(address.host, "%"));
+    }
+    int code = add_hosts(names, r->hosts, e);
+    return code ? code : add_hosts(names, "localhost,127.0.0.1,::1", e);
+}
+
+/* ---- The certificate of a node ---- */
+
+static bool fill_node(const struct authority *a, const struct authority_request *r, X509 *cert,
+                      EVP_PKEY *key)
+{
+    char name[32];
+    bool is_done = begin(cert, key, r->days ? r->days : AUTHORITY_NODE_DAYS);
+
+    for (uint32_t i = 0; is_done && i < a->chain_count; i++) {
+        is_done = !ends_before(a->chain[i], cert) ||
+                  X509_set1_notAfter(cert, X509_get0_notAfter(a->chain[i])) == 1;
+    }
+    (void)snprintf(name, sizeof name, "raftd node %" PRIu32, r->id);
+    return is_done && add_to_subject(cert, NID_commonName, name);
+}
+
+static int make_node(const struct authority *a, const struct authority_request *r,
+                     GENERAL_NAMES *names, struct buf *cert, struct buf *key, struct ctl_error *e)
+{
+    EVP_PKEY *pair = new_key();
+    X509 *made = X509_new();
+    bool is_made = pair && made && fill_node(a, r, made, pair) &&
+                   X509_add1_ext_i2d(made, NID_subject_alt_name, names, 0, 0) == 1 &&
+                   sign(made, node_extensions, a->chain[0], a->key);
+
+    if (is_made) {
+        pem_put_certificate(made, cert);
+        for (uint32_t i = 0; i < a->chain_count && !is_root(a->chain[i]); i++) {
+            pem_put_certificate(a->chain[i], cert);
+        }
+        pem_put_key(pair, key);
+    }
+    X509_free(made);
+    EVP_PKEY_free(pair);
+    return is_made ? 0 : fail_in_openssl("the certificate", e);
+}
+
+/* An operator's own authority may lack its root, have a weak key, or restrict the names. */
+static int check_accepted(const struct pem_node *node, struct ctl_error *e)
+{
+    struct buf why = BUF_INIT;
+    struct tls_context *x = pem_context(node, &why);
+    int code = x ? 0
+                 : ctl_fail(e, -RD_EINVALID,
+                            "members would refuse a certificate of this authority: %s. See \"Your "
+                            "own authority\" in docs/tls.md",
+                            buf_str(&why));
+
+    tls_context_unref(x);
+    buf_done(&why);
+    return code;
+}
+
+int authority_issue(const struct authority *a, const struct authority_request *request,
+                    struct buf *cert, struct buf *key, struct ctl_error *e)
+{
+    const struct pem_node node = {cert, key, &a->trusted, request->cluster, request->id};
+    GENERAL_NAMES *names = GENERAL_NAMES_new();
+    int code = add_names(names, request, e);
+
+    if (code == 0) {
+        code = make_node(a, request, names, cert, key, e);
+    }
+    GENERAL_NAMES_free(names);
+    return code ? code : check_accepted(&node, e);
+}

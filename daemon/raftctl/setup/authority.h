@@ -1,0 +1,51 @@
+/* authority.h - makes a certificate authority, and signs the certificates of nodes with one.
+ *
+ * Certificates and keys are PEM text in a buf. Nothing is written to a file here.
+ *
+ * Threads: one. Secrets: free a buf with a private key by secret_done(). Errors: 0, or a negative
+ * code and the error. */
+#ifndef RAFTD_RAFTCTL_SETUP_AUTHORITY_H
+#define RAFTD_RAFTCTL_SETUP_AUTHORITY_H
+
+#include "base/buf.h"
+#include "raftctl/client/error.h"
+#include "raftctl/setup/certificate.h"
+
+enum { AUTHORITY_DAYS = 20 * 365 + 5, AUTHORITY_NODE_DAYS = 10 * 365 + 2 };
+
+struct authority;
+
+/* Appends the certificate and the key of a new authority. */
+int authority_make(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e);
+
+struct authority_files {
+    const char *ca;
+    const char *key;  /* may be a pipe */
+    const char *cert; /* of this node, with intermediate authorities after it; or NULL */
+};
+
+/* Reads the key, and finds its certificate in one of these files. */
+int authority_open(const struct authority_files *files, struct authority **out,
+                   struct ctl_error *e);
+/* The same from memory. The paths only appear in messages. */
+int authority_from(const struct buf *ca, const char *ca_path, const struct buf *key,
+                   const char *key_path, struct authority **out, struct ctl_error *e);
+void authority_free(struct authority *a); /* NULL is allowed */
+
+/* All certificates of `ca`, without any other text of that file. Borrowed. */
+const struct buf *authority_trusted(const struct authority *a);
+
+struct authority_request {
+    const char *cluster;
+    uint32_t id;
+    const char *name;    /* of the node; left out if it is NULL or no host name */
+    const char *address; /* HOST:PORT */
+    const char *hosts;   /* of --host: names and IP addresses, with commas between them; or NULL */
+    uint32_t days;       /* 0: AUTHORITY_NODE_DAYS. A certificate never outlives its authority */
+};
+
+/* Appends a certificate and its new key. -RD_EUSAGE: `hosts` is not valid. */
+int authority_issue(const struct authority *a, const struct authority_request *request,
+                    struct buf *cert, struct buf *key, struct ctl_error *e);
+
+#endif

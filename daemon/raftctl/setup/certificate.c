@@ -1,0 +1,153 @@
+#include "raftctl/setup/certificate.h"
+
+#include <arpa/inet.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/check.h"
+#include "base/units.h"
+#include "base/utf8.h"
+#include "raftctl/setup/pem.h"
+
+uint32_t certificate_node(const struct buf *cert, const char *cluster)
+{
+    STACK_OF(X509) *all = pem_certificates(cert);
+    char uri[TLS_URI_SIZE] = "", prefix[TLS_URI_SIZE];
+    uint64_t id = 0;
+
+    if (sk_X509_num(all) > 0) {
+        tls_name_of(sk_X509_value(all, 0), uri);
+    }
+    pem_free_certificates(all);
+    tls_name_prefix(cluster, prefix);
+    if (strncmp(uri, prefix, strlen(prefix)) != 0 ||
+        units_parse_number(uri + strlen(prefix), 1, UINT32_MAX, &id)) {
+        return 0;
+    }
+    return (uint32_t)id;
+}
+
+bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca)
+{
+    STACK_OF(X509) *chain = pem_certificates(cert), *trusted = pem_certificates(ca);
+    X509_STORE_CTX *verify = X509_STORE_CTX_new();
+
+    rd_assert(verify && X509_STORE_CTX_init(verify, NULL, sk_X509_value(chain, 0), chain) == 1);
+    X509_STORE_CTX_set0_trusted_stack(verify, trusted);
+    X509_STORE_CTX_set_flags(verify, X509_V_FLAG_NO_CHECK_TIME);
+    bool is_signed = sk_X509_num(chain) > 0 && X509_verify_cert(verify) == 1;
+    X509_STORE_CTX_free(verify);
+    pem_free_certificates(chain);
+    pem_free_certificates(trusted);
+    ERR_clear_error();
+    return is_signed;
+}
+
+static int check_time(const X509 *cert, struct ctl_error *e)
+{
+    const ASN1_TIME *from = X509_get0_notBefore(cert), *until = X509_get0_notAfter(cert);
+    const bool is_early = X509_cmp_current_time(from) > 0;
+
+    if (!is_early && X509_cmp_current_time(until) > 0) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EINVALID,
+                    "the certificate in the line is valid from %s to %s, but the clock of this "
+                    "host shows %s. %s",
+                    pem_date(from).text, pem_date(until).text, pem_date(NULL).text,
+                    is_early ? "Correct the clock here, or on the host that made the line"
+                             : "Get a new line from raftctl invite, or correct the clock");
+}
+
+int certificate_check_time(const struct buf *cert, struct ctl_error *e)
+{
+    STACK_OF(X509) *all = pem_certificates(cert);
+    int code = sk_X509_num(all) > 0 ? check_time(sk_X509_value(all, 0), e) : 0;
+
+    pem_free_certificates(all);
+    return code;
+}
+
+/* ---- Host names ---- */
+
+/* The alternative names of the first certificate; NULL: none. */
+static GENERAL_NAMES *names_of(const struct buf *cert)
+{
+    STACK_OF(X509) *all = pem_certificates(cert);
+    const X509 *first = sk_X509_value(all, 0);
+    GENERAL_NAMES *names = first ? X509_get_ext_d2i(first, NID_subject_alt_name, NULL, NULL) : NULL;
+
+    pem_free_certificates(all);
+    return names;
+}
+
+/* False: it is neither a host name nor an IP address. */
+static bool host_text(const GENERAL_NAME *name, char text[UNITS_HOST_SIZE])
+{
+    if (name->type == GEN_DNS) {
+        (void)snprintf(text, UNITS_HOST_SIZE, "%.*s", ASN1_STRING_length(name->d.dNSName),
+                       (const char *)ASN1_STRING_get0_data(name->d.dNSName));
+        utf8_make_printable(text, strlen(text));
+        return true;
+    }
+    int size = name->type == GEN_IPADD ? ASN1_STRING_length(name->d.iPAddress) : 0;
+    return (size == 4 || size == 16) &&
+           inet_ntop(size == 4 ? AF_INET : AF_INET6, ASN1_STRING_get0_data(name->d.iPAddress), text,
+                     UNITS_HOST_SIZE);
+}
+
+static bool has_host(const GENERAL_NAMES *names, const char *host)
+{
+    char text[UNITS_HOST_SIZE];
+
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        if (host_text(sk_GENERAL_NAME_value(names, i), text) && strcasecmp(text, host) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends the hosts of `cert` that are not in `except`. False: there are none. */
+static bool put_hosts(const struct buf *cert, const GENERAL_NAMES *except, const char *between,
+                      struct buf *out)
+{
+    GENERAL_NAMES *names = names_of(cert);
+    char text[UNITS_HOST_SIZE];
+    bool has_any = false;
+
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        if (host_text(sk_GENERAL_NAME_value(names, i), text) && !has_host(except, text)) {
+            buf_printf(out, "%s%s", has_any ? between : "", text);
+            has_any = true;
+        }
+    }
+    GENERAL_NAMES_free(names);
+    return has_any;
+}
+
+void certificate_describe(const struct buf *cert, struct buf *out)
+{
+    STACK_OF(X509) *all = pem_certificates(cert);
+
+    if (sk_X509_num(all) > 0) {
+        buf_printf(out, "valid until %s for ",
+                   pem_date(X509_get0_notAfter(sk_X509_value(all, 0))).text);
+        if (!put_hosts(cert, NULL, ", ", out)) {
+            buf_put_str(out, "no host name");
+        }
+    }
+    pem_free_certificates(all);
+}
+
+bool certificate_lost_hosts(const struct buf *old, const struct buf *fresh, struct buf *out)
+{
+    GENERAL_NAMES *kept = names_of(fresh);
+    bool has_lost = put_hosts(old, kept, ",", out);
+
+    GENERAL_NAMES_free(kept);
+    return has_lost;
+}

@@ -1,0 +1,28 @@
+/* certificate.h - what a node's certificate says. Certificates are PEM text; the first one counts.
+ * Threads: one. */
+#ifndef RAFTD_RAFTCTL_SETUP_CERTIFICATE_H
+#define RAFTD_RAFTCTL_SETUP_CERTIFICATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "raftctl/client/error.h"
+
+/* The id of the node of this cluster that it names. 0: it names none, or is no certificate. */
+uint32_t certificate_node(const struct buf *cert, const char *cluster);
+
+/* Is it signed by an authority in `ca`? Expiry does not count. */
+bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca);
+
+/* Is the certificate of a line valid now, by the clock of this host? 0, or -RD_EINVALID. */
+int certificate_check_time(const struct buf *cert, struct ctl_error *e);
+
+/* Appends "valid until 2036-01-31 for web2, 10.0.0.2, localhost, 127.0.0.1, ::1". */
+void certificate_describe(const struct buf *cert, struct buf *out);
+
+/* Appends the host names and IP addresses that `old` has and `fresh` lacks, as --host takes them.
+ * False: there are none. */
+bool certificate_lost_hosts(const struct buf *old, const struct buf *fresh, struct buf *out);
+
+#endif

@@ -1,0 +1,262 @@
+/* All members are dialled at once, by the code that raftd uses. The hello has the store id of an
+ * invitation, so each member refuses it. The code of the refusal is the answer. */
+#include "raftctl/setup/inquiry.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "net/net.h"
+#include "raft/membership.h"
+#include "raftctl/client/output.h"
+#include "raftctl/setup/pem.h"
+
+enum {
+    TICK_MS = 50,
+    REDIAL_MS = 500,
+    /* After "open", the others get this long. The first member may not know the latest change. */
+    OTHERS_MS = 500,
+    /* Members that have all failed are dialled again for this long: they may restart, or lag. */
+    RETRY_MS = 2000,
+    PROGRESS_MS = 1000,
+};
+
+struct asked {
+    int code;                    /* of its refusal; 0: none has come */
+    char why[2 * PEER_WHY_SIZE]; /* how the last attempt ended; "": the first one is under way */
+};
+
+struct inquiry {
+    const struct invitation *in;
+    struct peer_hello hello;
+    struct asked members[INVITATION_MEMBERS_MAX];
+    mono_ms began, open_since;
+};
+
+/* ---- What the links report ---- */
+
+static struct asked *asked_of(struct inquiry *q, raft_id id)
+{
+    uint32_t i = 0;
+
+    while (q->in->members[i].id != id) {
+        rd_assert(++i < q->in->members_count);
+    }
+    return &q->members[i];
+}
+
+static void on_greeting(void *arg, struct peer_hello *out)
+{
+    *out = ((const struct inquiry *)arg)->hello;
+}
+
+/* Only a node that is in no cluster, or an earlier version, accepts the hello. */
+static int on_check(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
+{
+    (void)arg;
+    (void)snprintf(refusal->why, sizeof refusal->why,
+                   "it knows no invitations: it is no member, or its raftd (%s) is too old",
+                   hello->version);
+    return -RD_EINVALID;
+}
+
+static void on_failed(void *arg, raft_id peer, int code, const char *why)
+{
+    struct asked *asked = asked_of(arg, peer);
+
+    (void)code;
+    (void)snprintf(asked->why, sizeof asked->why, "%s", why);
+}
+
+static void on_refused(void *arg, raft_id peer, const struct peer_refusal *refusal)
+{
+    struct inquiry *q = arg;
+
+    asked_of(q, peer)->code = refusal->code;
+    if (refusal->code == -RD_ENOT_READY && !q->open_since) {
+        q->open_since = mono_now_ms();
+    }
+}
+
+static void on_gone(void *arg, raft_id peer)
+{
+    (void)arg;
+    (void)peer;
+}
+
+/* ---- The verdict ---- */
+
+static uint32_t count_of(const struct inquiry *q, int code)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < q->in->members_count; i++) {
+        count += q->members[i].code == code;
+    }
+    return count;
+}
+
+static bool is_withdrawn(const struct inquiry *q)
+{
+    return count_of(q, -RD_EREMOVED) || count_of(q, -RD_ENOT_FOUND) == q->in->members_count;
+}
+
+static bool is_decided(const struct inquiry *q, mono_ms now)
+{
+    bool all_tried = true;
+
+    for (uint32_t i = 0; i < q->in->members_count; i++) {
+        all_tried = all_tried && q->members[i].why[0];
+    }
+    if (is_withdrawn(q) || count_of(q, -RD_EALREADY_MEMBER)) {
+        return true;
+    }
+    return q->open_since ? all_tried || now >= q->open_since + OTHERS_MS
+                         : all_tried && now >= q->began + RETRY_MS;
+}
+
+static int fail_unanswered(const struct inquiry *q, struct ctl_error *e)
+{
+    struct buf reasons = BUF_INIT;
+
+    for (uint32_t i = 0; i < q->in->members_count; i++) {
+        buf_printf(&reasons, "%snode %" PRIu32 ": ", i ? "; " : "", q->in->members[i].id);
+        if (q->members[i].why[0]) {
+            buf_put_str(&reasons, q->members[i].why);
+        } else {
+            buf_printf(&reasons, "%s does not answer", q->in->members[i].address);
+        }
+    }
+    (void)ctl_fail(e, -RD_EUNREACHABLE,
+                   "no member of cluster %s confirms the invitation (%s). Check that raftd runs "
+                   "there and that no firewall blocks its port, then repeat raftctl join",
+                   q->in->cluster, buf_str(&reasons));
+    buf_done(&reasons);
+    return e->code;
+}
+
+static int judge(const struct inquiry *q, struct ctl_error *e)
+{
+    const struct invitation *in = q->in;
+
+    if (is_withdrawn(q)) {
+        return ctl_fail(e, -RD_EREMOVED,
+                        "the invitation of %s (node %" PRIu32 ") was withdrawn, or its node was "
+                        "removed. Get a new line on a member: raftctl invite %s %s",
+                        in->name, in->id, in->name, in->address);
+    }
+    if (count_of(q, -RD_EALREADY_MEMBER)) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "a host has joined with this line already, as %s (node %" PRIu32 "). "
+                        "Another host needs its own line from raftctl invite. If %s has lost its "
+                        "data, get one with: raftctl invite %s %s --replace %s",
+                        in->name, in->id, in->name, in->name, in->address, in->name);
+    }
+    return q->open_since ? 0 : fail_unanswered(q, e);
+}
+
+/* ---- Asking ---- */
+
+static void dial(struct net *net, const struct inquiry *q)
+{
+    struct node_target targets[INVITATION_MEMBERS_MAX] = {0};
+
+    _Static_assert(sizeof targets[0].address == UNITS_ADDRESS_SIZE, "an address fits");
+    for (uint32_t i = 0; i < q->in->members_count; i++) {
+        targets[i].id = q->in->members[i].id;
+        memcpy(targets[i].address, q->in->members[i].address, sizeof targets[i].address);
+    }
+    net_set_targets(net, targets, q->in->members_count);
+    net_set_hello(net, &q->hello);
+}
+
+static void on_tick(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    (void)arg;
+}
+
+static void await(const struct ctl *ctl, struct event_base *base, struct net *net,
+                  const struct inquiry *q)
+{
+    struct event *tick = event_new(base, -1, EV_PERSIST, on_tick, NULL);
+    bool has_told = false;
+
+    rd_assert(tick && event_add(tick, &(struct timeval){.tv_usec = TICK_MS * 1000L}) == 0);
+    for (mono_ms now = q->began; now < q->began + ctl->timeout_ms && !is_decided(q, now);
+         now = mono_now_ms()) {
+        if (!has_told && now >= q->began + PROGRESS_MS) {
+            ctl_note(ctl, "waiting for an answer from %s%s ...", q->in->members[0].address,
+                     q->in->members_count > 1 ? " or another member" : "");
+            has_told = true;
+        }
+        (void)event_base_loop(base, net_has_work(net) ? EVLOOP_NONBLOCK : EVLOOP_ONCE);
+        net_turn(net);
+    }
+    event_free(tick);
+}
+
+static void ask(const struct ctl *ctl, struct inquiry *q, struct tls_context *tls)
+{
+    const struct net_config config = {.only_dials = true,
+                                      .backoff_max_ms = REDIAL_MS,
+                                      .user_timeout_ms = (uint32_t)ctl->timeout_ms,
+                                      .queue_bytes_max = 1 << 20,
+                                      .tls = tls};
+    /* The other functions are called only after an accepted hello. */
+    const struct net_ops ops = {.arg = q,
+                                .greeting = on_greeting,
+                                .check = on_check,
+                                .failed = on_failed,
+                                .gone = on_gone,
+                                .refused = on_refused};
+    struct event_base *base = event_base_new();
+    struct net *net = NULL;
+
+    rd_assert(base && net_open(base, &config, &ops, &net) == 0);
+    dial(net, q);
+    await(ctl, base, net, q);
+    net_close(net);
+    (void)event_base_loop(base, EVLOOP_NONBLOCK); /* frees the resolver */
+    event_base_free(base);
+}
+
+static void fill_hello(const struct invitation *in, struct peer_hello *hello)
+{
+    *hello = (struct peer_hello){.id = in->id,
+                                 .store = membership_invited,
+                                 .protocol_min = PEER_PROTOCOL_MIN,
+                                 .protocol_max = PEER_PROTOCOL_MAX,
+                                 .empty = true,
+                                 .version = RAFTD_VERSION};
+    memcpy(hello->cluster_name, in->cluster, sizeof hello->cluster_name);
+    memcpy(hello->name, in->name, sizeof hello->name);
+    memcpy(hello->address, in->address, sizeof hello->address);
+}
+
+int inquiry_ask(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e)
+{
+    const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
+    struct inquiry *q = mem_zalloc(sizeof *q);
+    struct buf why = BUF_INIT;
+    struct tls_context *tls = pem_context(&node, &why);
+    struct sigaction before;
+
+    rd_assert(tls); /* invitation_decode() has checked it */
+    q->in = in;
+    q->began = mono_now_ms();
+    fill_hello(in, &q->hello);
+    log_set_level(LOG_ERROR); /* the error has the reasons that net/ would log */
+    (void)sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, &before);
+    ask(ctl, q, tls);
+    (void)sigaction(SIGPIPE, &before, NULL);
+    int code = judge(q, e);
+    mem_free(q);
+    tls_context_unref(tls);
+    return code;
+}

@@ -1,0 +1,57 @@
+/* invitation.h - the line that `invite` prints and `join` reads.
+ *
+ * Threads: one. Ownership: an invitation owns its bufs until invitation_done(). Secrets: the line
+ * contains the node's key, so free it by secret_done(). */
+#ifndef RAFTD_RAFTCTL_SETUP_INVITATION_H
+#define RAFTD_RAFTCTL_SETUP_INVITATION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/units.h"
+#include "raftctl/client/error.h"
+
+enum { INVITATION_MEMBERS_MAX = 16, INVITATION_NAME_SIZE = 65 };
+
+struct invitation_member {
+    uint32_t id;
+    char address[UNITS_ADDRESS_SIZE]; /* HOST:PORT */
+};
+
+struct invitation {
+    bool is_renewal; /* a new certificate for a member */
+    char cluster[INVITATION_NAME_SIZE];
+    uint32_t id;
+    char name[INVITATION_NAME_SIZE];  /* "" only in a renewal */
+    char address[UNITS_ADDRESS_SIZE]; /* HOST:PORT */
+    struct buf cert, key, ca;         /* PEM: the contents of the three files */
+    uint32_t members_count;           /* 0 only in a renewal */
+    struct invitation_member members[INVITATION_MEMBERS_MAX]; /* the leader first */
+    /* Settings that have to be the same on all nodes. 0: the default. */
+    uint64_t election_timeout_ms, heartbeat_ms, state_max_bytes;
+};
+
+/* Can this name of a node or a cluster be written into raftd.conf without quotes, and be read back
+ * unchanged? */
+bool invitation_is_plain(const char *name);
+
+/* Appends the line, without a line end. 0; or -RD_EINVALID, if invitation_decode() would refuse
+ * it. */
+int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_error *e);
+
+/* Reads a line, or the answer of `invite --json`. Blanks, line breaks and quotes are skipped.
+ *
+ * Afterwards the names are plain, the addresses are valid, and the certificate names this node, has
+ * this key and is signed by an authority in `ca`. 0; or -RD_EINVALID, and the error says whether
+ * the text is empty, no invitation, cut, altered or of a later version, and what to do. Call
+ * invitation_done() in both cases. */
+int invitation_decode(const char *text, size_t size, struct invitation *out, struct ctl_error *e);
+
+/* Is it the beginning of a line, and is more to come? For a line that is pasted in several
+ * parts. */
+bool invitation_is_partial(const char *text, size_t size);
+
+void invitation_done(struct invitation *in);
+
+#endif

@@ -1,0 +1,122 @@
+#include "raftctl/setup/pem.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/check.h"
+#include "raftctl/setup/secret.h"
+
+static BIO *reader(const uint8_t *data, size_t size)
+{
+    BIO *bio = BIO_new_mem_buf(size ? (const void *)data : "", (int)size);
+
+    rd_assert(bio);
+    return bio;
+}
+
+static int no_password(char *text, int size, int writing, void *asked)
+{
+    (void)text;
+    (void)size;
+    (void)writing;
+    if (asked) {
+        *(bool *)asked = true;
+    }
+    return -1;
+}
+
+/* OpenSSL gets only the certificates. It would leave a copy of a key between them in freed
+ * memory. */
+STACK_OF(X509) * pem_certificates(const struct buf *text)
+{
+    static const char begin[] = "-----BEGIN " PEM_STRING_X509 "-----";
+    STACK_OF(X509) *all = sk_X509_new_null();
+
+    for (size_t at = 0; at < text->size; at += strlen(begin)) {
+        const uint8_t *found = memmem(text->data + at, text->size - at, begin, strlen(begin));
+        if (!found) {
+            break;
+        }
+        at = (size_t)(found - text->data);
+        BIO *bio = reader(found, text->size - at);
+        X509 *cert = PEM_read_bio_X509(bio, NULL, no_password, NULL);
+        rd_assert(!cert || sk_X509_push(all, cert) > 0);
+        BIO_free(bio);
+    }
+    ERR_clear_error();
+    return all;
+}
+
+void pem_free_certificates(STACK_OF(X509) * all)
+{
+    sk_X509_pop_free(all, X509_free);
+}
+
+EVP_PKEY *pem_key(const struct buf *text, bool *has_password)
+{
+    BIO *bio = reader(text->data, text->size);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, no_password, has_password);
+
+    BIO_free(bio);
+    ERR_clear_error();
+    return key;
+}
+
+static void put_and_free(BIO *bio, struct buf *out)
+{
+    char *data = NULL;
+    long size = BIO_get_mem_data(bio, &data);
+
+    buf_put(out, data, (size_t)size);
+    BIO_free(bio);
+}
+
+void pem_put_certificate(const X509 *cert, struct buf *out)
+{
+    BIO *bio = BIO_new(BIO_s_mem());
+
+    rd_assert(bio && PEM_write_bio_X509(bio, cert) == 1);
+    put_and_free(bio, out);
+}
+
+void pem_put_key(const EVP_PKEY *key, struct buf *out)
+{
+    BIO *bio = BIO_new(BIO_s_secmem());
+
+    rd_assert(bio && PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL) == 1);
+    secret_reserve(out);
+    put_and_free(bio, out);
+}
+
+struct pem_date pem_date(const ASN1_TIME *time)
+{
+    struct pem_date date = {"?"};
+    struct tm tm;
+
+    if (ASN1_TIME_to_tm(time, &tm) == 1) {
+        (void)strftime(date.text, sizeof date.text, "%Y-%m-%d", &tm);
+    }
+    return date;
+}
+
+struct tls_context *pem_context(const struct pem_node *node, struct buf *why)
+{
+    const struct tls_objects objects = {.chain = pem_certificates(node->cert),
+                                        .key = pem_key(node->key, NULL),
+                                        .ca = pem_certificates(node->ca),
+                                        .cluster = node->cluster,
+                                        .id = node->id};
+    struct tls_context *x = NULL;
+
+    if (objects.key && sk_X509_num(objects.chain) > 0) {
+        x = tls_context_from(&objects, why);
+    } else {
+        buf_put_str(why, "the certificate or its key is missing");
+    }
+    pem_free_certificates(objects.chain);
+    pem_free_certificates(objects.ca);
+    EVP_PKEY_free(objects.key);
+    return x;
+}
