@@ -78,7 +78,8 @@ def test_a_command_that_removes_a_holder_names_evict(api_node):
         for words in (["remove-lease", "{}"], ["del", "m/{}"], ["del", "--prefix", "m/"], ["put", "m/{}", "v"]):
             lease = client.ok("/v1/locks/m?ttl=1h")["lease"]
             done = api_node.run(*(word.format(lease) for word in words), text=True)
-            assert done.returncode == 0 and "holder of the lock m." in done.stderr and "raftctl evict" in done.stderr
+            assert done.returncode == 0 and "holder of the lock m." in done.stderr
+            assert "raftctl step-down --lock m\n" in done.stderr
     assert not api_node.run("del", "--prefix", "m/", text=True).stderr
 
 

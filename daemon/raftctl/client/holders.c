@@ -133,8 +133,8 @@ void holders_advise(struct ctl *ctl, const struct invocation *inv, const struct 
         terminal_escaped(&shown, name.data, name.size);
         ctl_note(ctl,
                  "this removed the holder of the lock %s. If it still runs, the next holder runs "
-                 "beside it. To move a lock safely, use raftctl evict",
-                 buf_str(&shown));
+                 "beside it. To move a lock safely, use raftctl step-down --lock %s",
+                 buf_str(&shown), buf_str(&shown));
     }
     buf_done(&name);
     buf_done(&shown);
