@@ -12,11 +12,11 @@ places = {
 }
 
 if is_service
-  foreach unit : ['raftd', 'raftd-follow', 'raftd-wait-online']
+  foreach unit : ['raftd', 'raftd-backup', 'raftd-follow', 'raftd-wait-online']
     configure_file(input: unit + '.service.in', output: unit + '.service',
       configuration: places, install_dir: unitdir)
   endforeach
-  install_data('raftd-api.socket', install_dir: unitdir)
+  install_data('raftd-api.socket', 'raftd-backup.timer', install_dir: unitdir)
   install_data('raftd.sysusers', rename: 'raftd.conf', install_dir: prefix / 'lib/sysusers.d')
 endif
 

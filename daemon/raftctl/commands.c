@@ -16,10 +16,12 @@
 #include "raftctl/client/settings.h"
 #include "raftctl/client/status.h"
 #include "raftctl/client/verdict.h"
+#include "raftctl/client/version.h"
 #include "raftctl/client/watch.h"
 #include "raftctl/client/watch_key.h"
 #include "raftctl/data/backup.h"
 #include "raftctl/data/check.h"
+#include "raftctl/data/details.h"
 #include "raftctl/data/recover.h"
 #include "raftctl/data/reset.h"
 #include "raftctl/data/restore.h"
@@ -37,10 +39,6 @@
 #define CHECK_LEADER                                                                               \
     "It may or may not have been done: check which node leads, repeating it may move leadership "  \
     "again"
-
-#define NEW_NUMBERS                                                                                \
-    "The revision and the term continue with numbers from the clock. If the clock is correct, "    \
-    "they are above all earlier ones, also those of lost data. So no fence is used twice."
 
 #define OPTIONS(...) ((const enum option_id[]){__VA_ARGS__})
 
@@ -429,20 +427,18 @@ const struct command command_table[] = {
          "read in parts and may change meanwhile. Keys with a lease, such as those of locks, are "
          "left out, and a note says how many. Use backup for a consistent copy with leases.",
      .examples = "  raftctl export app/ > keys.txt\n"
-                 "  raftctl import < keys.txt\n",
+                 "  raftctl import keys.txt\n",
      .run = export_run},
     {.name = "import",
      .group = GROUP_KEYS,
-     .options = OPTIONS(OPT_END),
+     .args = "[FILE]",
+     .args_max = 1,
+     .options = OPTIONS(OPT_FORCE, OPT_END),
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
-     .help = "store the keys of such a text, from standard input",
-     .details =
-         "Keys that are not in the text stay as they are, and so do keys that have a lease. Other "
-         "keys of export --leased become permanent, but those of locks are skipped. "
-         "These are ignored: blanks and one pair "
-         "of quotes around keys and values, empty lines, and lines that begin with #. If a line "
-         "cannot be read, the error has its number, and nothing is imported.",
+     .help = "store the keys of such a text, or of etcdctl's or list's JSON",
+     .details = import_details,
+     .examples = "  etcdctl get --prefix '' -w json | raftctl import\n",
      .run = import_run},
     {.name = "batch",
      .group = GROUP_KEYS,
@@ -634,66 +630,45 @@ const struct command command_table[] = {
      .args = "FILE",
      .args_min = 1,
      .args_max = 1,
-     .options = OPTIONS(OPT_END),
+     .options = OPTIONS(OPT_KEEP_NEWEST, OPT_END),
      .needs = NEEDS_OPERATOR,
      .help = "write a consistent copy of the state, from any member",
-     .details =
-         "The copy has all writes that were acknowledged before the command began. FILE gets its "
-         "name only when it is complete, verified and on disk. An existing FILE is replaced. "
-         "--timeout applies to each piece, not to the whole backup. restore makes a new cluster "
-         "from FILE.",
+     .details = backup_details,
+     .examples = "  raftctl backup - | gzip > raftd.backup.gz\n"
+                 "  raftctl backup /srv/backups --keep 14\n",
      .run = backup_run},
     {.name = "restore",
      .group = GROUP_DATA,
      .args = "FILE",
      .args_min = 1,
      .args_max = 1,
-     .options = OPTIONS(OPT_DATA_DIR, OPT_ID, OPT_ADDRESS, OPT_REVISION, OPT_TERM, OPT_END),
-     .required = OPT_DATA_DIR,
+     .options =
+         OPTIONS(OPT_CONFIG, OPT_DATA_DIR, OPT_ID, OPT_ADDRESS, OPT_REVISION, OPT_TERM, OPT_END),
      .help = "make a new data directory from a backup: a new cluster",
-     .details =
-         "D must be empty or not exist. The new cluster has a new id, and this node as its only "
-         "voter. Start raftd on D, then add the other nodes with add-server, with empty "
-         "data.\n\n" NEW_NUMBERS,
+     .details = restore_details,
+     .examples = "  zcat raftd.backup.gz | raftctl restore -\n",
      .run = restore_run},
     {.name = "check",
      .group = GROUP_DATA,
-     .options = OPTIONS(OPT_DATA_DIR, OPT_END),
-     .required = OPT_DATA_DIR,
-     .help = "verify a data directory that no raftd uses",
-     .details =
-         "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
-         "the state with its digest. Changes nothing. The exit status is 0 if all of it is "
-         "sound. It is 1 if something is damaged, or if the data has the format of another "
-         "version; the output says what. Of several nodes, the newest is the one with the higher "
-         "last_term, then the higher last_index.",
+     .args = "[FILE]",
+     .args_max = 1,
+     .options = OPTIONS(OPT_CONFIG, OPT_DATA_DIR, OPT_END),
+     .help = "verify a data directory, or a backup",
+     .details = check_details,
      .run = check_run},
     {.name = "recover",
      .group = GROUP_DATA,
-     .args = "",
-     .options = OPTIONS(OPT_DATA_DIR, OPT_MEMBERS, OPT_FORCE, OPT_REVISION, OPT_TERM, OPT_END),
-     .required = OPT_DATA_DIR,
-     .also = OPTIONS(OPT_MEMBERS, OPT_END),
+     .options =
+         OPTIONS(OPT_MEMBERS, OPT_CONFIG, OPT_DATA_DIR, OPT_FORCE, OPT_REVISION, OPT_TERM, OPT_END),
+     .required = OPT_MEMBERS,
      .help = "after a permanent loss of quorum: continue with this node's data",
-     .details =
-         "Use this if a majority of the voters is lost and will not return. No raftd may use D. "
-         "Run the command on one node: the survivor with the newest data (see check). List all "
-         "nodes that still have their data. All entries in this node's log become committed, and "
-         "the members that are not listed are removed permanently. If a member has moved, list "
-         "it with its new address, as in 3@10.0.1.3:7400. This also helps if all members have "
-         "moved. Without --force nothing is changed, and the command prints what it would "
-         "do.\n\n" NEW_NUMBERS,
+     .details = recover_details,
      .run = recover_run},
     {.name = "reset",
      .group = GROUP_DATA,
-     .options = OPTIONS(OPT_DATA_DIR, OPT_FORCE, OPT_END),
-     .required = OPT_DATA_DIR,
+     .options = OPTIONS(OPT_CONFIG, OPT_DATA_DIR, OPT_FORCE, OPT_END),
      .help = "delete all data of a node, keep its id",
-     .details =
-         "Makes a new, empty store in D, so that the node can join a cluster with add-server. No "
-         "raftd may use D. The exit status is 6 unless the node was removed from its cluster, or "
-         "--force is given. If the command was interrupted, raftd refuses D until the command is "
-         "run again.",
+     .details = reset_details,
      .run = reset_run},
     {.name = "log-level",
      .group = GROUP_NODE,
@@ -743,6 +718,13 @@ const struct command command_table[] = {
          "keys under bench/, fewer if the values are large. They are deleted afterwards, unless "
          "--keep is given. ^C ends the run early.",
      .run = bench_run},
+    {.name = "version",
+     .group = GROUP_NODE,
+     .options = OPTIONS(OPT_END),
+     .help = "the version of raftctl, and of the raftd that runs",
+     .details = "If raftd does not answer within 1s or --timeout, a note says why. The exit "
+                "status is still 0.",
+     .run = version_run},
     {.name = "help",
      .group = GROUP_NODE,
      .args = "[COMMAND]",

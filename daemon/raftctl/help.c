@@ -59,6 +59,7 @@ static const struct {
     const char *help;
 } own_helps[] = {
     {"lock", OPT_FORCE, "take --address even if another host answers for it"},
+    {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
     {"once", OPT_WAIT_TIMEOUT,
      "the longest wait for another run or holder (default and limit: one period, at least 30s)"},

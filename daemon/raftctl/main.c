@@ -13,6 +13,7 @@
 #include "raftctl/client/error.h"
 #include "raftctl/client/output.h"
 #include "raftctl/commands.h"
+#include "raftctl/data/backup.h"
 #include "raftctl/help.h"
 
 static const char *socket_path(const struct invocation *inv)
@@ -87,6 +88,7 @@ int main(int argc, char **argv)
         .timeout_ms = inv.set[OPT_TIMEOUT] ? inv.number[OPT_TIMEOUT] : CTL_TIMEOUT_DEFAULT_MS,
         .json = inv.set[OPT_JSON],
         .quiet = inv.set[OPT_QUIET],
+        .streams = backup_streams(&inv),
         .commands = command_table,
     };
     if (code || inv.set[OPT_VERSION] || inv.set[OPT_HELP] || !inv.command->awaits_stop) {

@@ -7,6 +7,7 @@ raftctl_sources = files(
   'client/pipeline.c', 'client/progress_line.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
   'client/new_user.c', 'client/verdict.c', 'client/leases.c', 'client/watch.c', 'client/watch_key.c', 'client/words.c',
   'client/holders.c', 'client/import.c', 'client/lock_state.c', 'client/moves.c', 'client/resumed.c',
+  'client/key_file.c', 'client/key_json.c', 'client/key_list.c', 'client/version.c',
   'client/node_config.c',
   # programs that run beside raftd: exec, lock, follow
   'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',
@@ -23,7 +24,7 @@ raftctl_sources = files(
   'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
   # backups and data directories
   'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/look.c', 'data/numbers.c',
-  'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c',
+  'data/details.c', 'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c', 'data/series.c', 'data/target.c',
   # certificates, and the line of an invitation
   'setup/authority.c', 'setup/certificate.c', 'setup/inquiry.c', 'setup/invitation.c', 'setup/pem.c', 'setup/secret.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')

@@ -8,10 +8,11 @@ import subprocess
 import sys
 
 import cgroups
+import etcd
 import go
 import pytest
 from certs import Certs
-from harness import CALM, ROOT, SLOWDOWN, WITH_PARENT, wait_until
+from harness import CALM, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, wait_until
 from test_api_access import line as user_line
 
 ENV = {**os.environ, "ETCDCTL_API": "3", "no_proxy": "*"}
@@ -255,6 +256,25 @@ def test_lease_cgroup(make_cluster, start):
 
 
 # ---- The examples ----
+
+def test_keys_move_from_etcd(single):
+    """By the commands of docs/etcd.md."""
+    block, = re.findall(r"^```sh\n(etcdctl [^`]*raftctl import.*?)^```$", (ROOT / "docs/etcd.md").read_text(), re.M | re.S)
+    with etcd.Cluster(1) as old:
+        api = old[1].start().api
+        etcdctl(api, "put", "empty", "")
+        subprocess.run([*command(api, "put"), b"binary\xff"], input=b"\0\xff\n", env=ENV, check=True, timeout=PATIENCE_S)
+        lease = etcdctl(api, "lease", "grant", 600)[0].split()[1]
+        etcdctl(api, "put", "leader", "a", "--lease", lease)
+        for option in ("--keys-only", "--limit=1"):
+            part, = etcdctl(api, "get", "--prefix", "", "-w", "json", option)
+            assert option.split("=")[0] in single[1].ctl("import", stdin=part.encode()).message
+        script = block.replace("old.example:2379", api).replace("raftctl", f"{RAFTCTL} -s {single[1].sock}")
+        done = subprocess.run(["sh", "-ec", script], cwd=single.dir, env=ENV, capture_output=True, text=True,
+                              timeout=PATIENCE_S, check=True)
+    assert "skipped 1 key with a lease or of a lock: leader." in done.stderr
+    assert single[1].run("list").stdout == b"binary\\xff\t\\x00\\xff\\n\nempty\t\n"
+
 
 GO_MAIN = """package main
 

@@ -10,7 +10,8 @@ from harness import BUILD, RAFTCTL, RAFTD, ROOT, wait_until
 
 CONF = ROOT / "conf"
 EXAMPLES = CONF / "examples"
-UNITS = sorted([*(BUILD / "conf").glob("*.service"), *EXAMPLES.glob("*.service"), *EXAMPLES.glob("*.target")])
+UNITS = sorted([*(BUILD / "conf").glob("*.service"), *CONF.glob("*.timer"), *EXAMPLES.glob("*.service"),
+                *EXAMPLES.glob("*.target")])
 SHELL = [*sorted(EXAMPLES.glob("*.sh")), *sorted((EXAMPLES / "hooks.d").iterdir())]
 
 

@@ -38,6 +38,7 @@ def test_all_files_are_installed(installed):
     for path in ("sbin/raftd", "bin/raftctl", "lib/systemd/system/raftd.service",
                  "lib/systemd/system/raftd-wait-online.service", "lib/systemd/system/raftd-follow.service",
                  "lib/systemd/system/raftd-api.socket", "share/man/man7/raftd-api.7",
+                 "lib/systemd/system/raftd-backup.service", "lib/systemd/system/raftd-backup.timer",
                  "lib/sysusers.d/raftd.conf", "share/raftd/raftd.conf", "share/man/man8/raftd.8",
                  "share/man/man1/raftctl.1", "share/man/man5/raftd.conf.5", "share/man/man7/raftd-http.7",
                  "share/man/man7/raftd-recovery.7", "share/bash-completion/completions/raftctl",
@@ -83,7 +84,7 @@ def test_the_configuration_below_a_prefix_names_its_own_paths(tmp_path):
     assert re.search(r'^socket = "?/run/a b.sock\b', dumped, re.M), dumped
 
 
-@pytest.mark.parametrize("name", ["raftd", "raftd-follow", "raftd-wait-online"])
+@pytest.mark.parametrize("name", ["raftd", "raftd-backup", "raftd-follow", "raftd-wait-online"])
 def test_units_name_what_is_installed(installed, name):
     text = (prefix_of(installed) / f"lib/systemd/system/{name}.service").read_text()
     program = re.search(r"^ExecStart=(\S+)", text, re.M).group(1)
@@ -103,8 +104,9 @@ def seconds(text):
     return float(re.fullmatch(r"(\d+)s", text).group(1))
 
 
-def test_exposure():
-    done = run("systemd-analyze", "security", "--offline=true", "--threshold=15", UNIT)
+@pytest.mark.parametrize("path", [UNIT, BUILD / "conf/raftd-backup.service"], ids=lambda path: path.name)
+def test_exposure(path):
+    done = run("systemd-analyze", "security", "--offline=true", "--threshold=15", path)
     assert done.returncode == 0, done.stdout.splitlines()[-1]
 
 

@@ -68,7 +68,7 @@ def test_pages_name_pages_and_files_that_exist(name):
 
 def test_the_recovery_page_holds_the_steps():
     """The same steps as in the tests (test_recovery.py)."""
-    text = page("raftd-recovery.7")
+    text = page("raftd-recovery.7").partition("\nCOMMANDS\n")[0]
     blocks = re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs/recovery.md").read_text(), re.S | re.M)
     steps = [line for block in blocks for line in block.splitlines()]
     assert len(steps) > 40

@@ -1,11 +1,16 @@
 """raftctl backup, online, and raftctl restore, offline."""
+import fcntl
+import gzip
 import itertools
+import json
 import os
+import pathlib
 import pty
 import re
 import select
 import signal
 import socket
+import string
 import struct
 import subprocess
 import threading
@@ -13,7 +18,7 @@ import time
 
 import pytest
 
-from harness import RAFTCTL, SLOWDOWN, as_nobody, Node, process_state, wait_until
+from harness import BUILD, RAFTCTL, SLOWDOWN, as_nobody, Node, process_state, wait_until
 
 
 def numbers_now():
@@ -216,6 +221,86 @@ def test_restore_takes_only_an_empty_directory(single):
     assert answer.code == 1 and not (single.dir / "no").exists()
     node.start()
     assert node.ok("get", "k")["value"] == "v"
+
+
+# ---- Pipes ----
+
+def test_a_backup_goes_through_a_pipe(single):
+    node, target = single[1], single.dir / "new"
+    node.ok("put", "k", "-", stdin=b"\0\xff" * 100_000)
+    node.ok("backup", single.dir / "b")
+    done = node.run("backup", "-", "--json")
+    data = done.stdout
+    assert json.loads(done.stderr)["bytes"] == len(data) and data[:16] == (single.dir / "b").read_bytes()[:16]
+    assert node.ok("check", "-", stdin=data)["keys"] == node.ok("check", single.dir / "b")["keys"] == 1
+    for wrong, words in ((b"", "it is empty"), (data[:-1], "ends too early"), (data[:70_000], "ends too early"),
+                         (gzip.compress(data), "it is compressed")):
+        checked, refused = node.ctl("check", "-", stdin=wrong), node.ctl("restore", "-", "--data-dir", target, stdin=wrong)
+        assert checked.code == refused.code == 1 and checked.obj == {"ok": False, "problem": refused.message}
+        assert refused.message.startswith("standard input ") and words in refused.message and not target.exists()
+    want = data_of(node)
+    node.stop()
+    node.ok("restore", "-", "--data-dir", target, stdin=data)
+    node.data = target
+    leads(node.start())
+    assert data_of(node) == want
+
+
+def test_a_pipe_that_fails(single):
+    node = single[1]
+    reader, closed = os.pipe()
+    os.close(reader)
+    ours, terminal = pty.openpty()
+    full = os.open("/dev/full", os.O_WRONLY)
+    for words, files, status, said in ((["backup", "-"], {"stdout": closed}, 1, "Broken pipe"),
+                                       (["backup", "-"], {"stdout": full}, 1, "No space left"),
+                                       (["backup", "-"], {"stdout": terminal}, 2, "is a terminal"),
+                                       (["check", "-"], {"stdin": terminal}, 2, "is a terminal")):
+        done = subprocess.run(node.command(*words, as_json=False), stderr=subprocess.PIPE, text=True, check=False,
+                              timeout=60, **files)
+        assert done.returncode == status and said in done.stderr, done
+    for fd in (closed, ours, terminal, full):
+        os.close(fd)
+    node.stop()
+    for words, status in (([], 3), (["--unknown"], 2), (["--keep", 1], 2)):
+        done = node.run("backup", "-", "--json", *words)
+        assert (done.returncode, done.stdout) == (status, b"") and "error" in json.loads(done.stderr)
+
+
+# ---- Dated backups ----
+
+def test_old_backups_go_after_a_new_one(single):
+    node, where = single[1], single.dir / "b[1]"
+    first = pathlib.Path(node.ok("backup", where, "--keep", 3)["file"])
+    cluster = node.status()["cluster"]["id"][:8]
+    assert re.fullmatch(rf"raftd-\d{{8}}T\d{{6}}Z-{cluster}\.backup", first.name) and first.parent == where
+    assert (where.stat().st_mode & 0o777, first.stat().st_mode & 0o777) == (0o700, 0o600)
+    first.unlink()
+    ours = [f"raftd-{year}0101T000000Z-{cluster}.backup" for year in (2001, 2002, 2003, 2999)]
+    others = {"notes", ours[0] + ".gz", "raftd-20000101T000000Z-0123abcd.backup"}
+    for name in (*ours, *others, "raftd-unfinished.abcdef.tmp"):
+        (where / name).touch()
+    node.stop()
+    assert node.ctl("backup", where, "--keep", 1).code == 3 and set(os.listdir(where)) == {*ours, *others}
+    leads(node.start())
+    for keep, stay in ((3, ours[2:]), (1, [])):
+        new = pathlib.Path(node.ok("backup", where, "--keep", keep)["file"])
+        assert set(os.listdir(where)) == {new.name, *stay, *others} and node.ok("check", new)["ok"]
+    other_backup = os.open(where, os.O_RDONLY)
+    fcntl.flock(other_backup, fcntl.LOCK_EX)
+    assert "another backup" in node.ctl("backup", where, "--keep", 1).message
+    os.close(other_backup)
+    assert "--keep" in node.ctl("backup", where).message
+
+
+def test_the_commands_of_the_timer(single):
+    unit = (BUILD / "conf/raftd-backup.service").read_text()
+    env = dict(x.split("=") for x in re.search(r"^Environment=(.*)", unit, re.M)[1].split())
+    assert env["BACKUP_DIR"] == "/var/lib/" + re.search(r"^StateDirectory=(.*)", unit, re.M)[1]
+    env["BACKUP_DIR"] = single.dir / "dated"
+    for words in re.findall(r"^ExecStart\w*=\S+ (.*)", unit, re.M):
+        single[1].ok(*(string.Template(word).substitute(env) for word in words.split()))
+    assert len(os.listdir(env["BACKUP_DIR"])) == 1
 
 
 # ---- Failures online ----

@@ -117,3 +117,14 @@ def test_a_signal_during_the_start_of_follow_is_a_normal_stop(make_cluster, tmp_
         process.send_signal(number)
         pipe.read()
         assert process.wait(10 * SLOWDOWN) == 0
+
+
+def test_version(single):
+    node = single[1]
+    version = node.status()["version"]
+    assert node.run("version", text=True).stdout == f"raftctl {version}\nraftd {version}\n"
+    assert node.ok("version") == {"raftctl": version, "raftd": version}
+    node.stop()
+    done = node.run("version", text=True)
+    assert (done.returncode, done.stdout) == (0, f"raftctl {version}\n") and str(node.sock) in done.stderr
+    assert node.ok("version") == {"raftctl": version, "raftd": None}

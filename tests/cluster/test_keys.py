@@ -59,6 +59,34 @@ def test_a_mistake_prevents_the_whole_import(single):
     assert node.ok("list")["kvs"] == []
 
 
+def test_import_of_our_own_json(single):
+    node, file = single[1], single.dir / "keys.json"
+    values = {"name": b"MQ==", "empty": b"", "binary": b"\0\xff\n"}
+    for key, value in values.items():
+        node.ok("put", f"a/{key}", "-", stdin=value)
+    node.ok("put", "a/leased", "1", "--ttl", "1h")
+    for text in [node.run("--json", *words).stdout for words in (["list"], ["export", "--leased"])]:
+        node.ok("del", "--prefix", "a/")
+        file.write_bytes(text)
+        done = node.run("import", file, text=True)
+        assert done.stdout.startswith("imported 3, ") and "skipped 1 key with a lease or of a lock: a/leased." in done.stderr
+        assert {key: value_of(node, f"a/{key}") for key in values} == values and len(node.ok("list")["kvs"]) == 3
+    assert node.ok("import", "-", stdin=file.read_bytes())["imported"] == 3
+    assert "cannot read /nonexistent: No such file" in node.ctl("import", "/nonexistent").message
+    assert "--keys-only" in node.ctl("import", stdin=node.run("--json", "list", "--keys-only").stdout).message
+
+
+def test_import_of_what_does_not_fit(make_cluster):
+    node = make_cluster(1, options={"storage.state_max_bytes": "8K"}).formed()[1]
+    text = f"a\t1\n{'k' * 481}\t1\nb\t{'v' * 5000}\n".encode()
+    assert node.ctl("import", stdin=text).code == 1
+    full = node.ctl("import", stdin=b"".join(b"k%d\t1\n" % i for i in range(100)))
+    assert full.error == "no_space" and "nothing was imported" in full.message and node.ok("list")["kvs"] == []
+    done = node.run("import", "--force", "-q", stdin=text, text=True)
+    assert done.stdout.startswith("imported 2, ") and "skipped line 2: a key has 1 to 480 bytes, not 481" in done.stderr
+    assert node.ok("import", stdin=b"b\t" + b"w" * 5001)["imported"] == 1, "a value that is replaced frees its space"
+
+
 def test_del_prefix(single):
     node = single[1]
     lines = b"put a/1 x\nput a/2 x\nput b x\ndel --prefix a/\ndel a/ --prefix\ndel --prefix ''\nlist\n"

@@ -511,6 +511,46 @@ def test_a_recover_killed_anywhere_happened_or_did_not(trio):
     assert data_of(node) == done
 
 
+# ---- The directory of the configuration ----
+
+def test_restore_takes_the_node_from_its_configuration(single):
+    single[1].ok("backup", single.dir / "b")
+    node = single.add_node(7, start=False)
+    node.write_conf()
+    done = node.run("restore", single.dir / "b", "--config", node.conf, text=True)
+    assert f"using {node.data}, the configured data directory of node 7" in done.stderr
+    assert [(m["id"], m["address"]) for m in node.ok("check", "-c", node.conf)["members"]] == [(7, node.address)]
+    assert node.ctl("check", "-c", node.conf, "--data-dir", single.dir / "none").code == 1, "--data-dir wins"
+    assert "no configuration is needed" in node.ctl("reset", "-c", single.dir / "none").message
+    node.options["node.data_dir"] = "data"
+    node.write_conf()
+    assert "is relative" in node.ctl("check", "-c", node.conf).message
+
+
+def test_the_default_configuration_is_not_used_for_another_node(single):
+    """/etc/raftd/raftd.conf is the node's, in a mount namespace of the command."""
+    node, etc = single[1], single.dir / "etc"
+    (etc / "raftd").mkdir(parents=True)
+    shutil.copy(node.conf, etc / "raftd/raftd.conf")
+    private = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', etc]
+    if subprocess.run([*private, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("needs a mount namespace")
+    node.ok("backup", single.dir / "b")
+    node.stop()
+    before, other = snapshot(node.data), single.dir / "other.sock"
+
+    def run(*words, socket=""):
+        return subprocess.run([*private, RAFTCTL, *words], env={**os.environ, "RAFTCTL_SOCKET": str(socket)},
+                              capture_output=True, text=True, check=False, timeout=60)
+
+    for words in (["check"], ["reset", "--force"], ["recover", "--members", "1", "--force"], ["restore", single.dir / "b"]):
+        for done in (run(*words, socket=other), run(*words, "--socket", other)):
+            assert done.returncode == 2 and f"names {other}, but the node of /etc/raftd/raftd.conf" in done.stderr, done
+    assert snapshot(node.data) == before
+    assert run("check", socket=node.sock).returncode == 0
+    assert run("reset", "--force").stdout.startswith(f"{node.data}: empty")
+
+
 # ---- docs/recovery.md ----
 
 class Page:
@@ -543,8 +583,10 @@ class Page:
         if command == "systemctl start raftd":
             node.start()
             return
+        command = re.sub(r"raftctl (check$|restore|recover|reset)", rf"\g<0> --config {node.conf}", command)
         command = self.words(node, command).replace("raftctl ", f"{RAFTCTL} ", 1)
-        done = subprocess.run(["bash", "-c", command], env={**os.environ, "RAFTCTL_SOCKET": str(node.sock)},
+        done = subprocess.run(["bash", "-o", "pipefail", "-c", command],
+                              env={**os.environ, "RAFTCTL_SOCKET": str(node.sock)},
                               check=False, capture_output=True, text=True, timeout=300)
         unforced = " recover " in command and "--force" not in command
         assert done.returncode == (6 if unforced else 0), f"{command}: {done.stdout}{done.stderr}"
@@ -565,6 +607,10 @@ def test_page_quorum_lost(make_cluster):
     Page(cluster, "Quorum lost for good").run()
     cluster.agree_on({i: "voter" for i in range(1, 6)})
     assert data_of(cluster[4]) == done
+
+
+def test_page_backups(single):
+    Page(single, "Making backups").run(slice(1, None))
 
 
 def test_page_restore(trio):

@@ -15,6 +15,16 @@ const struct command *command_find(const struct command *table, const char *name
     return NULL;
 }
 
+bool command_takes(const struct command *command, enum option_id option)
+{
+    for (const enum option_id *o = command->options; *o != OPT_END; o++) {
+        if (*o == option) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool command_requires(const struct command *command, enum option_id option)
 {
     for (const enum option_id *o = command->also; o && *o != OPT_END; o++) {
@@ -114,7 +124,7 @@ static const char *by_beginning(const struct command *table, const char *name)
 static uint32_t slips_max(const struct command *c, const char *name)
 {
     enum { LONG = 6 };
-    bool changes = c->unanswered || command_requires(c, OPT_DATA_DIR);
+    bool changes = c->unanswered || command_takes(c, OPT_DATA_DIR);
 
     return !changes ? 2 : strlen(name) >= LONG && strncmp(c->name, name, 2) == 0 ? 1 : 0;
 }

@@ -91,6 +91,7 @@ struct command {
 };
 
 const struct command *command_find(const struct command *table, const char *name); /* NULL: none */
+bool command_takes(const struct command *command, enum option_id option);          /* of its own */
 bool command_requires(const struct command *command, enum option_id option);
 /* The command that was probably meant by an unknown name, or NULL. `next`: the word after it, or
  * NULL. */

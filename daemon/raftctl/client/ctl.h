@@ -27,6 +27,7 @@ struct ctl {
     uint64_t timeout_ms;
     bool json;
     bool quiet;                     /* no notes on stderr, only results and errors */
+    bool streams;                   /* stdout is for a backup, so JSON goes to stderr */
     bool batch;                     /* stdin holds commands, so no command may read it */
     struct client *client;          /* owned; NULL: not connected */
     const struct command *commands; /* borrowed: the table of all commands */

@@ -71,8 +71,10 @@ const struct option ctl_options[OPT_COUNT] = {
                 "what the clients do (default put)"},
     [OPT_KEEP] = {"keep", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                   "do not delete the keys that the run has written"},
+    [OPT_KEEP_NEWEST] = {"keep", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
+                         "FILE is a directory, which keeps the N newest backups"},
     [OPT_DATA_DIR] = {"data-dir", 0, OPTION_TEXT, "D", 0, 0, NULL,
-                      "the data directory, data_dir in [node] of raftd.conf"},
+                      "the data directory (default: data_dir of the configuration)"},
     [OPT_LEARNER] = {"learner", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                      "keep it a learner, which has all data and no vote"},
     [OPT_NO_WAIT] = {"no-wait", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -86,9 +88,9 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_TERM] = {"term", 0, OPTION_NUMBER, "N", 1, INT64_MAX, NULL,
                   "continue with this term (default: the hundredths of a second since 1970)"},
     [OPT_ID] = {"id", 0, OPTION_NUMBER, "N", 1, UINT32_MAX, NULL,
-                "the id of the node (default: that of the node that made the backup)"},
+                "the id of the node (default: as configured, or as in the backup)"},
     [OPT_ADDRESS] = {"address", 0, OPTION_TEXT, "HOST:PORT", 0, 0, NULL,
-                     "the address that other members connect to (default: as in the backup)"},
+                     "the address that other members connect to (default: as for --id)"},
     [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS]", 0, 0, NULL,
                       "a floating address, which this host has only while it holds the lock"},
     [OPT_INTERFACE] = {"interface", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
@@ -150,18 +152,7 @@ struct parser {
 
 static bool option_applies(const struct command *command, enum option_id id)
 {
-    if (id < OPT_GLOBALS) {
-        return true;
-    }
-    if (!command) {
-        return false;
-    }
-    for (const enum option_id *o = command->options; *o != OPT_END; o++) {
-        if (*o == id) {
-            return true;
-        }
-    }
-    return false;
+    return id < OPT_GLOBALS || (command && command_takes(command, id));
 }
 
 /* Only the first mistake is reported, because later ones are often caused by it. */

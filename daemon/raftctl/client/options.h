@@ -39,6 +39,7 @@ enum option_id {
     OPT_DURATION,
     OPT_OP,
     OPT_KEEP,
+    OPT_KEEP_NEWEST,
     OPT_DATA_DIR,
     OPT_LEARNER,
     OPT_NO_WAIT,

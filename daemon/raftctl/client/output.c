@@ -45,7 +45,7 @@ int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_erro
         struct buf out = BUF_INIT;
         struct ctl_error ignored;
         ctl_error_json(e, &out);
-        (void)ctl_write_line(&out, &ignored);
+        (void)ctl_write_result(ctl, &out, &ignored);
         buf_done(&out);
         return exit_status(e);
     }
@@ -141,6 +141,15 @@ int ctl_write_line(struct buf *out, struct ctl_error *e)
 {
     buf_put_u8(out, '\n');
     return ctl_write(out, e);
+}
+
+int ctl_write_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
+{
+    if (!ctl->streams) {
+        return ctl_write_line(out, e);
+    }
+    (void)fprintf(stderr, "%s\n", buf_str(out));
+    return 0;
 }
 
 int ctl_print(struct buf *out, struct ctl_error *e)

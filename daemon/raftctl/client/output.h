@@ -14,6 +14,9 @@ int ctl_write(const struct buf *out, struct ctl_error *e);
 /* The same with a newline after it. */
 int ctl_write_line(struct buf *out, struct ctl_error *e);
 
+/* The same, but to stderr if stdout is for a stream of data. */
+int ctl_write_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e);
+
 /* Write `out` as ctl_write() does, and free it. */
 int ctl_print(struct buf *out, struct ctl_error *e);
 

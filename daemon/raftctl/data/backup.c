@@ -13,6 +13,7 @@
 #include "raftctl/client/error.h"
 #include "raftctl/client/output.h"
 #include "raftctl/data/backup_file.h"
+#include "raftctl/data/series.h"
 
 enum { CALM_MS = 2000, TELL_EVERY_MS = 500 };
 
@@ -20,6 +21,7 @@ struct taking {
     struct ctl *ctl;
     const struct command *command;
     struct backup_writer file;
+    struct backup backup; /* when the file is verified */
     uint64_t request;
     uint64_t tell_at; /* when to show progress; UINT64_MAX: never */
     bool told;
@@ -114,65 +116,125 @@ static int ask(struct taking *t, struct ctl_error *e)
     return code ? code : take_pieces(t, timeout_ms, e);
 }
 
+/* Leaves a verified file, which the caller closes. `path` is as for backup_create(). */
+static int take(struct taking *t, const char *path, struct ctl_error *e)
+{
+    int code = backup_create(&t->file, path, e);
+
+    if (code) {
+        return code;
+    }
+    if (!t->ctl->quiet && isatty(STDERR_FILENO)) {
+        t->tell_at = mono_now_ms() + CALM_MS;
+    }
+    code = ask(t, e);
+    tell_end(t);
+    code = code ? code : backup_verify(&t->file, &t->backup, e);
+    if (code) {
+        backup_close(&t->file);
+    }
+    return code;
+}
+
 /* ---- The command ---- */
 
-static int print(const struct ctl *ctl, const char *path, const struct backup *b,
+/* `removed`: the number of older backups; NULL: it is not one of a series. */
+static int print(const struct taking *t, const char *name, const uint64_t *removed,
                  struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
-    char cluster[UUID_TEXT_SIZE];
 
-    uuid_text(&b->origin.cluster, cluster);
-    if (ctl->json) {
-        json_t *answer =
-            json_pack("{s:I, s:I, s:I, s:I, s:s}", "index", (json_int_t)b->head.index, "revision",
-                      (json_int_t)b->head.revision, "bytes", (json_int_t)b->bytes, "node_id",
-                      (json_int_t)b->origin.node, "cluster_id", cluster);
+    if (t->ctl->json) {
+        json_t *answer = backup_json(&t->backup);
+        if (removed) {
+            (void)json_object_set_new(answer, "file", json_string(name));
+            (void)json_object_set_new(answer, "removed", json_integer((json_int_t)*removed));
+        }
         ctl_put_json(answer, &out);
         json_decref(answer);
     } else {
-        buf_printf(&out,
-                   "%s: %" PRIu64 " bytes, %" PRIu64 " key%s, as of entry %" PRIu64
-                   ", revision %" PRIu64 ", of cluster %s",
-                   path, b->bytes, state_keys(b->state), state_keys(b->state) == 1 ? "" : "s",
-                   b->head.index, b->head.revision, cluster);
+        buf_printf(&out, "%s: ", name);
+        backup_put_text(&t->backup, &out);
+        if (removed && *removed) {
+            buf_printf(&out, "\nremoved %" PRIu64 " older backup%s", *removed,
+                       *removed == 1 ? "" : "s");
+        }
     }
-    int code = ctl_write_line(&out, e);
+    int code = ctl_write_result(t->ctl, &out, e);
     buf_done(&out);
     return code;
+}
+
+static int to_file(struct taking *t, const char *path, struct ctl_error *e)
+{
+    int code = take(t, path, e);
+
+    if (code) {
+        return code;
+    }
+    code = backup_commit(&t->file, path, e);
+    backup_close(&t->file);
+    return code ? code : print(t, path, NULL, e);
+}
+
+static int to_stdout(struct taking *t, struct ctl_error *e)
+{
+    if (isatty(STDOUT_FILENO)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "standard output is a terminal, and a backup is binary: give a FILE, or "
+                        "use a pipe");
+    }
+    int code = take(t, NULL, e);
+    if (code) {
+        return code;
+    }
+    code = backup_send(&t->file, e);
+    backup_close(&t->file);
+    return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);
+}
+
+static int to_series(struct taking *t, const char *directory, uint64_t keep, struct ctl_error *e)
+{
+    struct series series;
+    uint64_t removed = 0;
+    int code = series_open(&series, directory, e);
+
+    if (code) {
+        return code;
+    }
+    code = take(t, buf_str(&series.stem), e);
+    if (code == 0) {
+        const char *path = series_name(&series, &t->backup.origin.cluster);
+        code = backup_commit(&t->file, path, e);
+        backup_close(&t->file);
+        code = code ? code : series_trim(&series, keep, &removed, e);
+        code = code ? code : print(t, path, &removed, e);
+    }
+    series_close(&series);
+    return code;
+}
+
+bool backup_streams(const struct invocation *inv)
+{
+    return inv->command && inv->command->run == backup_run && inv->args_count &&
+           strcmp(inv->args[0], "-") == 0;
 }
 
 int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const char *path = inv->args[0];
+    const uint64_t keep = inv->number[OPT_KEEP_NEWEST];
     struct taking t = {.ctl = ctl, .command = inv->command, .tell_at = UINT64_MAX};
-    struct backup backup;
 
     if (!path[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
     }
-    if (strcmp(path, "-") == 0) {
-        return ctl_fail(
-            e, -RD_EUSAGE,
-            "a backup is verified before it gets its name, so it cannot go to standard output: "
-            "give a FILE");
+    if (keep && ctl->streams) {
+        return ctl_fail(e, -RD_EUSAGE, "--keep needs a directory, and - is standard output");
     }
-    int code = backup_create(&t.file, path, e);
-    if (code) {
-        return code;
-    }
-    if (!ctl->quiet && isatty(STDERR_FILENO)) {
-        t.tell_at = mono_now_ms() + CALM_MS;
-    }
-    code = ask(&t, e);
-    tell_end(&t);
-    if (code == 0) {
-        code = backup_commit(&t.file, &backup, e);
-    }
-    backup_close(&t.file);
-    if (code == 0) {
-        code = print(ctl, path, &backup, e);
-        backup_done(&backup);
-    }
+    int code = ctl->streams ? to_stdout(&t, e)
+               : keep       ? to_series(&t, path, keep, e)
+                            : to_file(&t, path, e);
+    backup_done(&t.backup);
     return code;
 }

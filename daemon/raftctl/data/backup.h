@@ -7,4 +7,7 @@
 
 run_fn backup_run;
 
+/* Is this command line, which may be wrong, `backup -`? */
+bool backup_streams(const struct invocation *inv);
+
 #endif

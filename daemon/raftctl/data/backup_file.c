@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -90,6 +91,19 @@ static int read_exactly(struct reader *r, void *out, size_t size)
     return n < 0 ? (int)n : 0;
 }
 
+/* By gzip, zstd, xz or bzip2. */
+static bool is_compressed(const uint8_t *head)
+{
+    static const char *const marks[] = {"\037\213", "\050\265\057\375", "\3757zXZ", "BZh"};
+
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        if (memcmp(head, marks[i], strlen(marks[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int read_magic(struct reader *r)
 {
     uint8_t head[MAGIC_SIZE] = {0};
@@ -99,7 +113,11 @@ static int read_magic(struct reader *r)
         return (int)n;
     }
     if ((size_t)n < sizeof head || memcmp(head, magic, sizeof magic) != 0) {
-        return ctl_fail(r->error, -RD_EINVALID, "%s is not a backup of raftd", r->name);
+        return ctl_fail(r->error, -RD_EINVALID, "%s is not a backup of raftd%s", r->name,
+                        n == 0 ? ": it is empty"
+                        : is_compressed(head)
+                            ? ": it is compressed. Unpack it, as in zcat FILE | raftctl check -"
+                            : "");
     }
     struct cursor c = cursor_over(head + sizeof magic, 4);
     uint32_t format = cursor_u32(&c);
@@ -224,18 +242,12 @@ static int read_all(struct reader *r)
     return code;
 }
 
-int backup_load(const char *path, const char *name, struct backup *out, struct ctl_error *e)
+static int load(int fd, const char *name, struct backup *out, struct ctl_error *e)
 {
-    struct reader r = {.name = name, .fd = open(path, O_RDONLY | O_CLOEXEC), .error = e};
+    struct reader r = {.name = name, .fd = fd, .backup = out, .error = e};
 
-    if (r.fd < 0) {
-        return ctl_fail(e, errno == EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot open %s: %s",
-                        name, err_text(-errno));
-    }
     *out = (struct backup){.state = state_new()};
-    r.backup = out;
     int code = read_all(&r);
-    (void)close(r.fd);
     buf_done(&r.buf);
     if (code) {
         backup_done(out);
@@ -243,11 +255,66 @@ int backup_load(const char *path, const char *name, struct backup *out, struct c
     return code;
 }
 
+int backup_load(const char *path, const char *name, struct backup *out, struct ctl_error *e)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0) {
+        return ctl_fail(e, errno == EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot open %s: %s",
+                        name, err_text(-errno));
+    }
+    int code = load(fd, name, out, e);
+    (void)close(fd);
+    return code;
+}
+
+const char *backup_file_name(const char *file)
+{
+    return strcmp(file, "-") == 0 ? "standard input" : file;
+}
+
+int backup_load_file(const char *file, struct backup *out, struct ctl_error *e)
+{
+    if (!file[0]) {
+        return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
+    }
+    if (strcmp(file, "-") != 0) {
+        return backup_load(file, file, out, e);
+    }
+    if (isatty(STDIN_FILENO)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "standard input is a terminal: give a FILE, or a backup through a pipe");
+    }
+    return load(STDIN_FILENO, backup_file_name(file), out, e);
+}
+
 void backup_done(struct backup *b)
 {
     state_free(b->state);
     blob_unref(b->membership);
     *b = (struct backup){0};
+}
+
+void backup_put_text(const struct backup *b, struct buf *out)
+{
+    char cluster[UUID_TEXT_SIZE];
+
+    uuid_text(&b->origin.cluster, cluster);
+    buf_printf(out,
+               "%" PRIu64 " bytes, %" PRIu64 " key%s, as of entry %" PRIu64 ", revision %" PRIu64
+               ", of cluster %s",
+               b->bytes, state_keys(b->state), state_keys(b->state) == 1 ? "" : "s", b->head.index,
+               b->head.revision, cluster);
+}
+
+json_t *backup_json(const struct backup *b)
+{
+    char cluster[UUID_TEXT_SIZE];
+
+    uuid_text(&b->origin.cluster, cluster);
+    return json_pack("{s:I, s:I, s:I, s:I, s:s}", "index", (json_int_t)b->head.index, "revision",
+                     (json_int_t)b->head.revision, "bytes", (json_int_t)b->bytes, "node_id",
+                     (json_int_t)b->origin.node, "cluster_id", cluster);
 }
 
 /* ---- Writing ---- */
@@ -317,8 +384,10 @@ static int check_target(const char *path, struct ctl_error *e)
     struct stat st;
 
     if (lstat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
-        return ctl_fail(e, -RD_EINVALID, "%s exists and is not a regular file: give another FILE",
-                        path);
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s exists and is not a regular file: give another FILE, %s", path,
+                        S_ISDIR(st.st_mode) ? "or --keep N for dated files in a directory"
+                                            : "or - for standard output");
     }
     return 0;
 }
@@ -344,11 +413,9 @@ static int make_temporary(struct backup_writer *w, struct ctl_error *e)
     return code;
 }
 
-int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e)
+static int create_file(struct backup_writer *w, const char *path, struct ctl_error *e)
 {
     static const char suffix[] = ".XXXXXX.tmp";
-    uint8_t head[MAGIC_SIZE];
-    uint32_t format = htole32(FORMAT_MIN);
     size_t size = strlen(path);
     int code = check_target(path, e);
 
@@ -361,6 +428,23 @@ int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e
     code = make_temporary(w, e);
     if (code) {
         mem_free(w->temporary);
+    }
+    return code;
+}
+
+static int create_in_memory(struct backup_writer *w, struct ctl_error *e)
+{
+    *w = (struct backup_writer){.path = "to memory", .fd = memfd_create("backup", MFD_CLOEXEC)};
+    return w->fd < 0 ? cannot_write(w, errno, e) : 0;
+}
+
+int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e)
+{
+    uint8_t head[MAGIC_SIZE];
+    uint32_t format = htole32(FORMAT_MIN);
+    int code = path ? create_file(w, path, e) : create_in_memory(w, e);
+
+    if (code) {
         return code;
     }
     memcpy(head, magic, sizeof magic);
@@ -413,25 +497,44 @@ static bool set_format(const struct backup_writer *w, unsigned level)
             fsync(w->fd) == 0);
 }
 
-int backup_commit(struct backup_writer *w, struct backup *out, struct ctl_error *e)
+int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e)
 {
-    if (fsync(w->fd) != 0) {
+    if (fsync(w->fd) != 0 || lseek(w->fd, 0, SEEK_SET) != 0) {
         return cannot_write(w, errno, e);
     }
-    int code = backup_load(w->temporary, "what raftd sent", out, e);
-    if (code) {
-        return code;
-    }
-    if (!set_format(w, state_level(out->state)) || rename(w->temporary, w->path) != 0) {
+    int code = load(w->fd, "what raftd sent", out, e);
+    if (code == 0 && !set_format(w, state_level(out->state))) {
         code = cannot_write(w, errno, e);
-    } else {
-        unfinished = NULL;
-        mem_free(w->temporary);
-        w->temporary = NULL;
-        code = sync_directory(w, e);
-    }
-    if (code) {
         backup_done(out);
+    }
+    return code;
+}
+
+int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e)
+{
+    w->path = path;
+    if (rename(w->temporary, path) != 0) {
+        return cannot_write(w, errno, e);
+    }
+    unfinished = NULL;
+    mem_free(w->temporary);
+    w->temporary = NULL;
+    return sync_directory(w, e);
+}
+
+int backup_send(struct backup_writer *w, struct ctl_error *e)
+{
+    struct backup_writer out = {.path = "to standard output", .fd = STDOUT_FILENO};
+    void *data = mmap(NULL, w->bytes, PROT_READ, MAP_SHARED, w->fd, 0);
+
+    if (data == MAP_FAILED) {
+        return cannot_write(&out, errno, e);
+    }
+    (void)signal(SIGPIPE, SIG_IGN); /* a backup must not fail without a message */
+    int code = write_all(&out, data, w->bytes, e);
+    (void)munmap(data, w->bytes);
+    if (code == 0 && fsync(out.fd) != 0 && errno != EINVAL) { /* EINVAL: it is not a file */
+        code = cannot_write(&out, errno, e);
     }
     return code;
 }

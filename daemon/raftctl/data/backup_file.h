@@ -9,11 +9,14 @@
  *
  * A file is written under a temporary name. It gets its final name when it is complete, verified
  * and synced. If something fails before, the temporary file is removed, also on SIGINT, SIGTERM and
- * SIGHUP.
+ * SIGHUP. A backup for standard output is written to memory first. So only a verified one leaves,
+ * and a slow reader does not run into the time limits of raftd.
  *
  * Threads: one. Ownership: stated per call. */
 #ifndef RAFTD_RAFTCTL_DATA_BACKUP_FILE_H
 #define RAFTD_RAFTCTL_DATA_BACKUP_FILE_H
+
+#include <jansson.h>
 
 #include "raftctl/client/error.h"
 #include "state/state.h"
@@ -35,19 +38,33 @@ struct backup { /* complete and verified */
 int backup_load(const char *path, const char *name, struct backup *out, struct ctl_error *e);
 void backup_done(struct backup *b);
 
+/* For a FILE of the command line, where - is standard input: its name in messages, and
+ * backup_load(). -RD_EUSAGE: the name is empty, or standard input is a terminal. */
+const char *backup_file_name(const char *file);
+int backup_load_file(const char *file, struct backup *out, struct ctl_error *e);
+
+/* Append what a backup is: "812 bytes, 3 keys, as of entry ...". */
+void backup_put_text(const struct backup *b, struct buf *out);
+json_t *backup_json(const struct backup *b); /* the caller owns it */
+
 /* ---- Writing ---- */
 
 struct backup_writer {
-    const char *path; /* the final name; borrowed */
-    char *temporary;  /* the name until then */
+    const char *path; /* the name in errors; borrowed */
+    char *temporary;  /* the name of the file until it is committed */
     int fd;
     uint64_t bytes;
 };
 
+/* Begin a file beside `path`. NULL: in memory, for backup_send(). */
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e);
 int backup_add(struct backup_writer *w, const void *piece, size_t size, struct ctl_error *e);
-/* Sync the file, verify it by backup_load(), and give it its final name. The caller frees `out`. */
-int backup_commit(struct backup_writer *w, struct backup *out, struct ctl_error *e);
+/* Sync the file, and verify it as backup_load() does. The caller frees `out`. */
+int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e);
+/* Give a verified file its final name, in the same directory. */
+int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);
+/* Copy a verified file to standard output. */
+int backup_send(struct backup_writer *w, struct ctl_error *e);
 /* Close the file. If it was not committed, it is removed. */
 void backup_close(struct backup_writer *w);
 

@@ -2,12 +2,16 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
+#include "base/human.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
 #include "raftctl/client/output.h"
+#include "raftctl/data/backup_file.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
+#include "raftctl/data/target.h"
 
 static int job(const void *data_dir, void *answer)
 {
@@ -207,9 +211,8 @@ static void put_bad_state(const struct look *l, struct buf *reason)
                             : "; the log does not hold all entries: " RD_REBUILD_NODE);
 }
 
-int check_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int check_directory(const struct ctl *ctl, const char *data_dir, struct ctl_error *e)
 {
-    const char *data_dir = inv->text[OPT_DATA_DIR];
     struct look *look = mem_zalloc(sizeof *look);
     struct buf reason = BUF_INIT;
     struct buf out = BUF_INIT;
@@ -233,4 +236,63 @@ int check_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     buf_done(&reason);
     mem_free(look);
     return code;
+}
+
+/* ---- A backup ---- */
+
+static void put_backup(const struct ctl *ctl, const struct backup *b, struct buf *out)
+{
+    if (ctl->json) {
+        json_t *all = json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", number(state_keys(b->state)),
+                                "created_ms", number(b->origin.created_ms));
+        (void)json_object_update_new(all, backup_json(b));
+        ctl_put_json(all, out);
+        json_decref(all);
+    } else {
+        buf_put_str(out, "sound\nbackup    ");
+        backup_put_text(b, out);
+        buf_printf(out, "\nmade      %s, by node %" PRIu32,
+                   human_time_text(b->origin.created_ms, 0).text, b->origin.node);
+    }
+}
+
+static int check_backup(const struct ctl *ctl, const char *file, struct ctl_error *e)
+{
+    struct backup backup = {0};
+    struct buf out = BUF_INIT;
+    int code = backup_load_file(file, &backup, e);
+
+    if (code == 0) {
+        put_backup(ctl, &backup, &out);
+        code = ctl_write_line(&out, e);
+        backup_done(&backup);
+    } else if (code == -RD_EINVALID) {
+        buf_put_str(&out, e->message);
+        code = report_problem(ctl, "not sound", &out, e);
+    }
+    buf_done(&out);
+    return code;
+}
+
+int check_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const char *file = inv->args[0];
+    struct target target;
+    struct stat st;
+
+    if (!file) {
+        int code = target_find(ctl, inv, &target, e);
+        return code ? code : check_directory(ctl, target.data_dir, e);
+    }
+    if (inv->set[OPT_DATA_DIR] || inv->set[OPT_CONFIG]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "FILE is a backup, and --%s is for a data directory: give one of them",
+                        inv->set[OPT_DATA_DIR] ? "data-dir" : "config");
+    }
+    if (stat(file, &st) == 0 && S_ISDIR(st.st_mode)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "%s is a directory: give the file of a backup, or --data-dir %s", file,
+                        file);
+    }
+    return check_backup(ctl, file, e);
 }

@@ -15,6 +15,7 @@
 #include "raftctl/data/look.h"
 #include "raftctl/data/numbers.h"
 #include "raftctl/data/replay.h"
+#include "raftctl/data/target.h"
 
 struct survivor {
     raft_id id;
@@ -378,14 +379,15 @@ static int print(const struct ctl *ctl, const struct numbers *numbers, const str
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct asked asked = {.data_dir = inv->text[OPT_DATA_DIR],
-                          .force = inv->set[OPT_FORCE],
-                          .numbers = numbers_choose(inv)};
+    struct asked asked = {.force = inv->set[OPT_FORCE], .numbers = numbers_choose(inv)};
+    struct target target;
     struct plan *plan = mem_zalloc(sizeof *plan);
     struct buf reason = BUF_INIT;
     int code = parse_members(inv->text[OPT_MEMBERS], &asked, e);
 
+    code = code ? code : target_find(ctl, inv, &target, e);
     if (code == 0) {
+        asked.data_dir = target.data_dir;
         code = child_run(asked.data_dir, job, &asked, plan, sizeof *plan, &reason);
         if (plan->refused.code) {
             *e = plan->refused;

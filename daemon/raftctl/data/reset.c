@@ -9,6 +9,7 @@
 #include "raftctl/client/output.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
+#include "raftctl/data/target.h"
 
 struct asked {
     const char *data_dir;
@@ -91,9 +92,8 @@ static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struc
     return code;
 }
 
-int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_error *e)
 {
-    const struct asked asked = {.data_dir = inv->text[OPT_DATA_DIR], .force = inv->set[OPT_FORCE]};
     struct outcome *out = mem_zalloc(sizeof *out);
     struct buf reason = BUF_INIT;
     int code = child_run(asked.data_dir, job, &asked, out, sizeof *out, &reason);
@@ -114,4 +114,12 @@ int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     buf_done(&reason);
     mem_free(out);
     return code;
+}
+
+int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct target target;
+    int code = target_find(ctl, inv, &target, e);
+
+    return code ? code : reset(ctl, (struct asked){target.data_dir, inv->set[OPT_FORCE]}, e);
 }

@@ -19,11 +19,13 @@
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
 #include "raftctl/data/numbers.h"
+#include "raftctl/data/target.h"
 #include "store/offline.h"
 
 struct plan {
     const char *file, *data_dir;
-    struct backup backup; /* its state becomes the new one */
+    const struct config *config; /* of the node; NULL: only --data-dir is given */
+    struct backup backup;        /* its state becomes the new one */
     struct raft_member self;
     struct state_rows rows;
     struct store_row *store_rows;
@@ -45,9 +47,11 @@ static int decode_members(const struct plan *p, struct raft_membership *out, str
 static int choose_address(struct plan *p, const struct invocation *inv, struct ctl_error *e)
 {
     struct raft_member *self = &p->self;
+    const bool is_configured =
+        p->config && p->config->node_id == self->id && p->config->advertise[0];
 
-    if (inv->set[OPT_ADDRESS]) {
-        const char *text = inv->text[OPT_ADDRESS];
+    if (inv->set[OPT_ADDRESS] || is_configured) {
+        const char *text = inv->set[OPT_ADDRESS] ? inv->text[OPT_ADDRESS] : p->config->advertise;
         int code = changes_check_address(text, e);
         if (code == 0) {
             memcpy(self->address, text, strlen(text) + 1);
@@ -71,7 +75,8 @@ static int choose_address(struct plan *p, const struct invocation *inv, struct c
 
 static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_error *e)
 {
-    uint64_t id = inv->set[OPT_ID] ? inv->number[OPT_ID] : p->backup.origin.node;
+    const uint64_t usual = p->config ? p->config->node_id : p->backup.origin.node;
+    const uint64_t id = inv->set[OPT_ID] ? inv->number[OPT_ID] : usual;
 
     p->self = (struct raft_member){.id = (raft_id)id, .role = RAFT_VOTER};
     return choose_address(p, inv, e);
@@ -208,12 +213,16 @@ static int restore(struct ctl *ctl, struct plan *p, const struct invocation *inv
 
 int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct plan p = {.file = inv->args[0], .data_dir = inv->text[OPT_DATA_DIR]};
+    struct target target;
+    int code = target_find(ctl, inv, &target, e);
 
-    if (!p.file[0]) {
-        return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
+    if (code) {
+        return code;
     }
-    int code = backup_load(p.file, p.file, &p.backup, e);
+    struct plan p = {.file = backup_file_name(inv->args[0]),
+                     .data_dir = target.data_dir,
+                     .config = target.has_config ? &target.config : NULL};
+    code = backup_load_file(inv->args[0], &p.backup, e);
     if (code == 0) {
         code = restore(ctl, &p, inv, e);
         backup_done(&p.backup);

@@ -138,7 +138,8 @@ static void write_one(void)
 
     assert_int_equal(backup_create(&w, path, &error), 0);
     add_all(&w);
-    assert_int_equal(backup_commit(&w, &b, &error), 0);
+    assert_int_equal(backup_verify(&w, &b, &error), 0);
+    assert_int_equal(backup_commit(&w, path, &error), 0);
     backup_close(&w);
     backup_done(&b);
 }
@@ -298,7 +299,7 @@ static void an_incomplete_backup_never_gets_its_name(void **state)
     stream_put_origin(&piece, &origin);
     add(&w, &piece);
     buf_done(&piece);
-    assert_int_equal(backup_commit(&w, &b, &error), -RD_EINVALID);
+    assert_int_equal(backup_verify(&w, &b, &error), -RD_EINVALID);
     assert_non_null(strstr(error.message, "what raftd sent ends too early"));
     backup_close(&w);
     assert_int_equal(files_count(), 0);

@@ -88,7 +88,8 @@ static void offline_commands_refuse(void **state)
     expect("restore /nonexistent/f --data-dir /nonexistent/d", 1, "",
            "raftctl: restore: invalid: cannot open /nonexistent/f: No such file or directory\n");
     expect("restore /dev/null --data-dir /nonexistent/d --json", 1,
-           "{\"error\":{\"code\":\"invalid\",\"message\":\"/dev/null is not a backup of raftd\","
+           "{\"error\":{\"code\":\"invalid\",\"message\":\"/dev/null is not a backup of raftd: it "
+           "is empty\","
            "\"leader\":null}}\n",
            NULL);
     expect("backup /dev/null", 1, "",

@@ -1,0 +1,47 @@
+#include "raftctl/data/details.h"
+
+#define NEW_NUMBERS                                                                                \
+    "The revision and the term continue with numbers from the clock. If the clock is correct, "    \
+    "they are above all earlier ones, also those of lost data. So no fence is used twice."
+
+const char backup_details[] =
+    "The copy has all writes that were acknowledged before the command began. FILE gets its "
+    "name only when it is complete, verified and on disk. An existing FILE is replaced. "
+    "--timeout applies to each piece, not to the whole backup. restore makes a new cluster "
+    "from FILE.\n\n"
+    "If FILE is -, the backup is verified in memory, and then goes to standard output. All other "
+    "output goes to standard error, also with --json.\n\n"
+    "With --keep, FILE is a directory, which is made if it is missing. The backup is named after "
+    "the time in UTC and the cluster. When it is on disk, all but the N newest backups of that "
+    "cluster are removed. raftd-backup.timer does this every day.";
+
+const char restore_details[] =
+    "If FILE is -, the backup is read from standard input. The data directory must be empty or not "
+    "exist. The new cluster has a new id, and this node as its only voter. The node has the id and "
+    "address of its configuration. With --data-dir alone, it has those of the node that made the "
+    "backup. Start raftd, then add the other nodes with add-server, with empty "
+    "data.\n\n" NEW_NUMBERS;
+
+const char check_details[] =
+    "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
+    "the state with its digest. No raftd may use the data directory. Changes nothing. The exit "
+    "status is 0 if all of it is sound. It is 1 if something is damaged, or if the data has the "
+    "format of another version; the output says what. Of several nodes, the newest is the one with "
+    "the higher last_term, then the higher last_index.\n\n"
+    "With FILE, it verifies that backup instead, as restore does. If FILE is -, the backup is read "
+    "from standard input.";
+
+const char recover_details[] =
+    "Use this if a majority of the voters is lost and will not return. No raftd may use the data "
+    "directory. Run the command on one node: the survivor with the newest data (see check). List "
+    "all nodes that still have their data. All entries in this node's log become committed, and "
+    "the members that are not listed are removed permanently. If a member has moved, list "
+    "it with its new address, as in 3@10.0.1.3:7400. This also helps if all members have "
+    "moved. Without --force nothing is changed, and the command prints what it would "
+    "do.\n\n" NEW_NUMBERS;
+
+const char reset_details[] =
+    "Makes a new, empty store in the data directory, so that the node can join a cluster with "
+    "add-server. No raftd may use the directory. The exit status is 6 unless the node was removed "
+    "from its cluster, or --force is given. If the command was interrupted, raftd refuses the "
+    "directory until the command is run again.";

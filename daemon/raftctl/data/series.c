@@ -1,0 +1,133 @@
+#include "raftctl/data/series.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/mono.h"
+
+#define STEM "raftd-unfinished"
+#define ANY_TIME "raftd-????????T??????Z"
+
+/* The files whose names match, in the order of their names, which is that of their times. */
+static glob_t find(const struct series *s, const char *pattern)
+{
+    struct buf whole = BUF_INIT;
+    glob_t found = {0};
+
+    for (const char *c = s->path; *c; c++) {
+        buf_printf(&whole, "%s%c", strchr("*?[\\", *c) ? "\\" : "", *c);
+    }
+    buf_printf(&whole, "/%s", pattern);
+    (void)glob(buf_str(&whole), 0, NULL, &found); /* NOLINT(concurrency-mt-unsafe): one thread */
+    buf_done(&whole);
+    return found;
+}
+
+static const char *base_of(const char *path)
+{
+    return strrchr(path, '/') + 1;
+}
+
+static int cannot_use(const char *path, int error, struct ctl_error *e)
+{
+    if (error == EWOULDBLOCK) {
+        return ctl_fail(e, -RD_ENOT_READY, "another backup into %s is running: wait for its end",
+                        path);
+    }
+    return ctl_fail(e, error == EACCES ? -RD_EPERMISSION : -RD_EINVALID,
+                    "cannot use %s as the directory for --keep: %s. There is no new backup", path,
+                    err_text(-error));
+}
+
+/* Makes the name of a new directory durable. False: see errno. */
+static bool sync_parent(int fd)
+{
+    const int parent = openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_synced = parent >= 0 && fsync(parent) == 0;
+
+    if (parent >= 0) {
+        (void)close(parent);
+    }
+    return is_synced;
+}
+
+int series_open(struct series *s, const char *path, struct ctl_error *e)
+{
+    const bool is_new = mkdir(path, 0700) == 0;
+
+    if (!is_new && errno != EEXIST) {
+        return cannot_use(path, errno, e);
+    }
+    *s = (struct series){.path = path, .fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    if (s->fd < 0) {
+        return cannot_use(path, errno, e);
+    }
+    /* NFS cannot lock a directory. Then one of two backups at the same time may fail. */
+    if ((is_new && !sync_parent(s->fd)) ||
+        (flock(s->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)) {
+        const int error = errno;
+        (void)close(s->fd);
+        return cannot_use(path, error, e);
+    }
+    glob_t left = find(s, STEM ".??????.tmp");
+    for (size_t i = 0; i < left.gl_pathc; i++) {
+        (void)unlink(left.gl_pathv[i]);
+    }
+    globfree(&left);
+    buf_printf(&s->stem, "%s%s" STEM, path, path[strlen(path) - 1] == '/' ? "" : "/");
+    return 0;
+}
+
+const char *series_name(struct series *s, const struct uuid *cluster)
+{
+    const time_t now = (time_t)(mono_wall_ms() / 1000);
+    char id[UUID_TEXT_SIZE], name[64];
+    struct tm utc;
+
+    uuid_text(cluster, id);
+    (void)strftime(name, sizeof name, "raftd-%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+    buf_put(&s->file, s->stem.data, s->stem.size - strlen(STEM));
+    buf_printf(&s->file, "%s-%.8s.backup", name, id);
+    return buf_str(&s->file);
+}
+
+/* If the clock was set back, the new backup does not have the last name. */
+int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
+{
+    const char *fresh = base_of((const char *)s->file.data);
+    struct buf pattern = BUF_INIT;
+    uint64_t kept = 1;
+    int code = 0;
+
+    buf_printf(&pattern, ANY_TIME "%s", strrchr(fresh, '-'));
+    glob_t all = find(s, buf_str(&pattern));
+    for (size_t i = all.gl_pathc; code == 0 && i > 0; i--) {
+        const char *path = all.gl_pathv[i - 1];
+        if (strcmp(base_of(path), fresh) == 0 || kept++ < keep) {
+            continue;
+        }
+        if (unlink(path) == 0) {
+            ++*removed;
+        } else {
+            code = ctl_fail(e, -RD_EINVALID,
+                            "the backup %s is complete, but the old %s cannot be removed: %s",
+                            fresh, path, err_text(-errno));
+        }
+    }
+    globfree(&all);
+    buf_done(&pattern);
+    return code;
+}
+
+void series_close(struct series *s)
+{
+    (void)close(s->fd);
+    buf_done(&s->stem);
+    buf_done(&s->file);
+}

@@ -1,0 +1,29 @@
+/* series.h - a directory of dated backups, named raftd-TIME-CLUSTER.backup.
+ *
+ * Only backups of the same cluster replace each other. So a cluster that was made anew after a loss
+ * never removes the backups of the lost one. Files with other names are never touched. Threads:
+ * one. */
+#ifndef RAFTD_RAFTCTL_DATA_SERIES_H
+#define RAFTD_RAFTCTL_DATA_SERIES_H
+
+#include "base/buf.h"
+#include "base/uuid.h"
+#include "raftctl/client/error.h"
+
+struct series {
+    const char *path; /* borrowed */
+    int fd;           /* of the directory, which is locked */
+    struct buf stem;  /* the path for backup_create() */
+    struct buf file;  /* the path of the new backup */
+};
+
+/* Makes the directory if it is missing, and removes what a killed backup left. After an error there
+ * is nothing to close. */
+int series_open(struct series *s, const char *path, struct ctl_error *e);
+/* The path for a backup of this cluster that is made now. The series owns it. */
+const char *series_name(struct series *s, const struct uuid *cluster);
+/* Removes all backups of that cluster but the new one and the `keep` - 1 newest others. */
+int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e);
+void series_close(struct series *s);
+
+#endif

@@ -1,0 +1,54 @@
+#include "raftctl/data/target.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "raftctl/client/output.h"
+
+/* With another socket, all other commands go to another node than that of the default file. */
+static bool means_other_node(const struct ctl *ctl, const struct invocation *inv,
+                             const struct config *c)
+{
+    const bool is_chosen = inv->set[OPT_SOCKET] || strcmp(ctl->socket, CTL_SOCKET_DEFAULT) != 0;
+
+    return !inv->set[OPT_CONFIG] && is_chosen && strcmp(ctl->socket, c->admin_socket) != 0;
+}
+
+static int take_configured(const struct ctl *ctl, const struct invocation *inv, struct target *t,
+                           struct ctl_error *e)
+{
+    const struct config *c = &t->config;
+
+    if (means_other_node(ctl, inv, c)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "%s names %s, but the node of %s has the socket %s: give --config FILE or "
+                        "--data-dir D for the node that you mean",
+                        inv->set[OPT_SOCKET] ? "--socket" : "RAFTCTL_SOCKET", ctl->socket,
+                        node_config_path(inv), c->admin_socket);
+    }
+    if (c->data_dir[0] != '/') {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "the configured data_dir, %s, is relative to the directory in which raftd "
+                        "starts: give --data-dir D",
+                        c->data_dir);
+    }
+    t->data_dir = c->data_dir;
+    ctl_note(ctl, "using %s, the configured data directory of node %" PRIu32, c->data_dir,
+             c->node_id);
+    return 0;
+}
+
+int target_find(const struct ctl *ctl, const struct invocation *inv, struct target *out,
+                struct ctl_error *e)
+{
+    const bool is_given = inv->set[OPT_DATA_DIR];
+
+    out->data_dir = inv->text[OPT_DATA_DIR];
+    out->has_config = !is_given || inv->set[OPT_CONFIG];
+    if (out->has_config && node_config_load(inv, &out->config, e)) {
+        const struct ctl_error cause = *e;
+        return ctl_fail(e, cause.code, "%s. With --data-dir D alone, no configuration is needed",
+                        cause.message);
+    }
+    return is_given ? 0 : take_configured(ctl, inv, out, e);
+}

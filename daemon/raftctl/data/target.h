@@ -1,0 +1,19 @@
+/* target.h - the data directory that a command works on. Threads: one. */
+#ifndef RAFTD_RAFTCTL_DATA_TARGET_H
+#define RAFTD_RAFTCTL_DATA_TARGET_H
+
+#include "raftctl/client/command.h"
+#include "raftctl/client/node_config.h"
+
+struct target {
+    const char *data_dir; /* points into the command line, or into `config` */
+    bool has_config;      /* not with --data-dir alone, which needs no configuration */
+    struct config config;
+};
+
+/* Takes --data-dir, or else the directory of the configuration, which a note names. 0, or a negative
+ * code and the error. */
+int target_find(const struct ctl *ctl, const struct invocation *inv, struct target *out,
+                struct ctl_error *e);
+
+#endif
