@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/internal.h"
+#include "raft/membership.h"
 #include "wire/peer.h"
 
 /* ---- Our hello ---- */
@@ -129,8 +130,13 @@ void net_refuse(struct net *n, struct conn *c, const struct peer_hello *hello,
         told.cluster = (struct uuid){{0}};
         told.index = 0;
     }
-    n->stats.refused_hellos++;
-    net_log_peer(n, "hello refused", hello->id, c, told.code, told.why);
+    if (membership_is_invitation(&hello->store) && told.code == -RD_ENOT_READY) {
+        log_debug("net", "a host asks about its invitation, which is open",
+                  LOG_U64("peer", hello->id), LOG_STR("address", c->peer));
+    } else {
+        n->stats.refused_hellos++;
+        net_log_peer(n, "hello refused", hello->id, c, told.code, told.why);
+    }
     (void)queue_put(&c->out, &msg, n->config.queue_bytes_max);
     conn_drain(c);
 }

@@ -335,7 +335,8 @@ static bool all_others_find(const struct node *n, const struct raft_membership *
                             const struct raft_member *member, const char *address)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
-        if (&m->members[i] != member && !finds(n, m->members[i].id, member, address)) {
+        if (&m->members[i] != member && !membership_is_invitation(&m->members[i].store) &&
+            !finds(n, m->members[i].id, member, address)) {
             return false;
         }
     }
@@ -353,12 +354,9 @@ static bool has_moved(const struct node *n, const struct raft_membership *m,
 void address_turn(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    struct raft_view view;
 
     review(n);
-    raft_view_get(n->raft, &view);
-    if (view.state != RAFT_LEADER || !view.leader_committed || view.change_pending ||
-        view.transfer) {
+    if (!core_may_change(n)) {
         return;
     }
     for (uint32_t i = 0; i < m->members_count; i++) {

@@ -40,7 +40,16 @@ static int check_stores(const struct node *n, const struct peer_hello *hello,
     char known[UUID_TEXT_SIZE];
     char shown[UUID_TEXT_SIZE];
 
-    if (member && !uuid_equal(&member->store, &hello->store) && !is_later_life(n, hello, member)) {
+    if (member && membership_is_invitation(&member->store)) {
+        if (!invitations_fit(n, hello)) {
+            (void)snprintf(refusal->why, PEER_WHY_SIZE,
+                           "node %" PRIu32 " is invited, but has data: stop it, empty its data "
+                           "directory (raftctl reset), start it",
+                           hello->id);
+            return -RD_ENOT_EMPTY;
+        }
+    } else if (member && !uuid_equal(&member->store, &hello->store) &&
+               !is_later_life(n, hello, member)) {
         uuid_text(&member->store, known);
         uuid_text(&hello->store, shown);
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
@@ -49,7 +58,8 @@ static int check_stores(const struct node *n, const struct peer_hello *hello,
                        hello->id, hello->id, shown, known);
         return -RD_EINVALID;
     }
-    if (ours && !uuid_equal(ours, &n->config.raft.store) && !self_member(n)) {
+    if (ours && !uuid_equal(ours, &n->config.raft.store) && !self_member(n) &&
+        !membership_is_invitation(ours)) {
         uuid_text(ours, known);
         uuid_text(&n->config.raft.store, shown);
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
@@ -176,8 +186,8 @@ int node_hello_check(const struct node *n, const struct peer_hello *hello,
 {
     typedef int hello_check(const struct node *n, const struct peer_hello *hello,
                             struct peer_refusal *refusal);
-    static hello_check *const checks[] = {check_protocol, check_removed, check_cluster,
-                                          check_stores};
+    static hello_check *const checks[] = {check_protocol, invitations_answer, check_removed,
+                                          check_cluster, check_stores};
     int code = 0;
 
     *refusal = (struct peer_refusal){0};

@@ -57,7 +57,8 @@ void node_change(struct node *n, uint64_t token, const struct peer_change *chang
     s->change.incarnation = asker(n);
     s->change.seq = ++n->changes.seq;
     s->change.term = 0; /* the first leader that is asked fills it in for a hand-over */
-    s->change.no_wait = change->no_wait && change->replaces == 0;
+    s->change.no_wait =
+        (change->no_wait && change->replaces == 0) || change->kind == PEER_CHANGE_INVITE;
 }
 
 /* ---- Answers ---- */
@@ -344,6 +345,16 @@ static void refuse_older(struct node *n, struct node_change_slot *s, raft_id lea
     slot_close(n, s);
 }
 
+/* As a leader, such a member would neither understand the question nor let the node in. */
+static void refuse_invitation(struct node *n, struct node_change_slot *s)
+{
+    refuse(n, s, s->was_asked ? -RD_EUNKNOWN_OUTCOME : -RD_EINVALID,
+           "node %" PRIu32 " runs an earlier version of raftd, which knows no invitations: upgrade "
+           "it first, or use add-server",
+           known_earlier_member(n));
+    slot_close(n, s);
+}
+
 static void turn_slot(struct node *n, struct node_change_slot *s, const struct raft_view *view)
 {
     if (removed_itself(n, s) || handed_over(n, s, view)) {
@@ -358,6 +369,8 @@ static void turn_slot(struct node *n, struct node_change_slot *s, const struct r
         return;
     } else if (!leader_knows(n, s, view->leader)) {
         refuse_older(n, s, view->leader);
+    } else if (s->change.kind == PEER_CHANGE_INVITE && known_earlier_member(n)) {
+        refuse_invitation(n, s);
     } else {
         ask(n, s, view);
     }

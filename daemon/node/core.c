@@ -29,3 +29,12 @@ void core_step(struct node *n, const struct raft_event *event)
     fx->reason.text = NULL;
     fx->diverged = false;
 }
+
+bool core_may_change(const struct node *n)
+{
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    return view.state == RAFT_LEADER && view.leader_committed && !view.change_pending &&
+           !view.transfer;
+}

@@ -72,10 +72,12 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
                                              : 0,
                                 .age_ms = told ? now - n->report.told_at : 0,
                                 .voters = membership_voters(m),
-                                .need = membership_quorum(m),
-                                .count = m->members_count};
+                                .need = membership_quorum(m)};
     for (uint32_t i = 0; i < m->members_count; i++) {
-        struct node_member_health *row = &out->members[i];
+        if (membership_is_invitation(&m->members[i].store)) {
+            continue; /* it is no fault that it does not answer */
+        }
+        struct node_member_health *row = &out->members[out->count++];
         row->id = m->members[i].id;
         row->role = m->members[i].role;
         row->disk = contact_disk(n, row->id);

@@ -48,6 +48,7 @@
 #include "node/timers.h"
 #include "node/stopwatches.h"
 #include "node/leases.h"
+#include "node/invitations.h"
 #include "node/keepalives.h"
 #include "node/admission.h"
 #include "node/hello.h"

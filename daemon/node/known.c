@@ -100,7 +100,7 @@ const struct peer_hello *node_peer_hello(const struct node *n, raft_id id)
 }
 
 /* Both earlier releases report this version. */
-bool node_hides_own_keys(const struct node *n)
+raft_id known_earlier_member(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
@@ -108,8 +108,13 @@ bool node_hides_own_keys(const struct node *n)
         const struct node_peer *peer = known_find(n, m->members[i].id);
 
         if (peer && strcmp(peer->hello.version, "0.1.0") == 0) {
-            return false;
+            return m->members[i].id;
         }
     }
-    return true;
+    return 0;
+}
+
+bool node_hides_own_keys(const struct node *n)
+{
+    return known_earlier_member(n) == 0;
 }

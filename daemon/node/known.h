@@ -38,5 +38,7 @@ const struct peer_binding *known_binding(const struct peer_hello *hello, raft_id
 bool known_names_us(const struct node *n, const struct peer_hello *hello);
 /* The shortest election timeout of the members limits every lease. */
 void known_update_lease_base(struct node *n);
+/* A member that is known to run a release before 0.3.0; 0: none. */
+raft_id known_earlier_member(const struct node *n);
 
 #endif

@@ -46,11 +46,13 @@ bool level_is_read_by(const struct node *n, raft_id id)
            (peer && peer->up && peer_protocol(&peer->hello) >= PEER_PROTOCOL_LEVEL_2);
 }
 
+/* Only a raftd that reads level 2 can take up an invitation. */
 static void find_lacking(const struct node *n, const struct raft_membership *m,
                          struct peer_lacking *out)
 {
     for (uint32_t i = 0; i < m->members_count && out->count < PEER_LACKING_MAX; i++) {
-        if (!level_is_read_by(n, m->members[i].id)) {
+        if (!level_is_read_by(n, m->members[i].id) &&
+            !membership_is_invitation(&m->members[i].store)) {
             out->ids[out->count++] = m->members[i].id;
         }
     }

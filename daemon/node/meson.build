@@ -13,7 +13,7 @@ node_sources = files(
   # The history of locks
   'lock_verdict.c', 'lock_history.c', 'lock_history_file.c', 'lock_news.c',
   # The state
-  'incoming.c', 'checkpoint.c', 'apply.c',
+  'incoming.c', 'invitations.c', 'checkpoint.c', 'apply.c',
   # The turn, and what others see of the node
   'leader_history.c', 'view.c', 'node.c')
 node_lib = static_library('node', node_sources, include_directories: inc, dependencies: libbsd_headers,

@@ -365,6 +365,7 @@ static turn_step *const steps[] = {
     changes_turn, /* sends changes to the leader, which may be this node */
     tasks_turn,   /* the leader's next step for each change */
     address_turn, /* only while no change is under way */
+    invitations_turn,
     handover_retire_turn,
     handover_space_turn,
     keepalives_turn, /* before leases expire: this node may be the leader */

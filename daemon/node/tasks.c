@@ -257,6 +257,12 @@ static const struct raft_member *member_at(const struct raft_membership *m, cons
 static bool refuse_taken_address(struct node *n, struct node_task *t,
                                  const struct raft_member *other)
 {
+    if (membership_is_invitation(&other->store)) {
+        return refuse(n, t, -RD_EINVALID,
+                      "node %" PRIu32 " is invited at %s; to withdraw that, first run: raftctl "
+                      "remove-server %" PRIu32,
+                      other->id, other->address, other->id);
+    }
     if (contact_silent_ms(n, other->id, n->now) == 0) {
         return refuse(n, t, -RD_EINVALID,
                       "%s is the address of node %" PRIu32 ", not of node %" PRIu32, other->address,
@@ -414,6 +420,23 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
     return done_when_committed(n, t, raft_membership(n->raft)->index, member->role);
 }
 
+/* Nothing is dialled, because the node does not run yet. */
+static bool add_invitation(struct node *n, struct node_task *t)
+{
+    const struct raft_member *other = member_at(raft_membership(n->raft), t->change.address);
+    struct raft_change c = {.kind = RAFT_CHANGE_ADD,
+                            .id = t->change.id,
+                            .auto_promote = !t->change.learner,
+                            .store = membership_invited};
+
+    /* a pending change may free the address, and the core says when to ask again */
+    if (other && core_may_change(n)) {
+        return refuse_taken_address(n, t, other);
+    }
+    memcpy(c.address, t->change.address, sizeof c.address);
+    return propose(n, t, &c);
+}
+
 static bool turn_add(struct node *n, struct node_task *t)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -429,7 +452,10 @@ static bool turn_add(struct node *n, struct node_task *t)
         return refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
                       t->change.id);
     }
-    return member ? add_member(n, t, member) : add_dial(n, t);
+    if (member) {
+        return add_member(n, t, member);
+    }
+    return t->change.kind == PEER_CHANGE_INVITE ? add_invitation(n, t) : add_dial(n, t);
 }
 
 /* ---- The other kinds ---- */
@@ -537,6 +563,7 @@ static task_turn *const task_table[] = {
     [PEER_CHANGE_ADD] = turn_add,           [PEER_CHANGE_PROMOTE] = turn_promote,
     [PEER_CHANGE_DEMOTE] = turn_demote,     [PEER_CHANGE_REMOVE] = turn_remove,
     [PEER_CHANGE_TRANSFER] = turn_transfer, [PEER_CHANGE_ADDRESS] = turn_address,
+    [PEER_CHANGE_INVITE] = turn_add,
 };
 
 /* ---- The end of a hand-over ---- */
@@ -579,6 +606,8 @@ bool change_is_sound(const struct peer_change *c)
     switch (c->kind) {
     case PEER_CHANGE_ADD:
         return c->id != 0 && c->address[0] && c->replaces != c->id;
+    case PEER_CHANGE_INVITE:
+        return c->id != 0 && c->address[0] && c->replaces == 0;
     case PEER_CHANGE_ADDRESS:
         return c->id != 0 && c->address[0];
     case PEER_CHANGE_PROMOTE:
@@ -626,7 +655,7 @@ static bool fears_a_rival(const struct node *n, const struct node_task *t,
         return t->change.id != 0;
     }
     if (view->change_pending) {
-        return t->change.kind == PEER_CHANGE_ADD || t->change.kind == PEER_CHANGE_ADDRESS;
+        return t->change.address[0] != 0; /* an addition, an invitation or a new address */
     }
     return membership_voters(raft_membership(n->raft)) > 2;
 }

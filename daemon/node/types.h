@@ -223,6 +223,7 @@ enum peer_change_kind {
     PEER_CHANGE_REMOVE = 4,
     PEER_CHANGE_TRANSFER = 5, /* the leader hands over */
     PEER_CHANGE_ADDRESS = 6,  /* since PEER_PROTOCOL_ADDRESSES */
+    PEER_CHANGE_INVITE = 7, /* since 0.3.0: like ADD with no_wait, but the node need not run yet */
 };
 
 struct peer_change {
@@ -238,7 +239,8 @@ struct peer_change {
     bool learner; /* ADD: it stays a learner */
     bool no_wait; /* ADD: done when it is a learner. TRANSFER: done when the hand-over has begun */
     bool force;   /* as in struct raft_change */
-    char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS: host:port */
+    char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS, INVITE: host:port */
+    char name[PEER_NAME_SIZE];       /* INVITE: of the node */
 };
 
 enum peer_change_step {

@@ -126,7 +126,8 @@ static int check_quorum(const struct raft *r, const struct raft_change *c,
     uint32_t need = membership_quorum(next);
     bool shrinks = c->kind != RAFT_CHANGE_PROMOTE;
 
-    bool keeps_voters = c->kind == RAFT_CHANGE_ADD || c->kind == RAFT_CHANGE_ADDRESS;
+    bool keeps_voters = c->kind == RAFT_CHANGE_ADD || c->kind == RAFT_CHANGE_ADDRESS ||
+                        c->kind == RAFT_CHANGE_TAKE_UP;
 
     if (keeps_voters || live >= need || (shrinks && c->force)) {
         return 0;

@@ -103,6 +103,12 @@ static int refuses_promote(const struct raft_membership *m, const struct raft_ch
     if (membership_is_voter(m, c->id)) {
         return raft_refuse(why, -RD_EALREADY_MEMBER, "node # is a voter already", c->id, 0, 0);
     }
+    if (membership_is_invitation(&membership_find(m, c->id)->store)) {
+        return raft_refuse(why, -RD_ENOT_CAUGHT_UP,
+                           "node # is invited, and has not joined: run raftctl join there, and "
+                           "start raftd",
+                           c->id, 0, 0);
+    }
     if (membership_voters(m) == RAFT_VOTERS_MAX) {
         return raft_refuse(why, -RD_ETOO_LARGE,
                            "# voters are the most a cluster can have: demote one of them first",
@@ -132,6 +138,14 @@ static int refuses_address(const struct raft_membership *m, const struct raft_ch
                : 0;
 }
 
+static int refuses_take_up(const struct raft_membership *m, const struct raft_change *c,
+                           struct raft_reason *why)
+{
+    return membership_is_invitation(&membership_find(m, c->id)->store)
+               ? 0
+               : raft_refuse(why, -RD_EALREADY_MEMBER, "node # has joined already", c->id, 0, 0);
+}
+
 static void apply_add(struct raft_membership *m, const struct raft_change *c, raft_index index)
 {
     struct raft_member member = {.id = c->id,
@@ -156,6 +170,14 @@ static void apply_role(struct raft_membership *m, const struct raft_change *c, r
     (void)index;
     member->role = c->kind == RAFT_CHANGE_PROMOTE ? RAFT_VOTER : RAFT_LEARNER;
     member->auto_promote = false;
+}
+
+/* The session is new, as if the node were added now. So a node whose entry was cut from the log
+ * does not share it with the node that takes up the invitation afterwards. */
+static void apply_take_up(struct raft_membership *m, const struct raft_change *c, raft_index index)
+{
+    member_at(m, c->id)->store = c->store;
+    member_at(m, c->id)->session = index;
 }
 
 /* A member that had this address gets the old one in exchange, so no two have the same. */
@@ -203,6 +225,7 @@ static const struct change_row {
     [RAFT_CHANGE_DEMOTE] = {true, refuses_leaving, apply_role},
     [RAFT_CHANGE_REMOVE] = {true, refuses_leaving, apply_remove},
     [RAFT_CHANGE_ADDRESS] = {true, refuses_address, apply_address},
+    [RAFT_CHANGE_TAKE_UP] = {true, refuses_take_up, apply_take_up},
 };
 
 int membership_refuses(const struct raft_membership *m, const struct raft_change *c,

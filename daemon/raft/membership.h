@@ -28,8 +28,8 @@ uint32_t membership_quorum(const struct raft_membership *m); /* voters / 2 + 1; 
 void membership_insert(struct raft_membership *m, const struct raft_member *member);
 
 /* Why this membership cannot be changed in this way, independent of the leader's state: 0, or
- * -RD_EALREADY_MEMBER, -RD_ENOT_FOUND, -RD_ELAST_VOTER, -RD_ETOO_LARGE, -RD_EINVALID with the
- * reason. */
+ * -RD_EALREADY_MEMBER, -RD_ENOT_FOUND, -RD_ELAST_VOTER, -RD_ETOO_LARGE, -RD_ENOT_CAUGHT_UP,
+ * -RD_EINVALID with the reason. */
 int membership_refuses(const struct raft_membership *m, const struct raft_change *c,
                        struct raft_reason *why);
 

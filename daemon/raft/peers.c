@@ -55,7 +55,8 @@ void peers_sync(struct raft *r)
         }
     }
     for (uint32_t i = 0; i < m->members_count; i++) {
-        if (m->members[i].id != r->config.id && !peers_find(r, m->members[i].id)) {
+        if (m->members[i].id != r->config.id && !peers_find(r, m->members[i].id) &&
+            !membership_is_invitation(&m->members[i].store)) {
             peer_add(r, &m->members[i]);
         }
     }

@@ -103,6 +103,7 @@ enum raft_change_kind {
     RAFT_CHANGE_DEMOTE,  /* voter to learner, and it stays one */
     RAFT_CHANGE_REMOVE,
     RAFT_CHANGE_ADDRESS, /* new address; a member that had it gets the old one in exchange */
+    RAFT_CHANGE_TAKE_UP, /* an invitation gets a store, and is a member from then on */
     RAFT_CHANGE_COUNT,
 };
 
@@ -113,7 +114,7 @@ struct raft_change {
      * are left */
     bool force;
     bool auto_promote;               /* ADD: becomes a voter when it has caught up */
-    struct uuid store;               /* ADD */
+    struct uuid store;               /* ADD, TAKE_UP */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS */
 };
 

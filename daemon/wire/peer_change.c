@@ -11,6 +11,7 @@ SAME(PEER_CHANGE_DEMOTE, RAFTD__PEER__CHANGE_KIND__DEMOTE);
 SAME(PEER_CHANGE_REMOVE, RAFTD__PEER__CHANGE_KIND__REMOVE);
 SAME(PEER_CHANGE_TRANSFER, RAFTD__PEER__CHANGE_KIND__TRANSFER);
 SAME(PEER_CHANGE_ADDRESS, RAFTD__PEER__CHANGE_KIND__ADDRESS);
+SAME(PEER_CHANGE_INVITE, RAFTD__PEER__CHANGE_KIND__INVITE);
 SAME(PEER_CHANGE_DIALLING, RAFTD__PEER__CHANGE_STEP__DIALLING);
 SAME(PEER_CHANGE_COMMITTING, RAFTD__PEER__CHANGE_STEP__COMMITTING);
 SAME(PEER_CHANGE_CATCHING_UP, RAFTD__PEER__CHANGE_STEP__CATCHING_UP);
@@ -29,10 +30,11 @@ static bool change_is_valid(const Raftd__Peer__Change *m)
     int kind = (int)m->kind; /* any value may arrive, so compare it as a number */
 
     return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
-           kind >= PEER_CHANGE_ADD && kind <= PEER_CHANGE_ADDRESS &&
+           kind >= PEER_CHANGE_ADD && kind <= PEER_CHANGE_INVITE &&
            (m->id != 0 || kind == PEER_CHANGE_TRANSFER) && field_is_number(m->term) &&
            field_text_fits(&m->address, RAFT_ADDRESS_SIZE) &&
-           (m->address.len > 0) == (kind == PEER_CHANGE_ADD || kind == PEER_CHANGE_ADDRESS);
+           field_text_fits(&m->name, PEER_NAME_SIZE) &&
+           (m->address.len > 0) == (kind == PEER_CHANGE_ADD || kind >= PEER_CHANGE_ADDRESS);
 }
 
 void peer_change_encode(const struct peer_change *c, struct buf *out)
@@ -51,6 +53,7 @@ void peer_change_encode(const struct peer_change *c, struct buf *out)
     m.no_wait = c->no_wait;
     m.force = c->force;
     m.address = field_mended(copy.address, sizeof copy.address);
+    m.name = field_mended(copy.name, sizeof copy.name);
     rd_assert(change_is_valid(&m));
     Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_CHANGE);
     e.change = &m;
@@ -74,6 +77,7 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
     c->no_wait = m->no_wait != 0;
     c->force = m->force != 0;
     field_copy_text(&m->address, c->address);
+    field_copy_text(&m->name, c->name);
     *out = (struct peer_msg){.type = PEER_CHANGE, .change = c};
     return 0;
 }

@@ -579,7 +579,9 @@ static void member_text(const struct raft_member *m, struct buf *out)
     buf_printf(out, " %" PRIu32 " %s@%" PRIu64 "%s", m->id,
                m->role == RAFT_VOTER ? "voter" : "learner", m->session,
                m->auto_promote ? " auto" : "");
-    if (m->store.bytes[1]) {
+    if (membership_is_invitation(&m->store)) {
+        buf_put_str(out, " invited");
+    } else if (m->store.bytes[1]) {
         buf_printf(out, " store=%u.%u", m->store.bytes[0], m->store.bytes[1]);
     }
 }

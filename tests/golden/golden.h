@@ -24,7 +24,8 @@
  *   tick ID     paused ID     disk ID stall|ok     linkdown ID PEER
  *   gone ID PEER                a hint that the process of this peer has ended
  *   propose ID TEXT             read ID TOKEN
- *   change ID add|promote|demote|remove ID [auto] [force]     transfer ID TARGET|best
+ *   change ID add|take-up|promote|demote|remove ID [auto] [invited] [force]
+ *   transfer ID TARGET|best
  *   removed ID     retire ID
  *   claimed ID MS               a client gets a claim that is valid for MS
  *   held ID MS     released ID  a registered holder gets one; all holders have stopped

@@ -13,6 +13,7 @@
 #include "base/units.h"
 #include "golden.h"
 #include "msgs.h"
+#include "raft/membership.h"
 
 enum { WORDS_MAX = 24 };
 
@@ -138,10 +139,10 @@ static void run_cluster(struct golden *g, const struct words *w)
 /* A change such as "add4": the kind, then the id. */
 static struct raft_change change_of(const struct golden *g, const char *kind, const char *id)
 {
-    static const char *const names[RAFT_CHANGE_COUNT] = {[RAFT_CHANGE_ADD] = "add",
-                                                         [RAFT_CHANGE_PROMOTE] = "promote",
-                                                         [RAFT_CHANGE_DEMOTE] = "demote",
-                                                         [RAFT_CHANGE_REMOVE] = "remove"};
+    static const char *const names[RAFT_CHANGE_COUNT] = {
+        [RAFT_CHANGE_ADD] = "add",         [RAFT_CHANGE_PROMOTE] = "promote",
+        [RAFT_CHANGE_DEMOTE] = "demote",   [RAFT_CHANGE_REMOVE] = "remove",
+        [RAFT_CHANGE_ADDRESS] = "address", [RAFT_CHANGE_TAKE_UP] = "take-up"};
 
     for (unsigned i = 1; i < RAFT_CHANGE_COUNT; i++) {
         size_t size = strlen(names[i]);
@@ -364,6 +365,7 @@ static void run_change(struct golden *g, const struct words *w)
 
     c.auto_promote = has_word(w, "auto");
     c.force = has_word(w, "force");
+    c.store = has_word(w, "invited") ? membership_invited : c.store;
     golden_step(g, running(g, w->word[1])->id, &e);
 }
 

@@ -27,6 +27,7 @@ foreach script : [
   'rule-answers-on-slow-links',
   'rule-answers-to-an-earlier-question',
   'rule-appends-across-the-base',
+  'rule-an-invitation',
   'rule-auto-promote',
   'rule-auto-promote-by-the-next-leader',
   'rule-catch-up-rounds',

@@ -180,8 +180,11 @@ void gate_proposed(struct sim *s, const struct sim_host *h, const struct raft_en
 {
     for (uint32_t i = 0; s->level_revision == 0 && i < s->knobs.hosts; i++) {
         const struct sim_offer *offer = &h->offers[i];
+        bool counts = before->of[i].role && h->force.of[i].role &&
+                      before->of[i].store != &members_invited &&
+                      h->force.of[i].store != &members_invited;
 
-        if (i != h->id - 1 && before->of[i].role && h->force.of[i].role && !offers_level_2(offer)) {
+        if (i != h->id - 1 && counts && !offers_level_2(offer)) {
             sim_breaks(s, h, 24,
                        "proposes version 2; node %u offered protocol %u, and its link is %s", i + 1,
                        offer->protocol, offer->is_linked ? "up" : "down");

@@ -9,8 +9,13 @@
 
 typedef unsigned long long ull;
 
+const struct sim_store members_invited;
+
 static const struct sim_store *store_by_id(struct sim *s, raft_id id, const struct uuid *store)
 {
+    if (membership_is_invitation(store)) {
+        return &members_invited;
+    }
     if (id == 0 || id > s->knobs.hosts || store->bytes[0] != id || store->bytes[1] == 0 ||
         store->bytes[1] > s->hosts[id - 1].stores_count) {
         sim_breaks(s, NULL, 13, "a membership names a store for node %u that does not exist", id);
@@ -31,6 +36,9 @@ void members_read(struct sim *s, const struct raft_membership *m, struct sim_mem
         out->of[member->id - 1].store = store;
         (void)sscanf(member->address, "10.0.%u.", &out->of[member->id - 1].place);
         out->voters += member->role == RAFT_VOTER;
+        if (member->role == RAFT_VOTER && store == &members_invited) {
+            sim_breaks(s, NULL, 13, "node %u is a voter, and only invited", member->id);
+        }
     }
 }
 
@@ -139,6 +147,10 @@ static void check_neighbours(struct sim *s, const struct sim_host *h, const stru
                    (ull)b->index, voters_that_differ(a, b));
     }
     for (uint32_t i = 0; i < SIM_HOSTS_MAX; i++) {
+        if (a->of[i].role && b->of[i].role && a->of[i].store != b->of[i].store &&
+            a->of[i].store != &members_invited) {
+            sim_breaks(s, h, 13, "node %u has another store at %llu", i + 1, (ull)b->index);
+        }
         changed += a->of[i].role != b->of[i].role || a->of[i].store != b->of[i].store ||
                    a->of[i].session != b->of[i].session ||
                    a->of[i].auto_promote != b->of[i].auto_promote ||
@@ -159,7 +171,7 @@ static void check_tombstones(struct sim *s, const struct sim_host *h,
 {
     for (uint32_t i = 0; i < raw->members_count; i++) {
         const struct raft_member *m = &raw->members[i];
-        if (membership_tombstone(raw, m->id, &m->store)) {
+        if (membership_tombstone(raw, m->id, &m->store) && !membership_is_invitation(&m->store)) {
             sim_breaks(s, h, 13, "the store of node %u was removed and is back at %llu", m->id,
                        (ull)raw->index);
         }

@@ -14,6 +14,7 @@ static const char *const kind_names[] = {
     [PEER_CHANGE_ADD] = "add",           [PEER_CHANGE_PROMOTE] = "promote",
     [PEER_CHANGE_DEMOTE] = "demote",     [PEER_CHANGE_REMOVE] = "remove",
     [PEER_CHANGE_TRANSFER] = "transfer", [PEER_CHANGE_ADDRESS] = "set the address of",
+    [PEER_CHANGE_INVITE] = "invite",
 };
 
 /* ---- What is under way ---- */
@@ -121,6 +122,10 @@ static bool want_add(struct sim *s, struct peer_change *c)
     }
     if (c->replaces && !shrink_is_safe(s, c->replaces)) {
         c->replaces = 0;
+    }
+    if (!c->replaces && sim_chance(s, 300000)) {
+        c->kind = PEER_CHANGE_INVITE;
+        c->no_wait = true;
     }
     return true;
 }
@@ -288,9 +293,27 @@ static struct sim_host *pick_member(struct sim *s)
     return NULL;
 }
 
+/* The host cannot be added with its data directory: that has data, or was removed before it got
+ * any. */
+static bool has_to_be_emptied(const struct sim_host *by, const struct sim_host *h)
+{
+    return !vdisk_is_pristine(&h->store->disk) ||
+           membership_tombstone(raft_membership_committed(node_raft(by->node)), h->id,
+                                &h->store->id);
+}
+
+/* The cluster has to let such a host in without the operator. */
+static bool takes_up(struct sim *s, const struct sim_host *by, const struct sim_host *h)
+{
+    const struct raft_member *m = membership_find(raft_membership(node_raft(by->node)), h->id);
+
+    return members_now(s)->of[h->id - 1].store == &members_invited && m &&
+           network_host_at(s, m->address) == h && !has_to_be_emptied(by, h);
+}
+
 /* Remove a member whose data directory is lost. Set the address of a member that moved, if the
  * only node that knew the new address has left. */
-static bool want_repair(struct sim *s, struct peer_change *want)
+static bool want_repair(struct sim *s, const struct sim_host *by, struct peer_change *want)
 {
     const struct sim_members *now = members_now(s);
 
@@ -302,7 +325,7 @@ static bool want_repair(struct sim *s, struct peer_change *want)
             address_of(s, want, h->id);
             return true;
         }
-        if (now->of[i].role != 0 && now->of[i].store != s->hosts[i].store) {
+        if (now->of[i].role != 0 && now->of[i].store != h->store && !takes_up(s, by, h)) {
             *want = (struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = i + 1};
             return true;
         }
@@ -322,15 +345,6 @@ static bool want_final_remove(struct sim *s, struct peer_change *want)
     }
     *want = (struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = id};
     return can;
-}
-
-/* The host cannot be added with its data directory: that has data, or was removed before it got
- * any. */
-static bool has_to_be_emptied(const struct sim_host *by, const struct sim_host *h)
-{
-    return !vdisk_is_pristine(&h->store->disk) ||
-           membership_tombstone(raft_membership_committed(node_raft(by->node)), h->id,
-                                &h->store->id);
 }
 
 /* A change that needs no data: add a spare host, or remove a member. */
@@ -371,7 +385,7 @@ void operator_recover(struct sim *s)
     if (s->final_open || !h) {
         return;
     }
-    bool repairs = want_repair(s, &want);
+    bool repairs = want_repair(s, h, &want);
     if (!repairs) {
         if (s->final_steps == 0) {
             return;

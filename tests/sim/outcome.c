@@ -14,7 +14,7 @@ typedef unsigned long long ull;
 struct step { /* from one committed membership to the next */
     enum peer_change_kind kind;
     raft_id id;
-    bool by_itself; /* without a request: an automatic promotion, or a member moved */
+    bool by_itself; /* without a request: an automatic promotion, a member moved or joined */
 };
 
 static struct step step_between(const struct sim_members *a, const struct sim_members *b)
@@ -25,7 +25,8 @@ static struct step step_between(const struct sim_members *a, const struct sim_me
         enum raft_role was = a->of[i].role, is = b->of[i].role;
 
         if (was == is && a->of[i].auto_promote == b->of[i].auto_promote) {
-            step.by_itself = step.by_itself || a->of[i].place != b->of[i].place;
+            step.by_itself = step.by_itself || a->of[i].place != b->of[i].place ||
+                             a->of[i].store != b->of[i].store;
             continue;
         }
         step.id = i + 1;
@@ -41,8 +42,10 @@ static struct step step_between(const struct sim_members *a, const struct sim_me
 static bool explains(const struct sim_change *c, const struct step *step)
 {
     bool replaces = step->kind == PEER_CHANGE_REMOVE && c->want.replaces == step->id;
+    enum peer_change_kind kind =
+        c->want.kind == PEER_CHANGE_INVITE ? PEER_CHANGE_ADD : c->want.kind;
 
-    return c->may_act && ((c->want.kind == step->kind && c->want.id == step->id) || replaces);
+    return c->may_act && ((kind == step->kind && c->want.id == step->id) || replaces);
 }
 
 void outcome_committed(struct sim *s, const struct sim_host *h, const struct sim_members *before,
@@ -78,6 +81,7 @@ static bool is_as_wanted(const struct sim_members *m, const struct peer_change *
 
     switch (want->kind) {
     case PEER_CHANGE_ADD:
+    case PEER_CHANGE_INVITE:
         return want->learner   ? role == RAFT_LEARNER && !promised
                : want->no_wait ? role == RAFT_VOTER || promised
                                : role == RAFT_VOTER;

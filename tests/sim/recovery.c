@@ -66,6 +66,7 @@ bool recovery_agreed(struct sim *s, bool complain)
         const struct sim_host *h = &s->hosts[i];
         const char *trouble = members_has(now, h) ? member_trouble(s, now, h) : NULL;
 
+        trouble = now->of[i].store == &members_invited ? "it is still invited" : trouble;
         if (trouble && complain) {
             sim_violation(s, h,
                           "no recovery: %s; applied %llu of %llu, state %s, term %llu, leader %u",

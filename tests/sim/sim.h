@@ -617,6 +617,7 @@ bool nemesis_restores(const struct sim *s);
 
 /* ---- members.c: the members of the cluster ---- */
 
+extern const struct sim_store members_invited; /* stands for the store of an invitation */
 void members_read(struct sim *s, const struct raft_membership *m, struct sim_members *out);
 /* The newest committed one, NULL before there is any. */
 const struct sim_members *members_now(const struct sim *s);

@@ -158,6 +158,7 @@ function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms
 }
 
 function memberState(member) {
+  if (member.invited) return ["invited, has not joined", "dot muted", member.trouble];
   if (member.answers === false) return [`silent for ${duration(member.silent_ms)}`, "dot bad", member.trouble];
   if (!member.connected) return ["not connected", "dot warn", member.trouble];
   return member.answers ? ["answers", "dot good"] : ["unknown", "dot muted"];

@@ -293,6 +293,9 @@ static const char *role_of(const json_t *member)
     const char *role = answer_or_dash(member, "role");
     bool joins = json_is_true(json_object_get(member, "auto_promote"));
 
+    if (json_is_true(json_object_get(member, "invited"))) {
+        return "invited";
+    }
     return joins && strcmp(role, "learner") == 0 ? "learner (joins)" : role;
 }
 
@@ -340,8 +343,15 @@ void status_put_troubles(const json_t *members, struct buf *out)
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *m = json_array_get(members, i);
         const char *trouble = answer_text(m, "trouble");
+        uint64_t id = answer_number(m, "id", 0);
+        if (json_is_true(json_object_get(m, "invited"))) {
+            buf_printf(out,
+                       "node %" PRIu64 " has not joined: run raftctl join there and start raftd, "
+                       "or withdraw the invitation with raftctl remove-server %" PRIu64 "\n",
+                       id, id);
+        }
         if (trouble) {
-            buf_printf(out, "node %" PRIu64 ": ", answer_number(m, "id", 0));
+            buf_printf(out, "node %" PRIu64 ": ", id);
             terminal_safe(out, trouble);
             buf_put_u8(out, '\n');
         }

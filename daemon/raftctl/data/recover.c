@@ -133,10 +133,16 @@ static void check_listed(const struct asked *a, struct plan *p)
 
     look_put_members(&l->membership, &members);
     for (uint32_t i = 0; i < a->count && p->refused.code == 0; i++) {
-        if (!membership_find(&l->membership, a->members[i].id)) {
+        const struct raft_member *member = membership_find(&l->membership, a->members[i].id);
+        if (!member) {
             (void)ctl_fail(&p->refused, -RD_ENOT_FOUND,
                            "node %" PRIu32 " is not a member; the members are %s", a->members[i].id,
                            buf_str(&members));
+        } else if (membership_is_invitation(&member->store)) {
+            (void)ctl_fail(&p->refused, -RD_EINVALID,
+                           "node %" PRIu32 " is only invited, so it cannot vote: leave it out of "
+                           "--members, and invite it again afterwards",
+                           member->id);
         }
     }
     if (p->refused.code == 0 && !listed(a, l->found.id)) {

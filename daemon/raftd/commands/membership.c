@@ -93,6 +93,16 @@ static void run_add(void *server, struct admin_call *call, struct admin_request 
     ask(server, call, r, &change);
 }
 
+static void run_invite(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct peer_change change;
+
+    request_change(r, PEER_CHANGE_INVITE, REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER,
+                   &change);
+    memcpy(change.name, r->text, strnlen(r->text, sizeof change.name - 1));
+    ask(server, call, r, &change);
+}
+
 static void run_promote(void *server, struct admin_call *call, struct admin_request *r)
 {
     change_member(server, call, r, PEER_CHANGE_PROMOTE, REQUEST_FORCE);
@@ -139,6 +149,7 @@ static void run_transfer(void *server, struct admin_call *call, struct admin_req
 const struct admin_command commands_membership_table[] = {
     {"bootstrap", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_bootstrap, NULL},
     {"add-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_add, run_add, NULL},
+    {"invite", ADMIN_CHANGE, ADMIN_ONCE, request_check_add, run_invite, NULL},
     {"promote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_promote, NULL},
     {"demote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_demote, NULL},
     {"remove-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_remove, NULL},

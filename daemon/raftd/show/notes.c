@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "raft/membership.h"
 #include "raftd/show/show.h"
 
 /* If an assertion fails in a later turn, its message uses this copy, because reading the node
@@ -124,7 +125,9 @@ static void note_membership(struct server *s)
     }
     for (uint32_t i = 0; i < m->members_count; i++) {
         buf_printf(&text, "%s%u=%s", i ? " " : "", m->members[i].id,
-                   report_role_text(m->members[i].role));
+                   membership_is_invitation(&m->members[i].store)
+                       ? "invited"
+                       : report_role_text(m->members[i].role));
     }
     log_notice("raft", "membership committed", LOG_U64("index", m->index),
                LOG_STR("members", buf_str(&text)));

@@ -231,7 +231,7 @@ static void test_each_command_checks_its_request(void **state)
         {"no-such",
          "error invalid: unknown command 'no-such': this raftd knows status, members, leader, "
          "is-leader, hold, release, watch, lock-state, watch-lock-state, "
-         "bootstrap, add-server, promote, demote, "
+         "bootstrap, add-server, invite, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
          "holder, evict, move-lock, enter-lock, hold-lock, last-run, begin-run, end-run, "
@@ -316,7 +316,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 47);
+    assert_int_equal(count, 48);
 }
 
 static void test_a_member_is_named(void **state)

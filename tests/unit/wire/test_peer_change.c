@@ -124,7 +124,7 @@ static void test_change_fields(void **arg)
     ACCEPTS("highest numbers", change.incarnation = change.seq = change.term = INT64_MAX;
             change.id = change.replaces = UINT32_MAX);
     REFUSES("kind 0", change.kind = RAFTD__PEER__CHANGE_KIND__CHANGE_UNSPECIFIED);
-    REFUSES("kind 7", change.kind = (Raftd__Peer__ChangeKind)7);
+    REFUSES("kind 8", change.kind = (Raftd__Peer__ChangeKind)8);
     REFUSES("kind -1", change.kind = (Raftd__Peer__ChangeKind)-1);
     REFUSES("add id 0", change.id = 0);
     REFUSES("add without address", change.address.len = 0);

@@ -1,0 +1,222 @@
+/* Invitations: the first node that answers at the address takes one up, and no other. */
+#include "asking.h"
+
+static const struct node_answer *invite(struct rig *g, raft_id via, raft_id id)
+{
+    struct peer_change c = rig_add(id);
+
+    c.kind = PEER_CHANGE_INVITE;
+    return rig_do(g, via, &c);
+}
+
+static bool is_open(const struct rig *g, raft_id at, raft_id id)
+{
+    return membership_is_invitation(&rig_member(g, at, id)->store);
+}
+
+/* What raftctl join is told. */
+static int asked(const struct rig *g, raft_id at, raft_id id)
+{
+    const struct peer_hello hello = {.id = id,
+                                     .store = membership_invited,
+                                     .empty = true,
+                                     .protocol_min = PEER_PROTOCOL_MIN,
+                                     .protocol_max = PEER_PROTOCOL_MAX};
+    struct peer_refusal refusal;
+    int code = node_hello_check(g->nodes[at], &hello, &refusal);
+
+    assert_false(uuid_is_set(&refusal.cluster));
+    return code;
+}
+
+/* Voters 1 to 3, and an invitation for node 4, which does not run. */
+static void begin(struct rig *g)
+{
+    rig_grow(g, 5, 3);
+    rig_kill(g, 4);
+    assert_code(invite(g, 2, 4), 0);
+    rig_run(g, 300);
+}
+
+static void a_node_that_starts_later_becomes_a_voter(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    begin(&g);
+    assert_true(is_open(&g, 3, 4));
+    assert_int_equal(asked(&g, 3, 4), -RD_ENOT_READY);
+    assert_int_equal(asked(&g, 3, 5), -RD_ENOT_FOUND);
+    raft_index index = committed(&g, 1);
+    assert_code(invite(&g, 3, 4), 0);
+    assert_int_equal(committed(&g, 1), index);
+    rig_kill(&g, 1); /* the next leader lets it in */
+    rig_empty(&g, 4);
+    rig_run(&g, 3000);
+    assert_int_equal(rig_member(&g, 2, 4)->role, RAFT_VOTER);
+    assert_int_equal(asked(&g, 3, 4), -RD_EALREADY_MEMBER);
+    rig_write(&g, 4, 1, "k", "v", 1000);
+    assert_code(rig_wait(&g, 1), 0);
+    rig_done(&g);
+}
+
+static void an_invited_learner_stays_one(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct peer_change c = rig_add(2);
+
+    rig_grow(&g, 2, 1);
+    c.kind = PEER_CHANGE_INVITE;
+    c.learner = true;
+    assert_code(rig_do(&g, 1, &c), 0);
+    rig_run(&g, 2000);
+    assert_int_equal(rig_public(&g, 2).state, NODE_LEARNER);
+    rig_done(&g);
+}
+
+static void a_second_data_directory_is_refused(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    begin(&g);
+    rig_empty(&g, 4);
+    rig_run(&g, 2000);
+    const struct uuid first = rig_member(&g, 1, 4)->store;
+    assert_false(is_open(&g, 1, 4));
+    rig_empty(&g, 4);
+    rig_run(&g, 3000);
+    assert_true(uuid_equal(&rig_member(&g, 1, 4)->store, &first));
+    assert_int_equal(rig_view(&g, 4).last, 0);
+    rig_done(&g);
+}
+
+static void a_withdrawn_invitation_lets_no_node_in(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    begin(&g);
+    assert_code(remove_server(&g, 3, 4, false), 0);
+    rig_run(&g, 300);
+    assert_int_equal(asked(&g, 2, 4), -RD_EREMOVED);
+    rig_empty(&g, 4);
+    rig_run(&g, 3000);
+    assert_null(rig_member(&g, 1, 4));
+    const struct raft_view view = rig_view(&g, 4);
+    assert_false(uuid_is_set(&view.cluster));
+    assert_code(invite(&g, 1, 4), 0); /* the id is free again */
+    rig_run(&g, 2000);
+    assert_int_equal(rig_member(&g, 1, 4)->role, RAFT_VOTER);
+    rig_done(&g);
+}
+
+static void a_node_with_other_data_does_not_take_it_up(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 4, 4);
+    rig_kill(&g, 4);
+    assert_code(remove_server(&g, 1, 4, false), 0);
+    assert_code(invite(&g, 1, 4), 0);
+    rig_restart(&g, 4);
+    rig_run(&g, 3000);
+    assert_true(is_open(&g, 1, 4));
+    rig_empty(&g, 4);
+    rig_run(&g, 3000);
+    assert_int_equal(rig_member(&g, 1, 4)->role, RAFT_VOTER);
+    rig_done(&g);
+}
+
+static bool drop_appends_to_voters(struct rig *g, raft_id from, raft_id to,
+                                   const struct peer_msg *msg)
+{
+    return to != 4 && drop_all_appends(g, from, to, msg);
+}
+
+/* Only the leader and node 4 get the entry that lets node 4 in. Then that leader dies. */
+static void lose_the_entry(struct rig *g)
+{
+    begin(g);
+    g->drop = drop_appends_to_voters;
+    rig_empty(g, 4);
+    for (int i = 0; i < 1000 && rig_view(g, 4).last <= committed(g, 1); i++) {
+        g->links[1][4].dial_at = 0;
+        rig_run(g, 1);
+    }
+    assert_false(is_open(g, 4, 4));
+    assert_true(is_open(g, 2, 4));
+    rig_kill(g, 1);
+    g->drop = NULL;
+}
+
+static void a_node_whose_entry_was_lost_takes_it_up_again(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    lose_the_entry(&g);
+    rig_run(&g, 4000);
+    assert_int_equal(rig_member(&g, 2, 4)->role, RAFT_VOTER);
+    assert_int_equal(rig_public(&g, 4).role, RAFT_VOTER);
+    rig_done(&g);
+}
+
+static void it_is_no_fault_and_no_voter(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct node_health health;
+    struct peer_change c = rig_add(4);
+
+    begin(&g);
+    node_health_get(g.nodes[1], g.now, &health);
+    assert_int_equal(health.count, 3);
+    const struct node_answer *a = promote(&g, 2, 4, true);
+    assert_code(a, -RD_ENOT_CAUGHT_UP);
+    assert_says(a, "raftctl join");
+    c.id = 5;
+    assert_says(rig_do(&g, 2, &c), "node 4 is invited at");
+    c.kind = PEER_CHANGE_INVITE;
+    assert_says(rig_do(&g, 2, &c), "node 4 is invited at");
+    rig_done(&g);
+}
+
+static void earlier_release(raft_id id, struct node_config *c)
+{
+    memcpy(c->version, id == 3 ? "0.1.0" : "0.3.0", sizeof "0.1.0");
+}
+
+static void an_earlier_release_among_the_members_prevents_it(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 4, 3);
+    g.configure = earlier_release;
+    rig_restart(&g, 3);
+    rig_run(&g, 1000);
+    const struct node_answer *a = invite(&g, 2, 4);
+    assert_code(a, -RD_EINVALID);
+    assert_says(a, "node 3 runs an earlier version");
+    assert_null(rig_member(&g, 1, 4));
+    rig_done(&g);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_node_that_starts_later_becomes_a_voter),
+        cmocka_unit_test(an_invited_learner_stays_one),
+        cmocka_unit_test(a_second_data_directory_is_refused),
+        cmocka_unit_test(a_withdrawn_invitation_lets_no_node_in),
+        cmocka_unit_test(a_node_with_other_data_does_not_take_it_up),
+        cmocka_unit_test(a_node_whose_entry_was_lost_takes_it_up_again),
+        cmocka_unit_test(it_is_no_fault_and_no_voter),
+        cmocka_unit_test(an_earlier_release_among_the_members_prevents_it),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
