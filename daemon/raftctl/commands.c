@@ -27,6 +27,7 @@
 #include "raftctl/data/restore.h"
 #include "raftctl/help.h"
 #include "raftctl/once.h"
+#include "raftctl/setup/invite.h"
 #include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/details.h"
 #include "raftctl/sidecar/exec.h"
@@ -513,6 +514,19 @@ const struct command command_table[] = {
      .details = "Use this only on the first node of a new cluster, if its raftd.conf has no member "
                 "list. Add the other nodes with add-server; they must not be bootstrapped.",
      .render = render_bootstrap},
+    {.name = "invite",
+     .group = GROUP_MEMBERS,
+     .args = "NAME [HOST[:PORT]]",
+     .args_min = 1,
+     .args_max = 2,
+     .options = OPTIONS(OPT_REPLACE, OPT_RENEW, OPT_LEARNER, OPT_HOST, OPT_DAYS, OPT_CA_KEY,
+                        OPT_CONFIG, OPT_FORCE, OPT_END),
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "print the line with which a new host joins",
+     .details = "The line is a secret: it contains the certificate and the key of the new node.",
+     .run = invite_run},
     {.name = "add-server",
      .group = GROUP_MEMBERS,
      .args = "ID HOST:PORT",

@@ -27,6 +27,7 @@ raftctl_sources = files(
   'data/details.c', 'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c', 'data/series.c', 'data/target.c',
   # certificates, and the line of an invitation
   'setup/authority.c', 'setup/certificate.c', 'setup/inquiry.c', 'setup/invitation.c', 'setup/pem.c', 'setup/secret.c',
+  'setup/endpoint.c', 'setup/invite.c', 'setup/roster.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
   include_directories: inc, dependencies: [base, config, health, raft, state, node, wire, store, net, jansson, libmd, libmnl, ncurses],

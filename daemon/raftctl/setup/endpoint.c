@@ -1,0 +1,142 @@
+#include "raftctl/setup/endpoint.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/err.h"
+
+static bool is_ipv6(const struct host_port *a)
+{
+    return strchr(a->host, ':') != NULL;
+}
+
+int endpoint_parse(const char *text, uint16_t port, struct host_port *out)
+{
+    char whole[UNITS_ADDRESS_SIZE];
+    const bool is_bare = text[0] != '[' && strchr(text, ':');
+
+    if (units_parse_host_port(text, out) == 0) {
+        return 0;
+    }
+    int size = snprintf(whole, sizeof whole, is_bare ? "[%s]:%u" : "%s:%u", text, port);
+    return (size_t)size < sizeof whole ? units_parse_host_port(whole, out) : -RD_EINVALID;
+}
+
+void endpoint_text(const struct host_port *a, char text[UNITS_ADDRESS_SIZE])
+{
+    (void)snprintf(text, UNITS_ADDRESS_SIZE, is_ipv6(a) ? "[%s]:%u" : "%s:%u", a->host, a->port);
+}
+
+bool endpoint_is_loopback(const struct host_port *a)
+{
+    char text[UNITS_ADDRESS_SIZE];
+
+    endpoint_text(a, text);
+    return units_is_loopback(text);
+}
+
+bool endpoint_same(const char *a, const char *b)
+{
+    struct host_port x, y;
+    struct in6_addr x6, y6;
+
+    if (units_parse_host_port(a, &x) || units_parse_host_port(b, &y) || x.port != y.port) {
+        return false;
+    }
+    if (inet_pton(AF_INET6, x.host, &x6) == 1 && inet_pton(AF_INET6, y.host, &y6) == 1) {
+        return memcmp(&x6, &y6, sizeof x6) == 0;
+    }
+    return strcasecmp(x.host, y.host) == 0;
+}
+
+/* ---- This host ---- */
+
+/* NULL: the name is unknown. */
+static struct addrinfo *resolve(const struct host_port *a)
+{
+    struct addrinfo *list = NULL;
+
+    return getaddrinfo(a->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &list) ? NULL
+                                                                                             : list;
+}
+
+/* The interface has 127.0.0.1, but the host has all of 127/8. Debian gives its name 127.0.1.1. */
+static bool is_address_of(const struct sockaddr *address, const struct sockaddr *own)
+{
+    struct sockaddr_in a4, own4;
+    struct sockaddr_in6 a6, own6;
+
+    if (!own || own->sa_family != address->sa_family) {
+        return false;
+    }
+    if (address->sa_family == AF_INET) {
+        memcpy(&a4, address, sizeof a4);
+        memcpy(&own4, own, sizeof own4);
+        return a4.sin_addr.s_addr == own4.sin_addr.s_addr ||
+               ntohl(a4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+    }
+    memcpy(&a6, address, sizeof a6);
+    memcpy(&own6, own, sizeof own6);
+    return memcmp(&a6.sin6_addr, &own6.sin6_addr, sizeof a6.sin6_addr) == 0;
+}
+
+bool endpoint_is_here(const struct host_port *a)
+{
+    char name[UNITS_HOST_SIZE] = "";
+    struct ifaddrs *own = NULL;
+    bool is_here = false;
+
+    (void)gethostname(name, sizeof name - 1);
+    if (strcasecmp(name, a->host) == 0 || endpoint_is_loopback(a) || getifaddrs(&own)) {
+        return true;
+    }
+    struct addrinfo *list = resolve(a);
+    for (const struct addrinfo *i = list; i; i = i->ai_next) {
+        for (const struct ifaddrs *o = own; o; o = o->ifa_next) {
+            is_here = is_here || is_address_of(i->ai_addr, o->ifa_addr);
+        }
+    }
+    if (list) {
+        freeaddrinfo(list);
+    }
+    freeifaddrs(own);
+    return is_here;
+}
+
+static bool is_only_ipv6(const struct host_port *a)
+{
+    struct addrinfo *list = is_ipv6(a) ? NULL : resolve(a);
+    bool is_only = true;
+
+    if (!list) {
+        return is_ipv6(a);
+    }
+    for (const struct addrinfo *i = list; i; i = i->ai_next) {
+        is_only = is_only && i->ai_family == AF_INET6;
+    }
+    freeaddrinfo(list);
+    return is_only;
+}
+
+struct host_port endpoint_listener(const struct host_port *a)
+{
+    struct host_port listen = *a;
+
+    if (!endpoint_is_loopback(a)) {
+        (void)snprintf(listen.host, sizeof listen.host, "%s", is_only_ipv6(a) ? "::" : "0.0.0.0");
+    }
+    return listen;
+}
+
+bool endpoint_arrives(const struct host_port *a, const struct host_port *listen)
+{
+    if (units_is_wildcard(listen)) {
+        return is_ipv6(listen) || !is_only_ipv6(a);
+    }
+    return endpoint_is_loopback(a) || !endpoint_is_loopback(listen);
+}

@@ -1,0 +1,27 @@
+/* endpoint.h - the address of a node, compared with others and with this host. Threads: one. */
+#ifndef RAFTD_RAFTCTL_SETUP_ENDPOINT_H
+#define RAFTD_RAFTCTL_SETUP_ENDPOINT_H
+
+#include "base/units.h"
+
+enum { ENDPOINT_PORT = 7400 };
+
+/* Reads HOST[:PORT]; an IPv6 address without a port needs no brackets. 0, or -RD_EINVALID. */
+int endpoint_parse(const char *text, uint16_t port, struct host_port *out);
+void endpoint_text(const struct host_port *a, char text[UNITS_ADDRESS_SIZE]);
+bool endpoint_is_loopback(const struct host_port *a);
+
+/* Are both the same HOST:PORT, however they are spelled? Names are not resolved. */
+bool endpoint_same(const char *a, const char *b);
+
+/* Is it an address or a name of this host? */
+bool endpoint_is_here(const struct host_port *a);
+
+/* Where a node that advertises `a` listens: on that address if it is a loopback address, else on
+ * the wildcard of its family. */
+struct host_port endpoint_listener(const struct host_port *a);
+
+/* Can connections to `a` arrive at a node that listens there? The ports are not compared. */
+bool endpoint_arrives(const struct host_port *a, const struct host_port *listen);
+
+#endif

@@ -1,0 +1,563 @@
+/* All checks pass and the line is complete before the cluster changes. */
+#include "raftctl/setup/invite.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/jw.h"
+#include "base/mem.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/changes.h"
+#include "raftctl/client/node_config.h"
+#include "raftctl/client/output.h"
+#include "raftctl/setup/authority.h"
+#include "raftctl/setup/endpoint.h"
+#include "raftctl/setup/invitation.h"
+#include "raftctl/setup/roster.h"
+#include "raftctl/setup/secret.h"
+
+/* A random id is not that of a withdrawn line. Six digits are still easy to type. */
+enum { ID_LOW = 100000, ID_COUNT = 900000 };
+
+struct invite {
+    struct ctl *ctl;
+    const struct invocation *inv;
+    struct config config;
+    struct authority *authority;
+    struct roster roster;
+    const struct roster_member *open; /* this invitation, from an earlier run; NULL: it is new */
+    const struct roster_member *old;  /* the member to remove; NULL: none */
+    struct invitation in;
+    struct buf line;
+};
+
+typedef int step_fn(struct invite *v, struct ctl_error *e);
+
+/* ---- The command line ---- */
+
+static int take_renewal_arguments(struct invite *v, struct ctl_error *e)
+{
+    if (v->inv->args_count > 1 || v->inv->set[OPT_REPLACE] || v->inv->set[OPT_LEARNER]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "--renew changes nothing in the cluster, so it takes no address, --replace "
+                        "or --learner. --host adds names to the certificate");
+    }
+    v->in.is_renewal = true;
+    return 0;
+}
+
+static int take_arguments(struct invite *v, struct ctl_error *e)
+{
+    const char *name = v->inv->args[0];
+    struct host_port address;
+
+    if (!isalpha((unsigned char)name[0]) || !invitation_is_plain(name) ||
+        strlen(name) >= sizeof((struct admin_request *)NULL)->text) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "'%s' cannot be the name of a node. A name, such as web2, begins with a "
+                        "letter, and has at most 63 bytes and no quotes, ';' or '#'",
+                        name);
+    }
+    if (v->inv->args_count < 2) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "the address of %s is missing. To give a member a new certificate, add "
+                        "--renew",
+                        name);
+    }
+    if (endpoint_parse(v->inv->args[1], ENDPOINT_PORT, &address)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "'%s' is not HOST[:PORT], as in 10.0.0.2, web2.example:7400 or "
+                        "[fd00::2]:7400",
+                        v->inv->args[1]);
+    }
+    memcpy(v->in.name, name, strlen(name) + 1);
+    endpoint_text(&address, v->in.address);
+    return changes_check_address(v->in.address, e);
+}
+
+/* ---- This host ---- */
+
+static int load_config(struct invite *v, struct ctl_error *e)
+{
+    int code = node_config_load(v->inv, &v->config, e);
+
+    if (code == -RD_EINVALID) {
+        const struct ctl_error cause = *e;
+        return ctl_fail(e, code,
+                        "%s. Run raftctl invite on a member; raftctl init makes the first one",
+                        cause.message);
+    }
+    if (code == 0 && !v->config.tls_ca[0]) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s has no [tls], and an invitation carries a certificate. For a new "
+                        "cluster, run raftctl init first. An existing one adds nodes with raftctl "
+                        "add-server, or switches TLS on as docs/tls.md describes",
+                        node_config_path(v->inv));
+    }
+    if (code == 0) {
+        node_config_use_socket(v->ctl, v->inv, &v->config);
+    }
+    return code;
+}
+
+static int open_authority(struct invite *v, struct ctl_error *e)
+{
+    const char *config = node_config_path(v->inv), *slash = strrchr(config, '/');
+    char usual[PATH_MAX];
+
+    (void)snprintf(usual, sizeof usual, "%.*stls/ca.key", slash ? (int)(slash - config) + 1 : 0,
+                   config);
+    const struct authority_files files = {.ca = v->config.tls_ca,
+                                          .key = v->inv->set[OPT_CA_KEY] ? v->inv->text[OPT_CA_KEY]
+                                                                         : usual,
+                                          .cert = v->config.tls_cert};
+    if (access(files.key, F_OK) && errno == ENOENT) {
+        return ctl_fail(e, -RD_ENOT_FOUND,
+                        "the authority's key is not in %s. It was made on the host where raftctl "
+                        "init ran: run raftctl invite there, or give the key with --ca-key FILE. "
+                        "If it is lost, see \"If the authority's key is lost\" in docs/tls.md",
+                        files.key);
+    }
+    return authority_open(&files, &v->authority, e);
+}
+
+static int check_node(const struct invite *v, struct ctl_error *e)
+{
+    const struct roster *r = &v->roster;
+
+    if (r->self != v->config.node_id || strcmp(r->cluster, v->config.cluster_name) != 0 ||
+        !r->has_tls) {
+        return ctl_fail(e, -RD_EWRONG_CLUSTER,
+                        "raftd at %s does not run with the node, the cluster and the [tls] of %s. "
+                        "Restart it, or give its configuration with --config",
+                        v->ctl->socket, node_config_path(v->inv));
+    }
+    if (!roster_by_id(r, r->self)) {
+        return ctl_fail(e, -RD_EUNCONFIGURED,
+                        "this node is not a member of cluster %s: see raftctl status. Run raftctl "
+                        "invite on a member",
+                        r->cluster);
+    }
+    return 0;
+}
+
+static int ask_node(struct invite *v, struct ctl_error *e)
+{
+    int code = roster_ask(v->ctl, &v->roster, e);
+
+    return code ? code : check_node(v, e);
+}
+
+static int ask_cluster(struct invite *v, struct ctl_error *e)
+{
+    return roster_ask_current(v->ctl, &v->roster, e);
+}
+
+/* ---- A renewal ---- */
+
+/* If raftd cannot start because its key is lost, the configuration describes this node. */
+static int ask_node_or_config(struct invite *v, struct ctl_error *e)
+{
+    const struct roster_member *self = NULL;
+    struct ctl_error ignored;
+    int code = ask_node(v, e);
+
+    if (code != -RD_EDAEMON || !v->config.advertise[0]) {
+        return code;
+    }
+    v->roster = (struct roster){.count = 1, .members[0].id = v->config.node_id};
+    memcpy(v->roster.members[0].name, v->config.node_name, sizeof v->config.node_name);
+    memcpy(v->roster.members[0].address, v->config.advertise, sizeof v->config.advertise);
+    (void)roster_find(&v->roster, v->inv->args[0], &self, &ignored);
+    return self ? 0 : code;
+}
+
+static int find_renewed(struct invite *v, struct ctl_error *e)
+{
+    const struct roster_member *m = NULL;
+    int code = roster_find(&v->roster, v->inv->args[0], &m, e);
+
+    if (code) {
+        return code;
+    }
+    if (!m) {
+        return ctl_fail(e, -RD_ENOT_FOUND,
+                        "no member has the name or id '%s'; raftctl members lists them",
+                        v->inv->args[0]);
+    }
+    if (m->is_invited) {
+        return ctl_fail(e, -RD_ENOT_READY,
+                        "%s has not joined yet. Get a new line for it without --renew: raftctl "
+                        "invite %s %s",
+                        roster_label(m).text, m->name[0] ? m->name : "NAME", m->address);
+    }
+    v->in.id = m->id;
+    memcpy(v->in.address, m->address, sizeof m->address);
+    if (invitation_is_plain(m->name)) {
+        memcpy(v->in.name, m->name, sizeof m->name);
+    }
+    return 0;
+}
+
+/* ---- A new member ---- */
+
+static int check_reachable(struct invite *v, struct ctl_error *e)
+{
+    const struct roster_member *self = roster_by_id(&v->roster, v->roster.self);
+    const bool is_local = self && (units_is_loopback(self->address) || v->roster.is_local);
+
+    if (is_local && !units_is_loopback(v->in.address)) {
+        return ctl_fail(e, -RD_EUNREACHABLE,
+                        "a host at %s cannot reach this node, which uses loopback (%s). Set "
+                        "advertise and listen in %s to an address of this host, restart raftd, and "
+                        "run: raftctl set-address %" PRIu32 " HOST:PORT",
+                        v->in.address, v->roster.is_local ? v->config.listen.host : self->address,
+                        node_config_path(v->inv), self->id);
+    }
+    if (!is_local && units_is_loopback(v->in.address)) {
+        ctl_warn("invite", "%s is a loopback address: members on other hosts cannot reach it",
+                 v->in.address);
+    }
+    return 0;
+}
+
+static int find_open(struct invite *v, struct ctl_error *e)
+{
+    (void)e;
+    for (uint32_t i = 0; i < v->roster.count; i++) {
+        const struct roster_member *m = &v->roster.members[i];
+        if (m->is_invited && endpoint_same(m->address, v->in.address) &&
+            (!m->name[0] || strcmp(m->name, v->in.name) == 0)) {
+            v->open = m;
+        }
+    }
+    return 0;
+}
+
+/* An interrupted run may have removed it. While another member is dead, a typo is more likely. */
+static int judge_missing_old(const struct invite *v, const char *old, struct ctl_error *e)
+{
+    for (uint32_t i = 0; !v->open && strcmp(old, v->in.name) != 0 && i < v->roster.count; i++) {
+        const struct roster_member *m = &v->roster.members[i];
+        if (m->is_silent && !m->is_invited) {
+            return ctl_fail(e, -RD_ENOT_FOUND,
+                            "--replace: no member has the name or id '%s'. Did you mean %s, which "
+                            "does not answer? If '%s' is removed already, leave out --replace",
+                            old, roster_label(m).text, old);
+        }
+    }
+    ctl_note(v->ctl, "no member has the name or id '%s' any more, so none is removed", old);
+    return 0;
+}
+
+static int find_old(struct invite *v, struct ctl_error *e)
+{
+    const char *old = v->inv->text[OPT_REPLACE];
+
+    if (!v->inv->set[OPT_REPLACE]) {
+        return 0;
+    }
+    int code = roster_find(&v->roster, old, &v->old, e);
+    if (code || !v->old) {
+        return code ? code : judge_missing_old(v, old, e);
+    }
+    if (v->old == v->open && strcmp(old, v->in.name) == 0) {
+        v->old = NULL; /* an earlier run has replaced the member with that name */
+    } else if (v->old == v->open) {
+        v->open = NULL;
+    }
+    return 0;
+}
+
+static int refuse_taken(const struct invite *v, const struct roster_member *m, struct ctl_error *e)
+{
+    const struct roster_label label = roster_label(m);
+
+    if (m->is_invited) {
+        return ctl_fail(
+            e, -RD_EALREADY_MEMBER,
+            "%s is invited already, with the address %s. Choose another name and "
+            "address, or withdraw that invitation first: raftctl remove-server %" PRIu32,
+            label.text, m->address, m->id);
+    }
+    return ctl_fail(e, -RD_EALREADY_MEMBER,
+                    "%s is a member already, with the address %s, and a new host needs another "
+                    "name and address. For a new certificate: raftctl invite %" PRIu32 " --renew. "
+                    "If it is dead: raftctl invite %s %s --replace %" PRIu32,
+                    label.text, m->address, m->id, v->in.name, v->in.address, m->id);
+}
+
+static int check_free(struct invite *v, struct ctl_error *e)
+{
+    for (uint32_t i = 0; i < v->roster.count; i++) {
+        const struct roster_member *m = &v->roster.members[i];
+        if (m != v->open && m != v->old &&
+            (strcmp(m->name, v->in.name) == 0 || endpoint_same(m->address, v->in.address))) {
+            return refuse_taken(v, m, e);
+        }
+    }
+    return 0;
+}
+
+static int choose_id(struct invite *v, struct ctl_error *e)
+{
+    (void)e;
+    if (v->open) {
+        v->in.id = v->open->id;
+        memcpy(v->in.address, v->open->address, sizeof v->in.address); /* as it is spelled there */
+        return 0;
+    }
+    do {
+        uint32_t number = 0;
+        rd_assert(getrandom(&number, sizeof number, 0) == sizeof number);
+        v->in.id = ID_LOW + number % ID_COUNT;
+    } while (roster_by_id(&v->roster, v->in.id));
+    return 0;
+}
+
+/* ---- The line ---- */
+
+static int rank_of(const struct invite *v, const struct roster_member *m)
+{
+    return m->id == v->roster.leader ? 0 : m->is_voter ? 1 : 2;
+}
+
+static int list_members(struct invite *v, struct ctl_error *e)
+{
+    (void)e;
+    for (int rank = 0; rank <= 2; rank++) {
+        for (uint32_t i = 0; i < v->roster.count; i++) {
+            const struct roster_member *m = &v->roster.members[i];
+            if (rank_of(v, m) == rank && !m->is_invited && m != v->old &&
+                v->in.members_count < INVITATION_MEMBERS_MAX) {
+                struct invitation_member *to = &v->in.members[v->in.members_count++];
+                to->id = m->id;
+                memcpy(to->address, m->address, sizeof to->address);
+            }
+        }
+    }
+    return 0;
+}
+
+static void take_setting(void *arg, const struct config_option_info *info)
+{
+    struct invite *v = arg;
+    const struct {
+        const char *key;
+        int (*parse)(const char *text, uint64_t *value);
+        uint64_t value, *to;
+    } shared[] = {
+        {"election_timeout", units_parse_duration, v->config.election_timeout_ms,
+         &v->in.election_timeout_ms},
+        {"heartbeat_interval", units_parse_duration, v->config.heartbeat_ms, &v->in.heartbeat_ms},
+        {"state_max_bytes", units_parse_size, v->config.state_max_bytes, &v->in.state_max_bytes},
+    };
+
+    for (size_t i = 0; i < sizeof shared / sizeof shared[0]; i++) {
+        uint64_t usual = 0;
+        if (strcmp(info->key, shared[i].key) == 0 &&
+            shared[i].parse(info->default_text, &usual) == 0 && shared[i].value != usual) {
+            *shared[i].to = shared[i].value;
+        }
+    }
+}
+
+static int make_line(struct invite *v, struct ctl_error *e)
+{
+    const struct buf *trusted = authority_trusted(v->authority);
+    const struct authority_request request = {
+        .cluster = v->config.cluster_name,
+        .id = v->in.id,
+        .name = v->in.name,
+        .address = v->in.address,
+        .hosts = v->inv->set[OPT_HOST] ? v->inv->text[OPT_HOST] : NULL,
+        .days = v->inv->set[OPT_DAYS] ? (uint32_t)v->inv->number[OPT_DAYS] : 0};
+    int code = authority_issue(v->authority, &request, &v->in.cert, &v->in.key, e);
+
+    memcpy(v->in.cluster, v->config.cluster_name, sizeof v->in.cluster);
+    buf_put(&v->in.ca, trusted->data, trusted->size);
+    config_each_option(take_setting, v);
+    return code ? code : invitation_encode(&v->in, &v->line, e);
+}
+
+/* ---- Changes of the cluster ---- */
+
+static int check_old_is_dead(struct invite *v, struct ctl_error *e)
+{
+    if (!v->old || v->old->is_invited) {
+        return 0;
+    }
+    if (v->old->id == v->roster.self) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "%s is this node, and --replace removes only a dead member. raftctl "
+                        "status shows which members do not answer",
+                        roster_label(v->old).text);
+    }
+    return roster_await_silence(v->ctl, v->old, v->config.election_timeout_ms, e);
+}
+
+static int remove_old(struct invite *v, struct ctl_error *e)
+{
+    struct buf answer = BUF_INIT;
+
+    if (!v->old) {
+        return 0;
+    }
+    struct admin_request req = {.timeout_ms = (uint32_t)v->ctl->timeout_ms,
+                                .member_id = v->old->id,
+                                .force = v->inv->set[OPT_FORCE]};
+    int code =
+        command_ask(v->ctl, command_find(v->ctl->commands, "remove-server"), &req, &answer, e);
+    if (code == 0) {
+        ctl_note(v->ctl, "%s is removed", roster_label(v->old).text);
+        advise_if_holding(v->ctl, v->inv, &answer);
+    }
+    buf_done(&answer);
+    return code;
+}
+
+static int add_invitation(struct invite *v, struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = (uint32_t)v->ctl->timeout_ms,
+                                .member_id = v->in.id,
+                                .learner = v->inv->set[OPT_LEARNER]};
+
+    memcpy(req.address, v->in.address, sizeof req.address);
+    memcpy(req.text, v->in.name, sizeof req.text); /* take_arguments() has checked its length */
+    return command_ask(v->ctl, v->inv->command, &req, NULL, e);
+}
+
+/* ---- Output ---- */
+
+static void protect_output(const struct invite *v)
+{
+    struct stat st;
+
+    if (fstat(STDOUT_FILENO, &st) || !S_ISREG(st.st_mode) || !(st.st_mode & (S_IRWXG | S_IRWXO))) {
+        return;
+    }
+    if (fchmod(STDOUT_FILENO, S_IRUSR | S_IWUSR) == 0) {
+        ctl_note(v->ctl, "the output file now has mode 0600; delete it after raftctl join");
+    } else {
+        ctl_warn("invite",
+                 "other users may read the output file, and its mode cannot be changed: %s",
+                 err_text(-errno));
+    }
+}
+
+static void put_json(struct invite *v, struct buf *out)
+{
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_u64(&j, "id", v->in.id);
+    jw_str_or_null(&j, "name", v->in.name);
+    jw_str(&j, "address", v->in.address);
+    jw_bool(&j, "renewal", v->in.is_renewal);
+    if (v->old) {
+        jw_u64(&j, "removed", v->old->id);
+    }
+    jw_str(&j, "line", buf_str(&v->line));
+    jw_object_end(&j);
+}
+
+static int fail_unprinted(const struct invite *v, int code, struct ctl_error *e)
+{
+    if (v->in.is_renewal) {
+        (void)ctl_fail(e, code, "the line cannot be written: %s. Repeat the command",
+                       err_text(code));
+    } else {
+        (void)ctl_fail(e, code,
+                       "the line cannot be written: %s. The invitation of %s stays open. Repeat "
+                       "the command for a new line, or withdraw it: raftctl remove-server %s",
+                       err_text(code), v->in.name, v->in.name);
+    }
+    v->ctl->json = false; /* the error has to go to stderr */
+    e->is_routine = true;
+    return code;
+}
+
+static int print_line(struct invite *v, struct ctl_error *e)
+{
+    struct buf json = BUF_INIT;
+
+    (void)signal(SIGPIPE, SIG_IGN);
+    protect_output(v);
+    if (v->ctl->json) {
+        secret_reserve(&json);
+        put_json(v, &json);
+    }
+    int code = ctl_write_line(v->ctl->json ? &json : &v->line, e);
+    secret_done(&json);
+    return code ? fail_unprinted(v, code, e) : 0;
+}
+
+static int explain(struct invite *v, struct ctl_error *e)
+{
+    struct roster_member m = {.id = v->in.id};
+    struct buf about = BUF_INIT;
+
+    (void)e;
+    memcpy(m.name, v->in.name, sizeof m.name);
+    certificate_describe(&v->in.cert, &about);
+    if (v->in.is_renewal) {
+        ctl_note(v->ctl, "the new certificate of %s is %s", roster_label(&m).text, buf_str(&about));
+    } else {
+        ctl_note(v->ctl, "%s is invited at %s%s", roster_label(&m).text, v->in.address,
+                 v->open ? "; its earlier line remains valid, too" : "");
+        ctl_note(v->ctl, "its certificate is %s", buf_str(&about));
+    }
+    ctl_note(v->ctl,
+             "the line is a secret: it contains the node's key. Give it to raftctl join on "
+             "that host%s",
+             v->in.is_renewal ? "" : ", then start raftd there");
+    buf_done(&about);
+    return 0;
+}
+
+/* ---- The command ---- */
+
+static step_fn *const inviting[] = {
+    take_arguments,    load_config, open_authority, ask_node,   ask_cluster,  check_reachable,
+    find_open,         find_old,    check_free,     choose_id,  list_members, make_line,
+    check_old_is_dead, remove_old,  add_invitation, print_line, explain,      NULL};
+
+/* It needs no leader, because there may be none while certificates have expired. */
+static step_fn *const renewing[] = {take_renewal_arguments,
+                                    load_config,
+                                    open_authority,
+                                    ask_node_or_config,
+                                    find_renewed,
+                                    make_line,
+                                    print_line,
+                                    explain,
+                                    NULL};
+
+int invite_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct invite *v = mem_zalloc(sizeof *v);
+    const char *socket = ctl->socket;
+    int code = 0;
+
+    v->ctl = ctl;
+    v->inv = inv;
+    for (step_fn *const *step = inv->set[OPT_RENEW] ? renewing : inviting; *step && code == 0;
+         step++) {
+        code = (*step)(v, e);
+    }
+    ctl->socket = socket; /* it may point into the configuration */
+    authority_free(v->authority);
+    invitation_done(&v->in);
+    secret_done(&v->line);
+    mem_free(v);
+    return code;
+}

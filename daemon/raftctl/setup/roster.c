@@ -1,0 +1,178 @@
+#include "raftctl/setup/roster.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/output.h"
+
+enum { LOOK_EVERY_MS = 50 };
+
+/* ---- Asking ---- */
+
+static void take_text(const json_t *object, const char *key, char *text, size_t size)
+{
+    const char *value = answer_text(object, key);
+
+    (void)snprintf(text, size, "%s", value ? value : "");
+}
+
+static void take_member(const json_t *json, struct roster_member *m)
+{
+    m->id = (uint32_t)answer_number(json, "id", 0);
+    take_text(json, "name", m->name, sizeof m->name);
+    take_text(json, "address", m->address, sizeof m->address);
+    m->is_voter = strcmp(answer_or_dash(json, "role"), "voter") == 0;
+    m->is_invited = json_is_true(json_object_get(json, "invited"));
+    m->is_silent = json_is_false(json_object_get(json, "answers"));
+}
+
+int roster_ask(struct ctl *ctl, struct roster *out, struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = (uint32_t)ctl->timeout_ms};
+    json_t *status = command_ask_json(ctl, command_find(ctl->commands, "status"), &req, e);
+    const json_t *node = json_object_get(status, "node");
+    const json_t *members = json_object_get(status, "members");
+
+    if (!status) {
+        return e->code;
+    }
+    *out = (struct roster){
+        .self = (uint32_t)answer_number(node, "id", 0),
+        .leader = (uint32_t)answer_number(json_object_get(status, "leader"), "id", 0),
+        .has_tls = json_is_object(json_object_get(status, "tls")),
+        .is_local = json_is_true(json_object_get(node, "only_local")),
+        .term = answer_number(status, "term", 0),
+        .age_ms = answer_number(json_object_get(status, "health"), "age_ms", UINT64_MAX)};
+    take_text(json_object_get(status, "cluster"), "name", out->cluster, sizeof out->cluster);
+    for (; out->count < json_array_size(members) && out->count < RAFT_MEMBERS_MAX; out->count++) {
+        take_member(json_array_get(members, out->count), &out->members[out->count]);
+    }
+    json_decref(status);
+    return 0;
+}
+
+/* A linearizable read of any key waits until this node has caught up. */
+int roster_ask_current(struct ctl *ctl, struct roster *out, struct ctl_error *e)
+{
+    struct admin_request req = {
+        .timeout_ms = (uint32_t)ctl->timeout_ms, .limit = 1, .keys_only = true};
+    int code = command_ask(ctl, command_find(ctl->commands, "list"), &req, NULL, e);
+
+    if (code) {
+        const struct ctl_error cause = *e;
+        return ctl_fail(e, code,
+                        "%s. Nothing was changed. An invitation needs a majority of the voters: "
+                        "see raftctl status, and raftd-recovery(7) if they are lost",
+                        cause.message);
+    }
+    return roster_ask(ctl, out, e);
+}
+
+/* ---- Searching ---- */
+
+const struct roster_member *roster_by_id(const struct roster *r, uint32_t id)
+{
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (r->members[i].id == id) {
+            return &r->members[i];
+        }
+    }
+    return NULL;
+}
+
+int roster_find(const struct roster *r, const char *text, const struct roster_member **out,
+                struct ctl_error *e)
+{
+    uint64_t id;
+
+    *out = NULL;
+    if (units_parse_number(text, 1, UINT32_MAX, &id) == 0) {
+        *out = roster_by_id(r, (uint32_t)id);
+        return 0;
+    }
+    for (uint32_t i = 0; text[0] && i < r->count; i++) {
+        if (strcmp(r->members[i].name, text) != 0) {
+            continue;
+        }
+        if (*out) {
+            return ctl_fail(e, -RD_EINVALID,
+                            "nodes %" PRIu32 " and %" PRIu32 " both have the name %s: give the id",
+                            (*out)->id, r->members[i].id, text);
+        }
+        *out = &r->members[i];
+    }
+    return 0;
+}
+
+struct roster_label roster_label(const struct roster_member *m)
+{
+    struct roster_label label;
+
+    if (m->name[0]) {
+        (void)snprintf(label.text, sizeof label.text, "%s (node %" PRIu32 ")", m->name, m->id);
+    } else {
+        (void)snprintf(label.text, sizeof label.text, "node %" PRIu32, m->id);
+    }
+    return label;
+}
+
+/* ---- Is a member dead? ---- */
+
+/* One look proves nothing: a new leader has had no answers yet, and a follower shows a report that
+ * may be an election timeout old. So one leader has to report the same for two election timeouts. */
+struct watch {
+    uint64_t term; /* 0: the watch has not begun */
+    bool is_silent;
+    mono_ms since;
+};
+
+static bool is_settled(struct watch *w, const struct roster *r, bool is_silent, uint64_t span_ms)
+{
+    const mono_ms now = mono_now_ms();
+
+    if (r->age_ms == UINT64_MAX) {
+        w->term = 0;
+        return false;
+    }
+    if (w->term != r->term || w->is_silent != is_silent) {
+        *w = (struct watch){r->term, is_silent, now};
+    }
+    return now >= w->since + span_ms + r->age_ms;
+}
+
+static int fail_answers(const struct roster_member *m, struct ctl_error *e)
+{
+    return ctl_fail(e, -RD_EALREADY_MEMBER,
+                    "%s answers at %s, and --replace removes only a dead member. Stop its raftd "
+                    "first, or invite the new host without --replace and then run: raftctl "
+                    "remove-server %" PRIu32,
+                    roster_label(m).text, m->address, m->id);
+}
+
+int roster_await_silence(struct ctl *ctl, const struct roster_member *m,
+                         uint64_t election_timeout_ms, struct ctl_error *e)
+{
+    const mono_ms deadline = ctl_deadline(ctl->timeout_ms + 4 * election_timeout_ms);
+    struct watch w = {0};
+    struct roster r = {0};
+
+    ctl_note(ctl, "checking that %s does not answer ...", roster_label(m).text);
+    for (; mono_now_ms() < deadline; (void)poll(NULL, 0, LOOK_EVERY_MS)) {
+        int code = roster_ask(ctl, &r, e);
+        const struct roster_member *now = roster_by_id(&r, m->id);
+        if (code || !now) {
+            return code;
+        }
+        if (is_settled(&w, &r, now->is_silent, 2 * election_timeout_ms)) {
+            return now->is_silent ? 0 : fail_answers(m, e);
+        }
+    }
+    return ctl_fail(e, -RD_ETIMEOUT,
+                    "it is not certain that %s is dead: it answers at times, or the leader keeps "
+                    "changing. Nothing was changed. See raftctl status, and repeat the command",
+                    roster_label(m).text);
+}

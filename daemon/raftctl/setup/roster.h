@@ -1,0 +1,48 @@
+/* roster.h - the members of the cluster, as the local raftd reports them.
+ * Threads: one. Errors: 0, or a negative code and the error. */
+#ifndef RAFTD_RAFTCTL_SETUP_ROSTER_H
+#define RAFTD_RAFTCTL_SETUP_ROSTER_H
+
+#include "raft/membership.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/setup/invitation.h"
+
+struct roster_member {
+    uint32_t id;
+    char name[INVITATION_NAME_SIZE]; /* "": not known */
+    char address[UNITS_ADDRESS_SIZE];
+    bool is_voter, is_invited, is_silent;
+};
+
+struct roster {
+    char cluster[INVITATION_NAME_SIZE];
+    uint32_t self, leader;  /* leader 0: none is known */
+    bool has_tls, is_local; /* is_local: this node listens only on loopback */
+    uint64_t term;
+    uint64_t age_ms; /* of the leader's report on the members; UINT64_MAX: there is none */
+    uint32_t count;
+    struct roster_member members[RAFT_MEMBERS_MAX];
+};
+
+/* What the node knows now. It needs no leader. */
+int roster_ask(struct ctl *ctl, struct roster *out, struct ctl_error *e);
+/* The same, when the node has all changes that were committed before. It needs a majority. */
+int roster_ask_current(struct ctl *ctl, struct roster *out, struct ctl_error *e);
+
+const struct roster_member *roster_by_id(const struct roster *r, uint32_t id); /* NULL: none */
+/* The member with this id or name, or NULL in `out`. Fails if several have the name. */
+int roster_find(const struct roster *r, const char *text, const struct roster_member **out,
+                struct ctl_error *e);
+
+struct roster_label {
+    char text[INVITATION_NAME_SIZE + 24]; /* "web2 (node 7)" or "node 7" */
+};
+struct roster_label roster_label(const struct roster_member *m);
+
+/* Watches the member for a few election timeouts. 0: it did not answer one leader in all that time.
+ * -RD_EALREADY_MEMBER: it answers. */
+int roster_await_silence(struct ctl *ctl, const struct roster_member *m,
+                         uint64_t election_timeout_ms, struct ctl_error *e);
+
+#endif
