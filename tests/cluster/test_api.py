@@ -138,6 +138,9 @@ def test_members_and_an_election_through_all_of_them(make_cluster):
     cluster = make_cluster(3, api=True, options=CALM)
     cluster[3].options["api.advertise"] = "http://three.example:2379"
     cluster.formed().linked()
+    assert cluster[1].status()["node"]["api"][0] == cluster[1].api
+    assert "for clients" not in cluster[1].run("status", text=True).stdout
+    assert "  for clients http://three.example:2379\n" in cluster[3].run("status", text=True).stdout
     clients = [Client(node.api) for node in cluster]
     listed = clients[0].ok("cluster/member/list")
     assert "revision" not in listed["header"]

@@ -239,20 +239,41 @@ static void put_tls(const json_t *status, struct buf *out)
     }
 }
 
-static void put_http(const json_t *status, struct buf *out)
+/* `tls_field` says whether the port uses TLS; NULL: it cannot. */
+static void put_port(const json_t *status, const char *name, const char *tls_field, const char *url,
+                     struct buf *out)
 {
-    const json_t *http = json_object_get(json_object_get(status, "node"), "http");
-    bool https = json_is_true(json_object_get(json_object_get(status, "tls"), "https"));
+    const json_t *list = json_object_get(json_object_get(status, "node"), name);
+    bool https =
+        tls_field && json_is_true(json_object_get(json_object_get(status, "tls"), tls_field));
+    const char *url_host = url && strstr(url, "://") ? strstr(url, "://") + strlen("://") : url;
 
-    for (size_t i = 0; i < json_array_size(http); i++) {
-        buf_put_str(out, i ? ", " : "http      ");
-        const char *address = json_string_value(json_array_get(http, i));
-        buf_put_str(out, https && address && strncmp(address, "unix:", 5) != 0 ? "https://" : "");
-        terminal_safe(out, address ? address : "?");
+    if (json_array_size(list) == 0) {
+        return;
     }
-    if (json_array_size(http)) {
-        buf_put_u8(out, '\n');
+    buf_printf(out, "%-*s", STATUS_INDENT, name);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *address = json_string_value(json_array_get(list, i));
+
+        address = address ? address : "?";
+        buf_put_str(out, i ? ", " : "");
+        buf_put_str(out, https && strncmp(address, "unix:", 5) != 0 ? "https://" : "");
+        terminal_safe(out, address);
+        url = url && strcmp(url_host, address) != 0 ? url : NULL;
     }
+    if (url) { /* it is none of the addresses */
+        buf_put_str(out, "  for clients ");
+        terminal_safe(out, url);
+    }
+    buf_put_u8(out, '\n');
+}
+
+static void put_ports(const json_t *status, struct buf *out)
+{
+    put_port(status, "http", "https", NULL, out);
+    put_port(status, "api", "api_https", answer_text(json_object_get(status, "node"), "api_url"),
+             out);
+    put_port(status, "dns", NULL, NULL, out);
 }
 
 static void put_groups(const json_t *status, struct buf *out)
@@ -391,7 +412,7 @@ void render_status(const struct result *r, struct buf *out)
                       out);
     put_log(r->answer, out);
     put_tls(r->answer, out);
-    put_http(r->answer, out);
+    put_ports(r->answer, out);
     put_groups(r->answer, out);
     if (json_is_true(json_object_get(json_object_get(r->answer, "membership"), "pending"))) {
         buf_put_str(out, "change    a membership change is not committed yet\n");

@@ -92,6 +92,15 @@ static void put_member_list(struct jw *j, const struct report_members *m)
     jw_array_end(j);
 }
 
+static void put_addresses(struct jw *j, const char *name, const char *const *addresses)
+{
+    jw_array(j, name);
+    for (size_t i = 0; i < REPORT_LISTEN_MAX && addresses[i]; i++) {
+        jw_str(j, NULL, addresses[i]);
+    }
+    jw_array_end(j);
+}
+
 static void put_identity(struct jw *j, const struct report_status *s)
 {
     jw_object(j, "cluster");
@@ -106,11 +115,10 @@ static void put_identity(struct jw *j, const struct report_status *s)
     jw_str_or_null(j, "listen", s->listen);
     jw_bool(j, "only_local", s->only_local);
     jw_str_or_null(j, "uri", s->uri);
-    jw_array(j, "http");
-    for (size_t i = 0; i < REPORT_HTTP_MAX && s->http[i]; i++) {
-        jw_str(j, NULL, s->http[i]);
-    }
-    jw_array_end(j);
+    put_addresses(j, "http", s->http);
+    put_addresses(j, "api", s->api);
+    jw_str_or_null(j, "api_url", s->api_url);
+    put_addresses(j, "dns", s->dns);
     jw_object(j, "protocol");
     jw_u64(j, "min", s->level > 1 ? PEER_PROTOCOL_LEVEL_2 : PEER_PROTOCOL_MIN);
     jw_u64(j, "max", PEER_PROTOCOL_MAX);
@@ -182,6 +190,7 @@ static void put_tls(struct jw *j, const struct report_tls *tls)
     jw_str(j, "ca_not_after", tls->ca_until);
     jw_i64(j, "ca_expires_in_s", tls->ca_left_s);
     jw_bool(j, "https", tls->https);
+    jw_bool(j, "api_https", tls->api_https);
     jw_bool(j, "optional", tls->is_optional);
     jw_object_end(j);
 }

@@ -14,7 +14,7 @@
 #define REPORT_UNKNOWN UINT64_MAX /* a number that this node does not know: null */
 
 enum {
-    REPORT_HTTP_MAX = 8,
+    REPORT_LISTEN_MAX = 8,
     REPORT_GROUPS_MAX = 8,
     REPORT_TROUBLE_SIZE = 400, /* an address, the longest refusal, and a count */
     REPORT_DATE_SIZE = 32,
@@ -55,6 +55,7 @@ struct report_tls {
     bool is_on;
     bool is_optional;                  /* members without TLS are accepted, too */
     bool https;                        /* the HTTP interface uses TLS */
+    bool api_https;                    /* so does the [api] port */
     int64_t cert_until_s, cert_left_s; /* since 1970; from now */
     int64_t ca_until_s, ca_left_s;     /* of the authority that expires first */
     char cert_until[REPORT_DATE_SIZE], ca_until[REPORT_DATE_SIZE];
@@ -80,7 +81,9 @@ struct report_status {
     const char *name, *address, *uri;
     const char *listen; /* the address on which it listens, in numbers */
     bool only_local;    /* this is a loopback address, and other hosts have to reach it */
-    const char *http[REPORT_HTTP_MAX]; /* HTTP addresses; NULL after the last */
+    /* the addresses of the three ports; NULL after the last */
+    const char *http[REPORT_LISTEN_MAX], *api[REPORT_LISTEN_MAX], *dns[REPORT_LISTEN_MAX];
+    char api_url[PEER_URL_SIZE]; /* for clients; "": the port is off */
     struct uuid store;
     struct node_public public;
     struct report_leader leader;

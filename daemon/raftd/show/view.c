@@ -197,7 +197,8 @@ void show_certs(const struct server *s, struct report_tls *out)
 {
     *out = (struct report_tls){.is_on = s->certs != NULL,
                                .is_optional = s->config->tls_optional,
-                               .https = s->config->http_https};
+                               .https = s->config->http_https,
+                               .api_https = s->config->api_https};
     if (s->certs) {
         struct tls_times times = tls_context_times(s->certs);
         int64_t now = (int64_t)(mono_wall_ms() / 1000);
@@ -347,6 +348,14 @@ static void view_locks(const struct server *s, struct report_status *out)
     out->flapping_locks = troubles.flapping;
 }
 
+static void view_addresses(const struct config_list *listen, const char **out)
+{
+    _Static_assert((int)CONFIG_LIST_MAX <= (int)REPORT_LISTEN_MAX, "the list fits");
+    for (uint32_t i = 0; i < listen->count; i++) {
+        out[i] = listen->items[i];
+    }
+}
+
 void show_status(struct server *s, struct report_status *out)
 {
     const struct process_view *process = view_process(s->now);
@@ -363,9 +372,10 @@ void show_status(struct server *s, struct report_status *out)
                                   .rss_bytes = process->rss_bytes,
                                   .fds = process->fds,
                                   .uptime_ms = s->now - s->started};
-    for (uint32_t i = 0; i < s->config->http_listen.count; i++) {
-        out->http[i] = s->config->http_listen.items[i];
-    }
+    view_addresses(&s->config->http_listen, out->http);
+    view_addresses(&s->config->api_listen, out->api);
+    view_addresses(&s->config->dns_listen, out->dns);
+    config_api_url(s->config, out->api_url, sizeof out->api_url);
     node_public_get(s->node, s->now, &out->public);
     out->leader = show_leader(s, &out->public);
     view_raft(s, out);

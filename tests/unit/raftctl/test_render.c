@@ -57,7 +57,8 @@ static void expect_health(const char *json, const char *expected)
 static const char status_json[] =
     "{\"cluster\":{\"id\":\"00112233445566778899aabbccddeeff\",\"name\":\"prod\"},"
     "\"node\":{\"id\":2,\"name\":\"n2\",\"address\":\"10.0.0.2:7400\",\"http\":[\"127.0.0.1:7480\","
-    "\"unix:/run/raftd/http.sock\"]},\"state\":\"follower\","
+    "\"unix:/run/raftd/http.sock\"],\"api\":[\"0.0.0.0:2379\"],"
+    "\"api_url\":\"http://10.0.0.2:2379\",\"dns\":[\"127.0.0.1:53\"]},\"state\":\"follower\","
     "\"is_leader\":false,\"role\":\"voter\",\"reason\":null,\"term\":7,\"fence\":7,"
     "\"leader\":{\"id\":10,\"address\":\"10.0.0.10:7400\",\"uri\":null},\"lease_remaining_ms\":0,"
     "\"leader_contact_ms\":41,\"commit_index\":18231,\"applied_index\":18230,\"first_index\":8231,"
@@ -95,6 +96,8 @@ static void status_is_one_screen(void **state)
         "data      3.0 KiB of 2.0 MiB, log 512 B, state 3.0 GiB\n"
         "tls       on, certificate expires in 1 day, authority EXPIRED\n"
         "http      https://127.0.0.1:7480, unix:/run/raftd/http.sock\n"
+        "api       0.0.0.0:2379  for clients http://10.0.0.2:2379\n"
+        "dns       127.0.0.1:53\n"
         "change    a membership change is not committed yet\n"
         "\n"
         "   ID  NAME      ROLE     ADDRESS         LAG  CONTACT  ANSWERS       DISK     VERSION\n"
