@@ -25,6 +25,7 @@
 /* clang-format off */
 #include "node/known.h"
 #include "node/names.h"
+#include "node/slowness.h"
 #include "node/contact.h"
 #include "node/self.h"
 #include "node/lag.h"

@@ -79,7 +79,7 @@ bool known_names_us(const struct node *n, const struct peer_hello *hello)
 
 /* A voter refuses votes for the length of its own election timeout, not ours. Learners count,
  * because they may soon be voters. */
-void known_update_lease_base(struct node *n)
+uint32_t known_shortest_timeout(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     uint32_t shortest = n->config.raft.election_timeout_ms;
@@ -89,7 +89,12 @@ void known_update_lease_base(struct node *n)
         uint32_t theirs = membership_find(m, hello->id) ? hello->election_timeout_ms : 0;
         shortest = theirs && theirs < shortest ? theirs : shortest;
     }
-    raft_set_lease_base(n->raft, shortest);
+    return shortest;
+}
+
+void known_update_lease_base(struct node *n)
+{
+    raft_set_lease_base(n->raft, known_shortest_timeout(n));
 }
 
 const struct peer_hello *node_peer_hello(const struct node *n, raft_id id)

@@ -2,10 +2,12 @@
  * is up.
  *
  * Each node has one row (struct node_peer). These files change the rows, each of them the fields
- * that it is responsible for: hello.c, links.c, targets.c, contact.c and promises.c. */
+ * that it is responsible for: hello.c, links.c, targets.c, contact.c, promises.c and
+ * slowness.c. */
 #ifndef RAFTD_NODE_KNOWN_H
 #define RAFTD_NODE_KNOWN_H
 
+#include "node/slowness.h"
 #include "node/types.h"
 
 struct node;
@@ -19,6 +21,7 @@ struct node_peer {
     mono_ms heard;                  /* when its last Raft message came; 0: never */
     mono_ms answered; /* when it last answered a leader, as that leader reported; 0: not known */
     struct peer_memory seen; /* what its data directory has promised to this node (promises.c) */
+    struct slowness slowness;
 };
 
 struct known {
@@ -37,6 +40,7 @@ const struct peer_binding *known_binding(const struct peer_hello *hello, raft_id
 /* Does the sender list this node, with this data directory, as a member? */
 bool known_names_us(const struct node *n, const struct peer_hello *hello);
 /* The shortest election timeout of the members limits every lease. */
+uint32_t known_shortest_timeout(const struct node *n);
 void known_update_lease_base(struct node *n);
 /* A member that is known to run a release before 0.3.0; 0: none. */
 raft_id known_earlier_member(const struct node *n);

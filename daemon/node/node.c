@@ -106,6 +106,7 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
         if (msg->raft.from == from && !promises_is_late(n, from, msg)) {
             promises_note(n, &msg->raft);
             contact_heard(n, from);
+            slowness_note(n, &msg->raft);
             note_offer(n, &msg->raft);
             core_step(n, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &msg->raft});
             lag_note(n, &msg->raft);
@@ -319,6 +320,16 @@ static void note_own_offer(struct node *n)
     }
 }
 
+static void note_slow_election(struct node *n)
+{
+    size_t used = strlen(n->out.reason);
+    char slow[SLOWNESS_TEXT_SIZE];
+
+    if (used && slowness_of_votes(n, n->now, slow, sizeof slow)) {
+        (void)snprintf(n->out.reason + used, sizeof n->out.reason - used, ", slowly: %s", slow);
+    }
+}
+
 static void note_changes(struct node *n)
 {
     struct node_public now_public;
@@ -330,6 +341,7 @@ static void note_changes(struct node *n)
     node_public_get(n, n->now, &now_public);
     if (leads(&now_public) && !leads(&n->seen)) {
         n->led_since = n->now;
+        note_slow_election(n);
     }
     if (now_public.state == NODE_HANDING_OVER) {
         note_own_offer(n);

@@ -78,6 +78,7 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
                            char *text, size_t size)
 {
     mono_ms last = led_last(n, view);
+    char slow[SLOWNESS_TEXT_SIZE];
 
     if (self_is_removed_in(n, raft_membership(n->raft))) { /* for example after a restart */
         (void)snprintf(text, size,
@@ -92,14 +93,10 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
     } else {
         (void)snprintf(text, size, "electing: no leader known");
     }
-    if (view->votes_are_slow) {
+    if (slowness_of_votes(n, now, slow, sizeof slow)) {
         size_t used = strlen(text);
-        (void)snprintf(text + used, size - used,
-                       "; votes are slow: a commit takes %" PRIu32 " ms, an answer %" PRIu32
-                       " ms: raise raft.election_timeout (%" PRIu32 " ms)",
-                       view->save_ms, view->reply_ms, n->config.raft.election_timeout_ms);
-    }
-    if (misses_quorum(n, last, now)) {
+        (void)snprintf(text + used, size - used, "; votes are slow: %s", slow);
+    } else if (misses_quorum(n, last, now)) {
         size_t used = strlen(text);
         (void)snprintf(text + used, size - used,
                        "; start the voters that are missing, or see " NODE_RECOVERY_PAGE
@@ -107,19 +104,18 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
     }
 }
 
-/* A majority answers, but so late that each lease has expired when it begins. */
-static bool answers_are_late(const struct node *n, mono_ms now, char *text, size_t size)
+static void no_lease_reason(const struct node *n, const struct raft_view *view, mono_ms now,
+                            char *text, size_t size)
 {
-    uint32_t quorum = membership_quorum(raft_membership(n->raft));
+    char slow[SLOWNESS_TEXT_SIZE];
+    const char *why = "a majority has not answered lately";
 
-    if (raft_voters_reachable(n->raft, now) < quorum) {
-        return false;
+    if (view->disk_stalled) {
+        why = "disk: a log commit is overdue";
+    } else if (slowness_of_answers(n, now, slow, sizeof slow)) {
+        why = slow;
     }
-    (void)snprintf(text, size,
-                   "leader, not entitled to act: an answer of the majority takes %" PRIu64
-                   " ms, longer than a lease: raise raft.election_timeout (%" PRIu32 " ms)",
-                   raft_quorum_age(n->raft, now), n->config.raft.election_timeout_ms);
-    return true;
+    (void)snprintf(text, size, "leader, not entitled to act: %s", why);
 }
 
 static void removed_reason(const struct node *n, char *text, size_t size)
@@ -148,10 +144,7 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
         (void)snprintf(text, size,
                        "leader, not yet entitled to act: no entry of its term is committed");
     } else if (mono_left(now, now + raft_lease_remaining(n->raft, now)) == 0) {
-        if (!answers_are_late(n, now, text, size)) {
-            (void)snprintf(text, size,
-                           "leader, not entitled to act: a majority has not answered lately");
-        }
+        no_lease_reason(n, view, now, text, size);
     } else if (now < view->claims_after) {
         (void)snprintf(
             text, size,

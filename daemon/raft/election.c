@@ -120,12 +120,6 @@ static void become_leader(struct raft *r)
     r->leader = r->config.id;
     r->patience.had_leader = true;
     effects_reason(r, "elected by # votes", r->votes_count);
-    if (patience_is_tried(r)) {
-        r->fx->reason = (struct raft_reason){
-            .text = "elected by # votes, slowly: a commit takes # ms, an answer # ms: raise "
-                    "raft.election_timeout",
-            .numbers = {r->votes_count, r->patience.save_ms, r->patience.reply_ms}};
-    }
     leader_start(r);
 }
 
