@@ -106,6 +106,7 @@ static void begin_second_half(struct node *n, struct node_change_slot *s)
 static void on_done(struct node *n, struct node_change_slot *s,
                     const struct peer_change_reply *reply)
 {
+    names_note_change(n, &s->change);
     if (s->change.replaces) {
         begin_second_half(n, s);
         return;

@@ -8,11 +8,11 @@
 /* ---- The table ---- */
 
 /* An entry that was not committed may be replaced by one that adds the same id at the same index,
- * so the store has to match too. An invitation is older than the store. */
+ * so the store has to match too. */
 static bool belongs_to(const struct member_name *row, const struct raft_member *member)
 {
     return member && row->id == member->id && row->name.session == member->session &&
-           (row->name.incarnation == 0 || uuid_equal(&row->store, &member->store));
+           uuid_equal(&row->store, &member->store);
 }
 
 /* The number of its row; `count`: it has none. */
@@ -132,12 +132,13 @@ void names_turn(struct node *n)
     }
 }
 
-void names_invited(struct node *n, raft_id id, const char *name)
+void names_note_change(struct node *n, const struct peer_change *change)
 {
-    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+    const struct raft_member *member = membership_find(raft_membership(n->raft), change->id);
 
-    if (member && !name_of(&n->names, member)) {
-        enter(&n->names, member, 0, name);
+    if (change->kind == PEER_CHANGE_INVITE && member && membership_is_invitation(&member->store) &&
+        strcmp(member->address, change->address) == 0 && !name_of(&n->names, member)) {
+        enter(&n->names, member, 0, change->name);
     }
 }
 

@@ -30,8 +30,8 @@ struct names {
 };
 
 void names_turn(struct node *n);
-/* The name in the invitation of a member in force. A name that is already known stays. */
-void names_invited(struct node *n, raft_id id, const char *name);
+/* Enters the name in a change if that is an invitation in force. A name that is known stays. */
+void names_note_change(struct node *n, const struct peer_change *change);
 /* Fills in what our hello tells of this member. */
 void names_tell(const struct node *n, const struct raft_member *member, struct peer_binding *out);
 

@@ -453,6 +453,7 @@ static bool turn_add(struct node *n, struct node_task *t)
                       t->change.id);
     }
     if (member) {
+        names_note_change(n, &t->change);
         return add_member(n, t, member);
     }
     return t->change.kind == PEER_CHANGE_INVITE ? add_invitation(n, t) : add_dial(n, t);

@@ -195,6 +195,41 @@ static void an_id_that_is_used_again_inherits_no_name(void **state)
     rig_done(&g);
 }
 
+static void invite(struct rig *g, raft_id via, const char *name)
+{
+    struct peer_change change = rig_add(4);
+
+    change.kind = PEER_CHANGE_INVITE;
+    (void)snprintf(change.name, sizeof change.name, "%s", name);
+    assert_code(rig_do(g, via, &change), 0);
+}
+
+static void an_invitation_has_a_name_until_the_node_brings_its_own(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow(&g, 4, 3);
+    rig_kill(&g, 4);
+    rig_cut(&g, 3, true);
+    invite(&g, 2, "withdrawn");
+    assert_name(&g, 1, 4, "withdrawn");
+    assert_name(&g, 2, 4, "withdrawn");
+    rig_cut(&g, 3, false);
+    rig_run(&g, 1000);
+    restart_with_names(&g, 3);
+    assert_int_equal(node_member_named(g.nodes[3], "withdrawn"), 4);
+    assert_code(rig_do(&g, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 4}), 0);
+    invite(&g, 1, "invited");
+    rig_run(&g, 1000);
+    assert_name(&g, 3, 4, "invited");
+    rig_empty(&g, 4);
+    rig_run(&g, 2000);
+    assert_name(&g, 1, 4, "n4");
+    assert_name(&g, 3, 4, "n4");
+    rig_done(&g);
+}
+
 static void corrupt_bytes_only_lose_the_names(void **state)
 {
     (void)state;
@@ -252,6 +287,7 @@ int main(void)
         cmocka_unit_test(a_member_may_take_its_first_name_again),
         cmocka_unit_test(what_others_tell_has_to_fit_and_the_member_wins),
         cmocka_unit_test(an_id_that_is_used_again_inherits_no_name),
+        cmocka_unit_test(an_invitation_has_a_name_until_the_node_brings_its_own),
         cmocka_unit_test(corrupt_bytes_only_lose_the_names),
         cmocka_unit_test(a_refusal_says_what_is_wrong_with_the_name),
     };
