@@ -166,6 +166,8 @@ static void resolver_refresh(struct resolver *r)
     (void)evdns_base_load_hosts(r->dns, r->paths[1]);
     (void)evdns_base_set_option(r->dns, "timeout:", "1");
     (void)evdns_base_set_option(r->dns, "attempts:", "3");
+    /* The name server of podman 4.3 does not find a name in mixed case. */
+    (void)evdns_base_set_option(r->dns, "randomize-case:", "0");
 }
 
 struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,

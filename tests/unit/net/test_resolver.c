@@ -75,6 +75,7 @@ struct name_server {
     uint32_t asked;
 };
 
+/* The case of a name matters, as for the name server of podman 4.3. */
 static void name_server_cb(struct evdns_server_request *request, void *arg)
 {
     struct name_server *s = arg;
@@ -87,7 +88,7 @@ static void name_server_cb(struct evdns_server_request *request, void *arg)
     }
     for (int i = 0; i < request->nquestions; i++) {
         const struct evdns_server_question *q = request->questions[i];
-        if (strcasecmp(q->name, "known.test") == 0) {
+        if (strcmp(q->name, "known.test") == 0) {
             known = true;
             if (q->type == EVDNS_TYPE_A) {
                 struct in_addr at = {.s_addr = htonl(0x0a000009)};
