@@ -115,14 +115,22 @@ static const char *advice(int rc, int code)
 static void report(const char *what, const char *path, int rc, uint64_t free_bytes, int code)
 {
     const char *cause = mdb_strerror(rc);
+    const char *remedy = advice(rc, code);
+    char text[128];
 
+    if (code == -RD_ECONFIG && rc == EACCES) { /* outside a container, its user has no name */
+        (void)snprintf(text, sizeof text,
+                       "make uid %u, which runs raftd, the owner of the data directory and its "
+                       "files, or correct data_dir in [node]",
+                       (unsigned)geteuid());
+        remedy = text;
+    }
     if (free_bytes == FREE_UNKNOWN) {
         log_error("store", what, LOG_STR("path", path), LOG_STR("cause", cause), LOG_ERR(code),
-                  LOG_STR("do", advice(rc, code)));
+                  LOG_STR("do", remedy));
     } else {
         log_error("store", what, LOG_STR("path", path), LOG_STR("cause", cause),
-                  LOG_U64("free_bytes", free_bytes), LOG_ERR(code),
-                  LOG_STR("do", advice(rc, code)));
+                  LOG_U64("free_bytes", free_bytes), LOG_ERR(code), LOG_STR("do", remedy));
     }
 }
 

@@ -83,7 +83,8 @@ static void report_says_what_where_why_and_what_to_do(void **state)
     } cases[] = {{ENOSPC, -RD_EDISK_FULL, "free space"},
                  {MDB_MAP_FULL, -RD_EMAP_FULL, "raise storage.map_size"},
                  {MDB_CORRUPTED, -RD_ECORRUPT, "remove-server, reset --force, add-server"},
-                 {EACCES, -RD_ECONFIG, "data_dir in [node], map_size in [storage]"},
+                 {EACCES, -RD_ECONFIG, "which runs raftd, the owner of the data directory"},
+                 {ENOMEM, -RD_ECONFIG, "data_dir in [node], map_size in [storage]"},
                  {ENOSYS, -RD_ECONFIG, "this file system does not support"},
                  {EROFS, -RD_ECONFIG, "mount the file system for writing"},
                  {EFBIG, -RD_EDISK, "kernel log"}};
