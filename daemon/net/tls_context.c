@@ -115,6 +115,26 @@ static int check_key_mode(const char *path, struct buf *why)
     return 0;
 }
 
+/* While raftctl renews the certificate, the file has the old key and the new one. Returns 1 as
+ * OpenSSL does, if a key belongs to the certificate. */
+static int use_matching_key(SSL_CTX *ctx, const char *path)
+{
+    BIO *file = BIO_new_file(path, "r");
+    bool asked = false;
+    int rc = 0;
+    EVP_PKEY *key;
+
+    while (file && rc != 1 && (key = PEM_read_bio_PrivateKey(file, NULL, no_password, &asked))) {
+        rc = X509_check_private_key(SSL_CTX_get0_certificate(ctx), key) == 1
+                 ? SSL_CTX_use_PrivateKey(ctx, key)
+                 : 0;
+        EVP_PKEY_free(key);
+    }
+    BIO_free(file);
+    ERR_clear_error();
+    return rc;
+}
+
 static int load_key(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
     bool asked = false;
@@ -122,6 +142,10 @@ static int load_key(struct tls_context *x, const struct tls_files *files, struct
     if (check_key_mode(files->key, why)) {
         return -RD_ECONFIG;
     }
+    if (use_matching_key(x->ctx, files->key) == 1) {
+        return 0;
+    }
+    /* The first key shows what is wrong. */
     SSL_CTX_set_default_passwd_cb(x->ctx, no_password);
     SSL_CTX_set_default_passwd_cb_userdata(x->ctx, &asked);
     int rc = SSL_CTX_use_PrivateKey_file(x->ctx, files->key, SSL_FILETYPE_PEM);

@@ -27,7 +27,10 @@
 #include "raftctl/data/restore.h"
 #include "raftctl/help.h"
 #include "raftctl/once.h"
+#include "raftctl/setup/details.h"
+#include "raftctl/setup/init.h"
 #include "raftctl/setup/invite.h"
+#include "raftctl/setup/join.h"
 #include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/details.h"
 #include "raftctl/sidecar/exec.h"
@@ -514,6 +517,16 @@ const struct command command_table[] = {
      .details = "Use this only on the first node of a new cluster, if its raftd.conf has no member "
                 "list. Add the other nodes with add-server; they must not be bootstrapped.",
      .render = render_bootstrap},
+    {.name = "init",
+     .group = GROUP_MEMBERS,
+     .options =
+         OPTIONS(OPT_NAME, OPT_ADVERTISE, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG, OPT_END),
+     .required = OPT_NAME,
+     .also = OPTIONS(OPT_ADVERTISE, OPT_END),
+     .help = "prepare this host as the first of a new cluster",
+     .details = init_details,
+     .examples = init_examples,
+     .run = init_run},
     {.name = "invite",
      .group = GROUP_MEMBERS,
      .args = "NAME [HOST[:PORT]]",
@@ -525,8 +538,16 @@ const struct command command_table[] = {
      .unanswered = REPEAT_IT,
      .progress = true,
      .help = "print the line with which a new host joins",
-     .details = "The line is a secret: it contains the certificate and the key of the new node.",
+     .details = invite_details,
+     .examples = invite_examples,
      .run = invite_run},
+    {.name = "join",
+     .group = GROUP_MEMBERS,
+     .options = OPTIONS(OPT_CONFIG, OPT_FORCE, OPT_END),
+     .help = "prepare this host with the line of invite",
+     .details = join_details,
+     .examples = join_examples,
+     .run = join_run},
     {.name = "add-server",
      .group = GROUP_MEMBERS,
      .args = "ID HOST:PORT",

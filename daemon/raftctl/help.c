@@ -60,6 +60,10 @@ static const struct {
 } own_helps[] = {
     {"lock", OPT_FORCE, "take --address even if another host answers for it"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
+    {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
+    {"join", OPT_FORCE,
+     "go on if this host lacks the line's address, if no member answers, or if a renewed "
+     "certificate has fewer names"},
     {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
     {"once", OPT_WAIT_TIMEOUT,
      "the longest wait for another run or holder (default and limit: one period, at least 30s)"},

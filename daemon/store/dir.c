@@ -316,16 +316,20 @@ int store_dir_open_to_look(const char *path, struct store_dir *out)
     return opened(&dir, code, out);
 }
 
+int store_dir_check(const struct store_dir *dir)
+{
+    int code = refuse_network(dir);
+
+    return code ? code : refuse_foreign(dir);
+}
+
 int store_dir_open_unfinished(const char *path, struct store_dir *out)
 {
     struct store_dir dir = {mem_strdup(path), -1, -1};
     int code = open_or_make(&dir);
 
     if (code == 0) {
-        code = refuse_network(&dir);
-    }
-    if (code == 0) {
-        code = refuse_foreign(&dir);
+        code = store_dir_check(&dir);
     }
     if (code == 0) {
         code = take_lock(&dir);

@@ -25,6 +25,8 @@ int store_dir_open(const char *path, struct store_dir *out);
 int store_dir_open_unfinished(const char *path, struct store_dir *out);
 /* Read-only: creates and writes nothing. */
 int store_dir_open_to_look(const char *path, struct store_dir *out);
+/* Refuses a directory on a network file system, or with other files and no store. */
+int store_dir_check(const struct store_dir *dir);
 void store_dir_close(struct store_dir *dir); /* releases the lock */
 
 /* Does the LMDB environment `name` ("log", "state") have a data file? */

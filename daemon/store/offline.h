@@ -86,4 +86,20 @@ int store_offline_reset(const char *data_dir, raft_id *id);
 /* Was a reset of this directory interrupted? */
 bool store_offline_is_half_reset(const char *data_dir);
 
+enum store_holds {
+    STORE_HOLDS_NOTHING,    /* the directory is empty or missing */
+    STORE_HOLDS_HALF_MADE,  /* store_offline_make() was interrupted */
+    STORE_HOLDS_HALF_RESET, /* store_offline_reset() or store_offline_discard() was interrupted */
+    STORE_HOLDS_STORE,
+    STORE_HOLDS_USED_STORE, /* another process has locked the directory */
+};
+
+/* Says what is in the directory, and changes nothing. A directory that cannot hold a store is an
+ * error: it has other files, or is on a network file system. */
+int store_offline_peek(const char *data_dir, enum store_holds *out);
+
+/* Deletes the store and leaves an empty directory. If a call was interrupted, the next one
+ * completes it. */
+int store_offline_discard(const char *data_dir);
+
 #endif

@@ -1,12 +1,14 @@
-/* raftctl restore and reset: create a whole data directory with its data, or empty one. */
+/* raftctl restore, reset, init and join: create a whole data directory with its data, or empty one. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "store/fault.h"
 #include "store/files.h"
 #include "store/offline.h"
@@ -257,4 +259,72 @@ bool store_offline_is_half_reset(const char *data_dir)
         (void)close(dir.fd);
     }
     return half;
+}
+
+/* ---- Peek and discard ---- */
+
+static bool is_locked(const struct store_dir *dir)
+{
+    int fd = openat(dir->fd, STORE_LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    bool locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return locked;
+}
+
+static enum store_holds holds(const struct store_dir *dir)
+{
+    if (is_locked(dir)) {
+        return STORE_HOLDS_USED_STORE;
+    }
+    if (store_unfinished_node(dir, RESTORE)) {
+        return STORE_HOLDS_HALF_MADE;
+    }
+    if (store_unfinished_node(dir, RESET)) {
+        return STORE_HOLDS_HALF_RESET;
+    }
+    return store_dir_has_env(dir, STORE_ENV_LOG) || store_dir_has_env(dir, STORE_ENV_STATE)
+               ? STORE_HOLDS_STORE
+               : STORE_HOLDS_NOTHING;
+}
+
+int store_offline_peek(const char *data_dir, enum store_holds *out)
+{
+    struct store_dir dir = {mem_strdup(data_dir),
+                            open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
+    int code = 0;
+
+    *out = STORE_HOLDS_NOTHING;
+    if (dir.fd >= 0) {
+        *out = holds(&dir);
+        code = store_dir_check(&dir);
+    } else if (errno != ENOENT) {
+        code = store_fault_report("the data directory cannot be opened", data_dir, errno);
+    }
+    store_dir_close(&dir);
+    return code;
+}
+
+/* The mark is that of a reset, and has to name some node. */
+int store_offline_discard(const char *data_dir)
+{
+    struct store_dir dir;
+
+    store_fault_guard(data_dir);
+    int code = store_dir_open_unfinished(data_dir, &dir);
+    if (code != 0) {
+        return code;
+    }
+    const bool is_marked =
+        store_unfinished_node(&dir, RESET) || store_unfinished_node(&dir, RESTORE);
+    code = is_marked ? 0 : store_unfinished_begin(&dir, RESET, 1);
+    code = code ? code : remove_store(&dir);
+    code = code ? code : store_unfinished_end(&dir);
+    if (code == 0) {
+        (void)unlinkat(dir.fd, STORE_LOCK_NAME, 0); /* the next owner may be another user */
+    }
+    store_dir_close(&dir);
+    return code;
 }

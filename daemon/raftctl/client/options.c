@@ -19,6 +19,12 @@ static const char *const op_choices[] = {"put", "get", NULL};
 
 #define DAY_MS CTL_TIMEOUT_MAX_MS
 
+/* No error repeats the line of an invitation, which is a secret. */
+#define LINE_PREFIX "raftd_invite_"
+#define NO_LINE_HERE                                                                               \
+    "the line of invite is a secret, and other users can see a command line. Run raftctl join "    \
+    "without it, and paste it there, or use a pipe"
+
 const struct option ctl_options[OPT_COUNT] = {
     [OPT_SOCKET] = {"socket", 's', OPTION_TEXT, "PATH", 0, 0, NULL,
                     "raftd's admin socket (or RAFTCTL_SOCKET; default " CTL_SOCKET_DEFAULT ")"},
@@ -382,7 +388,9 @@ static void unexpected_argument(struct parser *p, const char *word)
     const struct invocation *inv = p->inv;
     const bool is_watch = strcmp(inv->command->name, "watch") == 0;
 
-    if (inv->args_count && inv->command->group != GROUP_LEADERSHIP) {
+    if (strcmp(inv->command->name, "join") == 0) {
+        MISTAKE(p, NO_LINE_HERE);
+    } else if (inv->args_count && inv->command->group != GROUP_LEADERSHIP) {
         MISTAKE(p, "unexpected argument '%s' (quote a value that has spaces)", word);
     } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
         MISTAKE(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word, word,
@@ -468,6 +476,9 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
         }
     }
     check_complete(&p);
+    if (e->code && strstr(e->message, LINE_PREFIX)) {
+        (void)ctl_fail(e, -RD_EUSAGE, NO_LINE_HERE);
+    }
     if (e->code && out->command) {
         e->status = out->command->usage_status;
     }

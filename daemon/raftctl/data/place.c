@@ -1,0 +1,362 @@
+#include "raftctl/data/place.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define DRAFT_SUFFIX ".raftctl-new"
+#define ACL_NAME "system.posix_acl_access"
+
+enum { LINKS_MAX = 40, NAME_SIZE = NAME_MAX + 64 };
+
+static int fail(struct ctl_error *e, int error, const char *verb, const char *path)
+{
+    if (error == EACCES || error == EPERM) {
+        return ctl_fail(e, -RD_EPERMISSION,
+                        "this user may not %s %s: run the command as root, or use --config with a "
+                        "file in a directory of your own",
+                        verb, path);
+    }
+    return ctl_fail(e, error == ENOSPC || error == EDQUOT ? -RD_ENO_SPACE : -RD_EINVALID,
+                    "cannot %s %s: %s. Correct that, and repeat the command", verb, path,
+                    err_text(-error));
+}
+
+/* Returns 0 or an errno, as do the other functions here that have no ctl_error. */
+static int sync_dir(int dir)
+{
+    int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = fd < 0 || fsync(fd) ? errno : 0;
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return error;
+}
+
+/* The mode does not depend on the umask. */
+static int make_dir(int dir, const char *name, mode_t mode)
+{
+    const mode_t mask = umask(0);
+    int error = mkdirat(dir, name, mode) && errno != EEXIST ? errno : 0;
+
+    (void)umask(mask);
+    return error ? error : sync_dir(dir);
+}
+
+/* ---- Resolving a path ---- */
+
+struct walk {
+    struct place *place;
+    char rest[2 * PATH_MAX];
+    bool make_dirs, is_done;
+    bool has_foreign_link;
+    unsigned links;
+};
+
+static void enter(struct place *p, int dir)
+{
+    place_close(p);
+    p->dir = dir;
+}
+
+static int follow(struct walk *w, int link)
+{
+    char target[PATH_MAX];
+    const uid_t owner = w->place->st.st_uid;
+
+    w->has_foreign_link = geteuid() == 0 && owner != 0;
+    if (w->has_foreign_link || ++w->links > LINKS_MAX) {
+        return ELOOP;
+    }
+    const ssize_t size = readlinkat(link, "", target, sizeof target);
+    const size_t rest_size = strlen(w->rest) + 1;
+    if (size < 0) {
+        return errno;
+    }
+    if ((size_t)size + rest_size > sizeof w->rest) {
+        return ENAMETOOLONG;
+    }
+    memmove(w->rest + size, w->rest, rest_size);
+    memcpy(w->rest, target, (size_t)size);
+    if (target[0] == '/') {
+        enter(w->place, open("/", O_PATH | O_CLOEXEC));
+    }
+    return 0;
+}
+
+/* Moves the first name of the rest into the place. */
+static int take_name(struct walk *w)
+{
+    const char *name = w->rest + strspn(w->rest, "/");
+    const size_t size = strcspn(name, "/");
+
+    if (size > NAME_MAX) {
+        return ENAMETOOLONG;
+    }
+    (void)snprintf(w->place->name, sizeof w->place->name, "%.*s", size ? (int)size : 1,
+                   size ? name : ".");
+    memmove(w->rest, name + size, strlen(name + size) + 1);
+    return 0;
+}
+
+static int step(struct walk *w)
+{
+    struct place *p = w->place;
+    const bool is_last = !w->rest[strspn(w->rest, "/")];
+    int fd = openat(p->dir, p->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    int error = fd < 0 ? errno : 0;
+
+    if (error == ENOENT && !is_last && w->make_dirs) {
+        error = make_dir(p->dir, p->name, 0755);
+        fd = error ? -1 : openat(p->dir, p->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        error = fd < 0 && !error ? errno : error;
+    } else if (error == ENOENT) {
+        p->has_dir = is_last;
+        w->is_done = true;
+        return 0;
+    }
+    if (fd < 0) {
+        return error;
+    }
+    if (fstat(fd, &p->st)) {
+        error = errno;
+    } else if (S_ISLNK(p->st.st_mode)) {
+        error = follow(w, fd);
+    } else if (is_last) {
+        p->has_dir = p->exists = w->is_done = true;
+    } else {
+        enter(p, fd);
+        return 0;
+    }
+    (void)close(fd);
+    return error;
+}
+
+int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_error *e)
+{
+    struct walk w = {.place = out, .make_dirs = make_dirs};
+    int error = strlen(path) < PATH_MAX ? 0 : ENAMETOOLONG;
+
+    *out = (struct place){.path = path, .dir = open(*path == '/' ? "/" : ".", O_PATH | O_CLOEXEC)};
+    (void)snprintf(w.rest, sizeof w.rest, "%s", path);
+    while (!error && !w.is_done) {
+        error = take_name(&w);
+        error = error ? error : step(&w);
+    }
+    if (!error) {
+        return 0;
+    }
+    place_close(out);
+    if (w.has_foreign_link) {
+        return ctl_fail(
+            e, -RD_EPERMISSION,
+            "%s leads through the symbolic link '%s', which belongs to user %u, so root "
+            "does not follow it. Use the path of its target, or give the link to root "
+            "(chown -h)",
+            path, out->name, (unsigned)out->st.st_uid);
+    }
+    return fail(e, error, make_dirs ? "write" : "reach", path);
+}
+
+void place_close(struct place *p)
+{
+    if (p->dir >= 0) {
+        (void)close(p->dir);
+    }
+    p->dir = -1;
+}
+
+/* ---- Files ---- */
+
+static bool is_mounted(const struct place *p)
+{
+    struct statx stx;
+
+    return statx(p->dir, p->name, AT_SYMLINK_NOFOLLOW, 0, &stx) == 0 &&
+           stx.stx_attributes & STATX_ATTR_MOUNT_ROOT;
+}
+
+int place_check(const char *path, struct ctl_error *e)
+{
+    struct place p;
+    int code = place_open(path, false, &p, e);
+
+    if (code) {
+        return code;
+    }
+    if (p.exists && !S_ISREG(p.st.st_mode)) {
+        code = ctl_fail(e, -RD_EINVALID, "%s is not a regular file: name a file", path);
+    } else if (faccessat(p.dir, ".", R_OK | W_OK | X_OK, 0)) {
+        code = fail(e, errno, "write", path);
+    } else if (p.exists && is_mounted(&p)) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s is a mount point, so it cannot be replaced: mount its directory", path);
+    }
+    place_close(&p);
+    return code;
+}
+
+/* Without /proc, or without an access control list, there is nothing to copy. */
+static void copy_acl(const struct place *p, int fd)
+{
+    char path[NAME_SIZE];
+    char acl[4096];
+
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d/%s", p->dir, p->name);
+    const ssize_t size = lgetxattr(path, ACL_NAME, acl, sizeof acl);
+    if (size > 0) {
+        (void)fsetxattr(fd, ACL_NAME, acl, (size_t)size, 0);
+    }
+}
+
+static int set_rights(const struct place *p, const struct place_content *c, int fd)
+{
+    const bool keeps = c->keeps_rights && p->exists;
+    const struct rights r =
+        keeps ? (struct rights){p->st.st_uid, p->st.st_gid, p->st.st_mode & 0777} : c->rights;
+
+    /* A normal user cannot give a file away, and raftd runs as that user. */
+    if ((fchown(fd, r.user, r.group) && geteuid() == 0) || fchmod(fd, r.mode)) {
+        return errno;
+    }
+    if (keeps) {
+        copy_acl(p, fd);
+    }
+    return 0;
+}
+
+static int write_draft(const struct place *p, const char *draft, const struct place_content *c)
+{
+    (void)unlinkat(p->dir, draft, 0); /* of an interrupted command */
+    int fd = openat(p->dir, draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return errno;
+    }
+    int error = set_rights(p, c, fd);
+    for (size_t done = 0; !error && done < c->bytes->size;) {
+        const ssize_t size = write(fd, c->bytes->data + done, c->bytes->size - done);
+        error = size < 0 ? errno : 0;
+        done += (size_t)size;
+    }
+    error = error || fsync(fd) == 0 ? error : errno;
+    return close(fd) == 0 || error ? error : errno;
+}
+
+/* Some file systems have no RENAME_NOREPLACE. */
+static int move(int dir, const char *from, const char *to, bool is_new)
+{
+    int error = renameat2(dir, from, dir, to, is_new ? RENAME_NOREPLACE : 0) ? errno : 0;
+
+    if (error == EINVAL) {
+        error = linkat(dir, from, dir, to, 0) || unlinkat(dir, from, 0) ? errno : 0;
+    }
+    return error ? error : sync_dir(dir);
+}
+
+/* The draft is beside the file that the path leads to. */
+static int judge_draft(const struct place *p, const char *draft, const struct place_content *c,
+                       struct ctl_error *e)
+{
+    const int before = open(".", O_PATH | O_CLOEXEC);
+
+    if (before < 0 || fchdir(p->dir)) {
+        return fail(e, errno, "check", p->path);
+    }
+    int code = c->judge(c->arg, draft, e);
+    code = fchdir(before) && !code ? fail(e, errno, "check", p->path) : code;
+    (void)close(before);
+    return code;
+}
+
+int place_write(const char *path, const struct place_content *content, struct ctl_error *e)
+{
+    char draft[NAME_SIZE];
+    struct place p;
+    int code = place_open(path, true, &p, e);
+
+    if (code) {
+        return code;
+    }
+    (void)snprintf(draft, sizeof draft, ".%s" DRAFT_SUFFIX, p.name);
+    int error = write_draft(&p, draft, content);
+    if (!error && content->judge) {
+        code = judge_draft(&p, draft, content, e);
+    }
+    if (!error && !code) {
+        error = move(p.dir, draft, p.name, content->is_new);
+    }
+    if (error || code) {
+        (void)unlinkat(p.dir, draft, 0);
+    }
+    place_close(&p);
+    return error ? fail(e, error, "write", path) : code;
+}
+
+int place_set_aside(const char *path, const char *suffix, struct ctl_error *e)
+{
+    char name[NAME_SIZE];
+    struct place p;
+    int code = place_open(path, false, &p, e);
+
+    if (code) {
+        return code;
+    }
+    int error = p.exists ? EEXIST : 0;
+    for (unsigned n = 1; error == EEXIST; n++) {
+        (void)snprintf(name, sizeof name, "%s%s%u", p.name, suffix, n);
+        error = move(p.dir, p.name, name, true);
+    }
+    place_close(&p);
+    return error ? fail(e, error, "rename", path) : 0;
+}
+
+int place_remove(const char *path, struct ctl_error *e)
+{
+    struct place p;
+    int code = place_open(path, false, &p, e);
+
+    if (code) {
+        return code;
+    }
+    int error = unlinkat(p.dir, p.name, 0) ? errno : sync_dir(p.dir);
+    place_close(&p);
+    return error ? fail(e, error, "delete", path) : 0;
+}
+
+/* ---- Directories ---- */
+
+static int give_dir(const struct place *p, struct rights rights)
+{
+    struct stat st;
+    int fd = openat(p->dir, p->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    if (fd < 0) {
+        return errno;
+    }
+    int error = fstat(fd, &st) ? errno : 0;
+    if (!error && geteuid() == 0 && st.st_uid == 0 && rights.user != 0) {
+        error = fchmod(fd, rights.mode) || fchown(fd, rights.user, rights.group) || fsync(fd)
+                    ? errno
+                    : 0;
+    }
+    (void)close(fd);
+    return error;
+}
+
+int place_make_dir(const char *path, struct rights rights, struct ctl_error *e)
+{
+    struct place p;
+    int code = place_open(path, true, &p, e);
+
+    if (code) {
+        return code;
+    }
+    int error = p.exists ? 0 : make_dir(p.dir, p.name, rights.mode);
+    error = error ? error : give_dir(&p, rights);
+    place_close(&p);
+    return error ? fail(e, error, "make", path) : 0;
+}

@@ -1,0 +1,152 @@
+#include "raftctl/setup/conf_text.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/typed.h"
+
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
+/* Offsets in the text. The end of a line is before its line break. */
+struct found {
+    unsigned line;           /* of the key; 0: there is none */
+    size_t value, value_end; /* in that line: after the =, and its end */
+    size_t example_end;      /* of "#key = ..."; 0: there is none */
+    size_t section_end;      /* of the section's last setting, or its heading; 0: there is none */
+};
+
+static bool has(const struct buf *text, char c)
+{
+    return text->size && memchr(text->data, c, text->size);
+}
+
+static const char *line_break(const struct buf *text)
+{
+    const uint8_t *first = has(text, '\n') ? memchr(text->data, '\n', text->size) : NULL;
+
+    if (!first) {
+        return has(text, '\r') ? "\r" : "\n";
+    }
+    return first > text->data && first[-1] == '\r' ? "\r\n" : "\n";
+}
+
+/* If the text is the name and then one of `ends`, returns what follows. Otherwise NULL. */
+static const char *after_name(const char *text, const char *name, const char *ends)
+{
+    for (text = typed_skip_blanks(text); *name; name++, text++) {
+        if (tolower((unsigned char)*text) != *name &&
+            !(*name == '_' && (*text == '-' || *text == ' '))) {
+            return NULL;
+        }
+    }
+    text = typed_skip_blanks(text);
+    return *text && strchr(ends, *text) ? text + 1 : NULL;
+}
+
+static struct found find(const struct buf *text, const char *section, const char *key)
+{
+    const char *separator = has(text, '\n') ? "\n" : "\r";
+    struct buf copy = BUF_INIT;
+    struct found f = {0};
+    bool is_inside = false;
+
+    buf_put(&copy, text->data, text->size);
+    size_t at = strncmp(buf_str(&copy), BYTE_ORDER_MARK, 3) == 0 ? 3 : 0;
+    char *all = (char *)copy.data;
+    for (unsigned number = 1; at < copy.size; number++) {
+        const size_t next = at + strcspn(all + at, separator);
+        const size_t end = next - (next > at && all[next - 1] == '\r');
+        all[end] = 0;
+        const char *line = typed_skip_blanks(all + at);
+        const bool is_comment = *line == '#' || *line == ';';
+        const char *value = after_name(line + is_comment, key, is_comment ? "=" : "=:");
+
+        is_inside = *line == '[' ? after_name(line + 1, section, "]") != NULL : is_inside;
+        if (is_inside && is_comment) {
+            f.example_end = value ? end : f.example_end;
+        } else if (is_inside && value) {
+            f = (struct found){.line = number, .value = (size_t)(value - all), .value_end = end};
+        } else if (is_inside && *line) {
+            f.section_end = end;
+        }
+        at = next + 1;
+    }
+    buf_done(&copy);
+    return f;
+}
+
+unsigned conf_text_get(const struct buf *text, const char *section, const char *key,
+                       struct buf *typed)
+{
+    const struct found f = find(text, section, key);
+
+    if (f.line) {
+        buf_put(typed, text->data + f.value, f.value_end - f.value);
+    }
+    return f.line;
+}
+
+static void splice(struct buf *text, size_t from, size_t to, const struct buf *with)
+{
+    struct buf out = BUF_INIT;
+
+    buf_put(&out, buf_str(text), from);
+    buf_put(&out, with->data, with->size);
+    buf_put(&out, text->data + to, text->size - to);
+    buf_done(text);
+    *text = out;
+}
+
+/* Appends the comment of a line, with the blanks before it. It begins at the first blank before a
+ * # or ; at which the text can be cut without a change of the value. */
+static void put_comment(const char *typed, struct buf *out)
+{
+    for (size_t i = 0; typed[i]; i++) {
+        const char *mark = typed_skip_blanks(typed + i);
+        if (mark == typed + i || (*mark != '#' && *mark != ';')) {
+            continue;
+        }
+        char *before = mem_strdup(typed);
+        before[i] = 0;
+        const bool is_comment = typed_same(before, typed);
+        const bool is_word = !is_comment && isdigit((unsigned char)*typed_skip_blanks(before));
+        mem_free(before);
+        if (is_comment || is_word) { /* "1 #first" is a comment after a number, but not a text */
+            buf_printf(out, "%.*s %s", (int)(mark + 1 - typed) - (int)i, typed + i,
+                       typed_skip_blanks(mark + 1));
+            return;
+        }
+    }
+}
+
+void conf_text_set(struct buf *text, const char *section, const char *key, const char *value)
+{
+    const struct found f = find(text, section, key);
+    const char *eol = line_break(text);
+    size_t at = f.example_end ? f.example_end : f.section_end;
+    struct buf with = BUF_INIT, old = BUF_INIT;
+
+    if (f.line) {
+        buf_put_u8(&with, ' ');
+    } else if (at) {
+        buf_printf(&with, "%s%s = ", eol, key);
+    } else {
+        const bool is_open =
+            text->size && text->data[text->size - 1] != (uint8_t)eol[strlen(eol) - 1];
+        buf_printf(&with, "%s%s[%s]%s%s = ", is_open ? eol : "", text->size ? eol : "", section,
+                   eol, key);
+    }
+    typed_write(value, &with);
+    if (f.line) {
+        buf_put(&old, text->data + f.value, f.value_end - f.value);
+        put_comment(buf_str(&old), &with);
+        splice(text, f.value, f.value_end, &with);
+    } else if (at) {
+        splice(text, at, at, &with);
+    } else {
+        buf_printf(text, "%s%s", buf_str(&with), eol);
+    }
+    buf_done(&with);
+    buf_done(&old);
+}

@@ -1,0 +1,50 @@
+#include "raftctl/setup/details.h"
+
+const char init_details[] =
+    "Run this on the first host, while raftd is stopped. It makes an authority and this node's "
+    "certificate in tls/ beside the configuration, adds the missing settings to that file, and "
+    "makes the data directory. The node leads as soon as raftd starts. Add the other hosts with "
+    "invite.\n\n"
+    "Comments and your own settings stay. If a setting contradicts the command, or if the host has "
+    "a certificate or data already, nothing changes. If the command was interrupted, repeat it.\n\n"
+    "Only the caller can read the key of the authority. invite needs it and raftd does not, so you "
+    "can keep it elsewhere. The authority is valid for 20 years.\n\n"
+    "Unless root sets up /etc/raftd/raftd.conf, the data directory and the socket are put beside "
+    "the configuration, and [http] gets the node's port plus 80. So a normal user can run several "
+    "nodes on one host, each in its own directory.";
+
+const char init_examples[] =
+    "  raftctl init --name prod --advertise 10.0.0.1 && systemctl start raftd\n"
+    "  raftctl init --name test --advertise 127.0.0.1:7401 -c n1/raftd.conf\n";
+
+const char invite_details[] =
+    "Adds NAME as a learner with a new id, and prints one line for join on that host. HOST is the "
+    "address that the members connect to; the default port is 7400. The line is a secret, because "
+    "it has the certificate and the key of the new node. Only one host can join with it. That node "
+    "becomes a voter when it has caught up.\n\n"
+    "The command needs the key of the authority, which is on the host that ran init. status shows "
+    "an open invitation, and remove-server withdraws it. If you repeat the command, you get a new "
+    "line for the same invitation.\n\n"
+    "--replace removes the member OLD, which must not answer any more. With --renew, NAME is the "
+    "name or id of a member, and the line has a new certificate for it. That needs no leader, and "
+    "no restart.";
+
+const char invite_examples[] =
+    "  raftctl invite web2 10.0.0.2 | ssh web2 'raftctl join && systemctl start raftd'\n"
+    "  raftctl invite web4 10.0.0.4 --replace web3\n"
+    "  raftctl invite web2 --renew | ssh web2 raftctl join\n";
+
+const char join_details[] =
+    "Run this on the invited host, while raftd is stopped. It reads the line from standard input, "
+    "or from a terminal without showing it, and asks a member whether the invitation is open. Then "
+    "it writes the certificate and the settings as init does. When raftd starts, the leader "
+    "connects to it. The node gets the cluster's heartbeat_interval, election_timeout and "
+    "state_max_bytes, unless you have set them.\n\n"
+    "Nothing changes if the line is for another host, was used or withdrawn, or if this host has "
+    "data of a cluster. If the command was interrupted, repeat it.\n\n"
+    "With a line of invite --renew, it replaces the certificate and the key that [tls] names, and "
+    "a "
+    "running raftd uses them at once. The file of the authorities stays as it is.";
+
+const char join_examples[] = "  raftctl join && systemctl start raftd\n"
+                             "  raftctl join -c n2/raftd.conf < line.txt\n";

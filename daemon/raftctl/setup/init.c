@@ -1,0 +1,216 @@
+#include "raftctl/setup/init.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/typed.h"
+#include "raftctl/client/changes.h"
+#include "raftctl/client/output.h"
+#include "raftctl/data/place.h"
+#include "raftctl/setup/authority.h"
+#include "raftctl/setup/endpoint.h"
+#include "raftctl/setup/invitation.h"
+#include "raftctl/setup/next_step.h"
+#include "raftctl/setup/secret.h"
+
+struct init {
+    const struct invocation *inv;
+    struct site *site;
+    struct host_port own;
+    char address[UNITS_ADDRESS_SIZE];
+    struct site_node node;
+    const char *ca_key_path;
+    bool keeps_authority; /* that of an interrupted command */
+    struct buf ca, ca_key, cert, key;
+};
+
+/* ---- The command line ---- */
+
+static int check_arguments(const struct invocation *inv, struct ctl_error *e)
+{
+    const char *name = inv->text[OPT_NAME];
+    struct host_port own;
+    char address[UNITS_ADDRESS_SIZE];
+
+    if (strlen(name) >= INVITATION_NAME_SIZE || !invitation_is_plain(name)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "--name: '%s' cannot be the name of a cluster. Use at most %d letters, "
+                        "digits and hyphens, as in prod",
+                        name, INVITATION_NAME_SIZE - 1);
+    }
+    if (endpoint_parse(inv->text[OPT_ADVERTISE], ENDPOINT_PORT, &own)) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "--advertise: '%s' is not HOST or HOST:PORT, as in 10.0.0.1, web1:7400 or "
+                        "[fd00::1]:7400",
+                        inv->text[OPT_ADVERTISE]);
+    }
+    endpoint_text(&own, address);
+    return changes_check_address(address, e);
+}
+
+/* Without a port in --advertise, that of the configuration counts. */
+static uint16_t configured_port(const struct site *s)
+{
+    struct host_port set;
+
+    if (units_parse_host_port(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value, &set) &&
+        units_parse_host_port(plan_get(&s->plan, "node", "listen", TYPED_WORD).value, &set)) {
+        return ENDPOINT_PORT;
+    }
+    return set.port;
+}
+
+static void choose_node(struct init *i)
+{
+    const struct site *s = i->site;
+
+    rd_assert(endpoint_parse(i->inv->text[OPT_ADVERTISE], configured_port(s), &i->own) == 0);
+    endpoint_text(&i->own, i->address);
+    i->node = (struct site_node){.cluster = i->inv->text[OPT_NAME],
+                                 .id = s->id,
+                                 .address = i->address,
+                                 .source = "the command has",
+                                 .replaces = s->is_unfinished && s->has_tls};
+    while (i->node.id == 0) {
+        rd_assert(getrandom(&i->node.id, sizeof i->node.id, 0) == (ssize_t)sizeof i->node.id);
+    }
+    i->ca_key_path = i->inv->set[OPT_CA_KEY] ? i->inv->text[OPT_CA_KEY] : s->files[SITE_CA_KEY];
+}
+
+/* ---- What the host has ---- */
+
+static bool is_done(const struct init *i)
+{
+    const struct site *s = i->site;
+
+    return s->data.kind == DATA_FOUNDED && !s->is_unfinished && s->has_tls && s->data.id == s->id &&
+           strcmp(plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value, i->node.cluster) == 0 &&
+           endpoint_same(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value, i->address) &&
+           access(i->ca_key_path, F_OK) == 0;
+}
+
+/* After a lost disk, a second cluster with the same certificates must not come into being. */
+static int check_identity(const struct site *s, struct ctl_error *e)
+{
+    struct buf start = BUF_INIT;
+    int code = 0;
+
+    next_step_put_start(s, &start);
+    for (size_t f = SITE_KEY; code == 0 && !s->is_unfinished && f <= SITE_CA; f++) {
+        if (site_has(s, (enum site_file)f)) {
+            code = ctl_fail(e, -RD_EALREADY_MEMBER,
+                            "%s exists, so this host is set up for a cluster already. If it has "
+                            "run raftctl join, start it: %s. If it has lost its data, invite it "
+                            "again from a member, with --replace. To found a new cluster here, "
+                            "move %s/tls away, and repeat the command",
+                            s->files[f], buf_str(&start), s->dir);
+        }
+    }
+    buf_done(&start);
+    return code;
+}
+
+/* ---- Certificates ---- */
+
+/* ca.crt is written before its key, so the key of an interrupted command has its certificate. */
+static int open_authority(struct init *i, struct authority **out, struct ctl_error *e)
+{
+    const struct site *s = i->site;
+    const struct authority_files files = {.ca = s->files[SITE_CA], .key = i->ca_key_path};
+
+    if (access(i->ca_key_path, F_OK) == 0) {
+        i->keeps_authority = s->is_unfinished && authority_open(&files, out, e) == 0;
+        return i->keeps_authority ? 0
+                                  : ctl_fail(e, -RD_ENOT_EMPTY,
+                                             "%s exists, and init does not overwrite the key of an "
+                                             "authority. Move it away, or name a new file with "
+                                             "--ca-key",
+                                             i->ca_key_path);
+    }
+    int code = place_check(i->ca_key_path, e);
+    code = code ? code : authority_make(i->node.cluster, &i->ca, &i->ca_key, e);
+    return code ? code
+                : authority_from(&i->ca, s->files[SITE_CA], &i->ca_key, i->ca_key_path, out, e);
+}
+
+static int issue(struct init *i, struct ctl_error *e)
+{
+    const struct authority_request request = {.cluster = i->node.cluster,
+                                              .id = i->node.id,
+                                              .name = i->site->plan.config.node_name,
+                                              .address = i->address,
+                                              .hosts = i->inv->text[OPT_HOST],
+                                              .days = (uint32_t)i->inv->number[OPT_DAYS]};
+    struct authority *authority = NULL;
+    int code = open_authority(i, &authority, e);
+
+    code = code ? code : authority_issue(authority, &request, &i->cert, &i->key, e);
+    authority_free(authority);
+    return code;
+}
+
+/* ---- The command ---- */
+
+/* The store is last. Before it exists, a raftd that starts stays in no cluster, so it cannot lead
+ * without TLS. */
+static int write_all(struct init *i, struct ctl_error *e)
+{
+    const struct place_content ca_key = {
+        .bytes = &i->ca_key, .rights = {geteuid(), getegid(), 0600}, .is_new = true};
+    struct site *s = i->site;
+    int code = site_begin(s, e);
+
+    if (!i->keeps_authority) {
+        code = code ? code : site_write(s, SITE_CA, &i->ca, e);
+        code = code ? code : place_write(i->ca_key_path, &ca_key, e);
+    }
+    code = code ? code : site_write(s, SITE_KEY, &i->key, e);
+    code = code ? code : site_write(s, SITE_CERT, &i->cert, e);
+    code = code ? code : site_write_settings(s, e);
+    code =
+        code ? code : node_data_found(s->data_dir, i->node.id, i->site->plan.config.advertise, e);
+    return code ? code : site_end(s, e);
+}
+
+static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
+{
+    int code = site_check_data(i->site, e);
+
+    code = code ? code : check_identity(i->site, e);
+    code = code ? code : site_plan(i->site, &i->node, e);
+    code = code ? code : issue(i, e);
+    code = code ? code : write_all(i, e);
+    if (code == 0 && !endpoint_is_here(&i->own)) {
+        ctl_note(ctl,
+                 "%s is not an address of this host. Unless a router forwards it here, the other "
+                 "members will not reach this node",
+                 i->own.host);
+    }
+    return code;
+}
+
+int init_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct init i = {.inv = inv};
+    int code = check_arguments(inv, e);
+
+    if (code) {
+        return code;
+    }
+    code = site_open(ctl, inv, &i.site, e);
+    if (code == 0) {
+        choose_node(&i);
+        const struct next_step next = {&i.node, !is_done(&i), i.ca_key_path};
+        code = next.is_changed ? prepare(ctl, &i, e) : 0;
+        code = code ? code : next_step_print(ctl, i.site, &next, e);
+    }
+    site_close(i.site);
+    secret_done(&i.ca_key);
+    secret_done(&i.key);
+    buf_done(&i.ca);
+    buf_done(&i.cert);
+    return code;
+}

@@ -1,0 +1,301 @@
+#include "raftctl/setup/join.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/typed.h"
+#include "raftctl/client/output.h"
+#include "raftctl/data/place.h"
+#include "raftctl/setup/certificate.h"
+#include "raftctl/setup/endpoint.h"
+#include "raftctl/setup/inquiry.h"
+#include "raftctl/setup/line_input.h"
+#include "raftctl/setup/next_step.h"
+#include "raftctl/setup/renewal.h"
+#include "raftctl/setup/secret.h"
+
+#define ASIDE ".old"
+
+struct join {
+    struct ctl *ctl;
+    const struct invitation *in;
+    bool force;
+    struct site *site;
+    struct site_node node;
+    struct buf cert, ca; /* that the host has; empty: none */
+};
+
+/* ---- What the host has ---- */
+
+/* Is the host's certificate of the line's cluster? Then the id that it names, else 0. */
+static uint32_t certified_id(const struct join *j)
+{
+    return certificate_is_signed_by(&j->cert, &j->in->ca)
+               ? certificate_node(&j->cert, j->in->cluster)
+               : 0;
+}
+
+/* With this line, or with another one for the same invitation. */
+static bool is_prepared(const struct join *j)
+{
+    const struct site *s = j->site;
+
+    return s->has_tls && s->id == j->in->id && certified_id(j) == s->id &&
+           (s->data.id == 0 || s->data.id == s->id) &&
+           endpoint_same(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value, j->in->address);
+}
+
+static int check_data(const struct join *j, struct ctl_error *e)
+{
+    const struct site *s = j->site;
+    const struct setting cluster = plan_get(&s->plan, "cluster", "name", TYPED_TEXT);
+    struct buf reset = BUF_INIT;
+
+    if (s->data.kind != DATA_MEMBER && (s->data.kind != DATA_FOUNDED || s->is_unfinished)) {
+        return site_check_data(s, e);
+    }
+    if (is_prepared(j)) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "this host has joined already, as %s (node %" PRIu32
+                        "). Nothing is left to do: raftctl status shows its state",
+                        j->in->name, s->id);
+    }
+    next_step_put_reset(s, "to delete this node's data, run ", &reset);
+    int code =
+        certified_id(j)
+            ? ctl_fail(e, -RD_EALREADY_MEMBER,
+                       "this host is node %" PRIu32 " of the cluster %s already, and the line "
+                       "is for %s at %s. Run join on that host. If it is this one and its "
+                       "node was removed or replaced: %s",
+                       s->data.id, j->in->cluster, j->in->name, j->in->address, buf_str(&reset))
+            : ctl_fail(e, -RD_EWRONG_CLUSTER,
+                       "this host is node %" PRIu32 " of another cluster (%s), and the line is "
+                       "for %s at %s in the cluster %s. Run join on that host. If it is this "
+                       "one: %s",
+                       s->data.id, cluster.value[0] ? cluster.value : "without a name", j->in->name,
+                       j->in->address, j->in->cluster, buf_str(&reset));
+    buf_done(&reset);
+    return code;
+}
+
+/* Is the configuration that of an earlier node, which has no data any more? Its cluster can sign
+ * another certificate for it, or the operator has reset it. */
+static bool has_former_node(const struct join *j)
+{
+    const struct site *s = j->site;
+    const bool was_reset = s->data.kind == DATA_UNUSED && s->data.id == s->id;
+
+    return s->has_tls && (s->is_unfinished || certified_id(j) || (was_reset && j->cert.size));
+}
+
+static bool has_other_authority(const struct join *j)
+{
+    return j->ca.size && !certificate_is_signed_by(&j->in->cert, &j->ca);
+}
+
+static int check_files(const struct join *j, struct ctl_error *e)
+{
+    const struct site *s = j->site;
+    const enum site_file found = site_has(s, SITE_CERT)  ? SITE_CERT
+                                 : site_has(s, SITE_KEY) ? SITE_KEY
+                                                         : SITE_CA;
+
+    if (s->is_unfinished || j->node.replaces || (found == SITE_CA && !has_other_authority(j))) {
+        return 0;
+    }
+    return ctl_fail(
+        e, -RD_ENOT_EMPTY,
+        "%s exists, and is of another node or cluster. Give each node a directory of "
+        "its own (--config). If these files are no longer needed, move %s/tls away, and "
+        "repeat the command",
+        s->files[found], s->dir);
+}
+
+static int check_host(const struct join *j, struct ctl_error *e)
+{
+    struct host_port own;
+
+    rd_assert(units_parse_host_port(j->in->address, &own) == 0);
+    if (j->force || endpoint_is_here(&own)) {
+        return 0;
+    }
+    return ctl_fail(
+        e, -RD_EINVALID,
+        "the line is for %s at %s, and that is not an address of this host. Run join on "
+        "that host. If a router forwards the address here, or if this host will get it "
+        "later, repeat the command with --force",
+        j->in->name, own.host);
+}
+
+/* ---- What the cluster says ---- */
+
+/* The host may be prepared with another invitation that is still open. */
+static int check_former_invitation(const struct join *j, struct ctl_error *e)
+{
+    const struct site *s = j->site;
+    struct invitation former = *j->in;
+    struct buf key = BUF_INIT;
+
+    former.id = certified_id(j);
+    if (s->is_unfinished || former.id == 0 || former.id == j->in->id ||
+        secret_read_file(s->files[SITE_KEY], &key)) {
+        secret_done(&key);
+        return 0;
+    }
+    former.cert = j->cert;
+    former.key = key;
+    const bool is_open = inquiry_ask(j->ctl, &former, e) == 0;
+    secret_done(&key);
+    if (!is_open) {
+        return 0;
+    }
+    return ctl_fail(
+        e, -RD_ENOT_EMPTY,
+        "this host is prepared as node %" PRIu32 ", whose invitation is still open, and "
+        "the line is for %s at %s. Run join on that host. If it is this one, withdraw the "
+        "other invitation first: raftctl remove-server %" PRIu32 " on a member",
+        former.id, j->in->name, j->in->address, former.id);
+}
+
+static int ask_cluster(const struct join *j, bool needs_answer, struct ctl_error *e)
+{
+    int code = inquiry_ask(j->ctl, j->in, e);
+
+    if (code == -RD_EUNREACHABLE && !needs_answer) {
+        ctl_note(j->ctl, "no member has answered, so it is unknown whether the invitation is open");
+        return 0;
+    }
+    return code;
+}
+
+/* ---- Settings and files ---- */
+
+/* raftd needs these to be the same on all nodes. */
+static void plan_shared(const struct join *j)
+{
+    const struct {
+        const char *section, *key;
+        uint64_t value;
+        void (*write)(uint64_t value, char *text, size_t size);
+        int (*read)(const char *text, uint64_t *value);
+    } rows[] = {
+        {"raft", "heartbeat_interval", j->in->heartbeat_ms, units_duration_text,
+         units_parse_duration},
+        {"raft", "election_timeout", j->in->election_timeout_ms, units_duration_text,
+         units_parse_duration},
+        {"storage", "state_max_bytes", j->in->state_max_bytes, units_size_text, units_parse_size},
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct setting own =
+            plan_get(&j->site->plan, rows[i].section, rows[i].key, TYPED_WORD);
+        uint64_t value = 0;
+        char text[32];
+
+        if (rows[i].value == 0) {
+            continue;
+        }
+        rows[i].write(rows[i].value, text, sizeof text);
+        plan_offer(&j->site->plan, rows[i].section, rows[i].key, text);
+        if (rows[i].read(own.value, &value) == 0 && value != rows[i].value) {
+            ctl_note(j->ctl,
+                     "[%s] %s stays %s, but the cluster has %s: make it the same on all nodes",
+                     rows[i].section, rows[i].key, own.value, text);
+        }
+    }
+}
+
+/* ca.crt is moved last, because it shows that the files are those of another cluster. */
+static int set_aside(const struct join *j, struct ctl_error *e)
+{
+    int code = 0;
+
+    for (size_t f = SITE_CA_KEY; code == 0 && f <= SITE_CA; f++) {
+        code = place_set_aside(j->site->files[f], ASIDE, e);
+    }
+    if (code == 0) {
+        ctl_note(j->ctl, "the files of the earlier cluster are kept as %s/tls/*" ASIDE "*",
+                 j->site->dir);
+    }
+    return code;
+}
+
+static int write_all(const struct join *j, struct ctl_error *e)
+{
+    struct site *s = j->site;
+    int code = site_begin(s, e);
+
+    code = code || !has_other_authority(j) ? code : set_aside(j, e);
+    code = code ? code : site_write(s, SITE_CA, &j->in->ca, e);
+    code = code ? code : site_write(s, SITE_KEY, &j->in->key, e);
+    code = code ? code : site_write(s, SITE_CERT, &j->in->cert, e);
+    code = code ? code : site_write_settings(s, e);
+    return code ? code : site_end(s, e);
+}
+
+/* ---- The command ---- */
+
+static int prepare(struct join *j, struct ctl_error *e)
+{
+    int code = check_data(j, e);
+
+    j->node.replaces = has_former_node(j);
+    code = code ? code : check_host(j, e);
+    code = code ? code : certificate_check_time(&j->in->cert, e);
+    code = code ? code : check_files(j, e);
+    if (code == 0) {
+        plan_shared(j);
+        code = site_plan(j->site, &j->node, e);
+    }
+    code = code ? code : ask_cluster(j, !j->force, e);
+    code = code ? code : check_former_invitation(j, e);
+    return code ? code : write_all(j, e);
+}
+
+static int join_site(struct join *j, struct ctl_error *e)
+{
+    const struct site *s = j->site;
+
+    (void)secret_read_file(s->files[SITE_CERT], &j->cert);
+    (void)secret_read_file(s->files[SITE_CA], &j->ca);
+    const bool is_empty = s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED;
+    const struct next_step next = {&j->node, !is_empty || s->is_unfinished || !is_prepared(j),
+                                   NULL};
+    int code = next.is_changed ? prepare(j, e) : ask_cluster(j, false, e);
+
+    code = code ? code : next_step_print(j->ctl, s, &next, e);
+    secret_done(&j->cert);
+    secret_done(&j->ca);
+    return code;
+}
+
+static int take_invitation(struct ctl *ctl, const struct invocation *inv,
+                           const struct invitation *in, struct ctl_error *e)
+{
+    struct join j = {.ctl = ctl,
+                     .in = in,
+                     .force = inv->set[OPT_FORCE],
+                     .node = {.cluster = in->cluster,
+                              .id = in->id,
+                              .name = in->name,
+                              .address = in->address,
+                              .source = "the line has"}};
+    int code = site_open(ctl, inv, &j.site, e);
+
+    code = code ? code : join_site(&j, e);
+    site_close(j.site);
+    return code;
+}
+
+int join_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct invitation in = {0};
+    int code = line_input_read(&in, e);
+
+    if (code == 0) {
+        code = (in.is_renewal ? renewal_take : take_invitation)(ctl, inv, &in, e);
+    }
+    invitation_done(&in);
+    return code;
+}

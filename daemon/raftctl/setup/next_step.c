@@ -1,0 +1,124 @@
+#include "raftctl/setup/next_step.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/jw.h"
+#include "raftctl/client/output.h"
+
+#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:@,"
+
+static void put_option(const char *option, const char *value, struct buf *out)
+{
+    const char *quote = value[strspn(value, PLAIN)] ? "'" : "";
+
+    buf_printf(out, " %s %s", option, quote);
+    for (const char *c = value; *c; c++) {
+        buf_printf(out, *c == '\'' ? "'\\'%c" : "%c", *c);
+    }
+    buf_put_str(out, quote);
+}
+
+static void put_config(const struct site *s, struct buf *out)
+{
+    if (!s->is_default) {
+        put_option("--config", s->config, out);
+    }
+}
+
+void next_step_put_start(const struct site *s, struct buf *out)
+{
+    if (s->is_service) {
+        buf_put_str(out, "systemctl start raftd");
+        return;
+    }
+    if (s->owner.name[0]) {
+        buf_printf(out, "runuser -u %s -- ", s->owner.name);
+    }
+    buf_put_str(out, "raftd");
+    put_config(s, out);
+}
+
+void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *out)
+{
+    if (s->data.is_running) {
+        buf_printf(out, "%sthis after you have stopped raftd: ", lead_in);
+    } else {
+        buf_put_str(out, lead_in);
+    }
+    buf_printf(out, "`raftctl reset%s", s->data.kind == DATA_REMOVED ? "" : " --force");
+    put_option("--data-dir", s->data_dir, out);
+    buf_put_str(out, "`. Then repeat the command");
+}
+
+static void put_json(const struct site *s, const struct next_step *n, struct buf *out)
+{
+    struct jw j = jw_begin(out);
+    struct buf start = BUF_INIT;
+
+    next_step_put_start(s, &start);
+    jw_object(&j, NULL);
+    jw_bool(&j, "changed", n->is_changed);
+    jw_str(&j, "cluster", n->node->cluster);
+    jw_u64(&j, "id", n->node->id);
+    jw_str(&j, "address", n->node->address);
+    jw_str(&j, "config", s->config);
+    jw_str(&j, "data_dir", s->data_dir);
+    jw_str(&j, "socket", s->socket);
+    jw_str_or_null(&j, "ca_key", n->ca_key);
+    jw_str(&j, "start", buf_str(&start));
+    jw_object_end(&j);
+    buf_done(&start);
+}
+
+static void put_steps(const struct site *s, const struct next_step *n, struct buf *out)
+{
+    if (!s->data.is_running) {
+        buf_put_str(out, "\nStart raftd:    ");
+        next_step_put_start(s, out);
+    }
+    buf_put_str(out, "\nSee its state:  raftctl status");
+    if (strcmp(s->socket, CTL_SOCKET_DEFAULT) != 0) {
+        put_option("--socket", s->socket, out);
+    }
+    if (n->ca_key) {
+        buf_put_str(out, "\nAdd a host:     raftctl invite NAME HOST[:PORT]");
+        put_config(s, out);
+        if (strcmp(n->ca_key, s->files[SITE_CA_KEY]) != 0) {
+            put_option("--ca-key", n->ca_key, out);
+        }
+    }
+}
+
+static void put_text(const struct site *s, const struct next_step *n, struct buf *out)
+{
+    buf_printf(out, "This host is %sprepared as node %" PRIu32 " of the %scluster %s, at %s.",
+               n->is_changed ? "" : "already ", n->node->id, n->ca_key ? "new " : "",
+               n->node->cluster, n->node->address);
+    if (!n->is_changed) {
+        buf_printf(out, " Nothing was changed.%s",
+                   s->data.is_running ? "\nraftd runs, and waits for the leader to connect." : "");
+    } else {
+        buf_printf(out, "\nConfiguration:  %s\nCertificates:   %s/tls\nData:           %s",
+                   s->config, s->dir, s->data_dir);
+    }
+    if (n->is_changed && n->ca_key) {
+        buf_printf(out,
+                   "\nAuthority key:  %s\nThat key is a secret, and each invitation needs it. Keep "
+                   "a copy in a safe place.",
+                   n->ca_key);
+    }
+    buf_put_u8(out, '\n');
+    put_steps(s, n, out);
+}
+
+int next_step_print(const struct ctl *ctl, const struct site *s, const struct next_step *n,
+                    struct ctl_error *e)
+{
+    struct buf out = BUF_INIT;
+
+    (ctl->json ? put_json : put_text)(s, n, &out);
+    int code = ctl_write_line(&out, e);
+    buf_done(&out);
+    return code;
+}

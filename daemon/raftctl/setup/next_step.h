@@ -1,0 +1,23 @@
+/* next_step.h - what `init` and `join` print: the result, and commands that can be pasted into a
+ * shell. Threads: one. */
+#ifndef RAFTD_RAFTCTL_SETUP_NEXT_STEP_H
+#define RAFTD_RAFTCTL_SETUP_NEXT_STEP_H
+
+#include "raftctl/setup/site.h"
+
+void next_step_put_start(const struct site *s, struct buf *out);
+
+/* Appends `lead_in`, and how to delete the node's data. */
+void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *out);
+
+struct next_step {
+    const struct site_node *node;
+    bool is_changed;    /* false: the host was prepared already */
+    const char *ca_key; /* after `init`; else NULL */
+};
+
+/* 0, or a negative code and the error. */
+int next_step_print(const struct ctl *ctl, const struct site *s, const struct next_step *n,
+                    struct ctl_error *e);
+
+#endif

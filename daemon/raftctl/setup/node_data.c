@@ -1,0 +1,215 @@
+#include "raftctl/setup/node_data.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "raftctl/client/call.h"
+#include "raftctl/data/child.h"
+#include "raftctl/data/look.h"
+#include "state/txn.h"
+
+/* As after `bootstrap`: entry 1 is the membership, and entry 2 raises the state to level 2. */
+enum { FOUNDED_INDEX = 2, FOUNDED_TERM = 1 };
+
+/* ---- Looking ---- */
+
+static enum node_data_kind kind_of(const struct look *l)
+{
+    const struct store_found *f = &l->found;
+
+    if (look_removed(l)) {
+        return DATA_REMOVED;
+    }
+    if (f->term == 0 && f->last == 0) {
+        return DATA_UNUSED;
+    }
+    return f->term == FOUNDED_TERM && f->base.index == FOUNDED_INDEX && f->last == FOUNDED_INDEX &&
+                   l->membership.members_count == 1
+               ? DATA_FOUNDED
+               : DATA_MEMBER;
+}
+
+static int look_at_store(const char *data_dir, struct node_data *out)
+{
+    struct store_offline *o;
+    int code = store_offline_open(data_dir, false, &o);
+
+    if (code) {
+        return code;
+    }
+    struct look *l = mem_zalloc(sizeof *l);
+    code = look_at(o, l);
+    *out = (struct node_data){.kind = kind_of(l), .id = l->found.id};
+    mem_free(l);
+    store_offline_close(o);
+    return code;
+}
+
+static int look_job(const void *data_dir, void *answer)
+{
+    static const enum node_data_kind kinds[] = {[STORE_HOLDS_NOTHING] = DATA_NONE,
+                                                [STORE_HOLDS_HALF_MADE] = DATA_HALF_MADE,
+                                                [STORE_HOLDS_HALF_RESET] = DATA_UNUSED,
+                                                [STORE_HOLDS_USED_STORE] = DATA_UNANSWERED};
+    struct node_data *out = answer;
+    enum store_holds holds;
+    int code = store_offline_peek(data_dir, &holds);
+
+    if (code || holds == STORE_HOLDS_STORE) {
+        return code ? code : look_at_store(data_dir, out);
+    }
+    *out = (struct node_data){.kind = kinds[holds], .is_running = holds == STORE_HOLDS_USED_STORE};
+    return 0;
+}
+
+static int run(const char *data_dir, child_job *job, const void *arg, struct node_data *answer,
+               struct ctl_error *e)
+{
+    struct buf reason = BUF_INIT;
+    int code = child_run(data_dir, job, arg, answer, answer ? sizeof *answer : 0, &reason);
+
+    if (code == -RD_ECORRUPT) {
+        buf_printf(&reason, ". To delete this data, run: raftctl reset --force --data-dir %s",
+                   data_dir);
+    }
+    code = code ? child_fail(e, code, &reason) : 0;
+    buf_done(&reason);
+    return code;
+}
+
+static void ask_raftd(struct ctl *ctl, struct node_data *out)
+{
+    struct admin_request req = {.timeout_ms = (uint32_t)ctl->timeout_ms};
+    struct ctl_error ignored;
+    json_t *status = command_ask_json(ctl, command_find(ctl->commands, "status"), &req, &ignored);
+    const char *state = json_string_value(json_object_get(status, "state"));
+
+    if (state) {
+        const bool is_empty = json_integer_value(json_object_get(status, "term")) == 0;
+
+        out->id =
+            (uint32_t)json_integer_value(json_object_get(json_object_get(status, "node"), "id"));
+        out->kind = strcmp(state, "removed") == 0 ? DATA_REMOVED
+                    : is_empty                    ? DATA_UNUSED
+                                                  : DATA_MEMBER;
+    }
+    json_decref(status);
+}
+
+int node_data_look(struct ctl *ctl, const char *data_dir, struct node_data *out,
+                   struct ctl_error *e)
+{
+    int code = run(data_dir, look_job, data_dir, out, e);
+
+    if (code == 0 && out->is_running) {
+        ask_raftd(ctl, out);
+    }
+    return code;
+}
+
+/* ---- Discarding ---- */
+
+struct discarding {
+    const char *data_dir;
+    enum node_data_kind seen;
+};
+
+static int discard_job(const void *arg, void *answer)
+{
+    const struct discarding *d = arg;
+    struct node_data now;
+    int code = look_job(d->data_dir, &now);
+
+    (void)answer;
+    if (code == 0 && now.kind != d->seen) {
+        return -RD_ENOT_READY;
+    }
+    return code ? code : store_offline_discard(d->data_dir);
+}
+
+int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e)
+{
+    int code = run(data_dir, discard_job, &(struct discarding){data_dir, seen->kind}, NULL, e);
+
+    if (code == -RD_ENOT_READY) {
+        return ctl_fail(e, code,
+                        "raftd was started on %s meanwhile. Stop it, and repeat the command",
+                        data_dir);
+    }
+    return code;
+}
+
+/* ---- Founding ---- */
+
+struct founding {
+    const char *data_dir;
+    struct raft_member self;
+};
+
+static struct blob *membership_of(const void *arg, const struct uuid *store)
+{
+    struct raft_member self = ((const struct founding *)arg)->self;
+    struct raft_membership *m = mem_zalloc(sizeof *m);
+
+    self.store = *store;
+    membership_insert(m, &self);
+    struct blob *data = membership_encode(m);
+    mem_free(m);
+    return data;
+}
+
+static struct state *first_state(void)
+{
+    struct state *state = state_new();
+    struct blob *txn = state_txn_of(NULL, NULL);
+    struct buf command = BUF_INIT;
+    struct state_result result;
+
+    state_command_encode(&(struct state_command){.txn = txn->data, .txn_size = txn->size},
+                         &command);
+    state_apply(state, FOUNDED_INDEX, FOUNDED_TERM, command.data, command.size, &result, NULL,
+                NULL);
+    rd_assert(result.code == 0 && state_level(state) == 2);
+    buf_done(&command);
+    blob_unref(txn);
+    return state;
+}
+
+static int found_job(const void *arg, void *answer)
+{
+    const struct founding *f = arg;
+    struct state *state = first_state();
+    struct state_rows rows = {0};
+
+    (void)answer;
+    state_data_rows(state, &rows);
+    struct store_row *store_rows = look_store_rows(&rows);
+    struct store_beginning b = {
+        .id = f->self.id,
+        .mark = {.at = {.index = FOUNDED_INDEX, .term = FOUNDED_TERM, .membership_index = 1},
+                 .revision = state_revision(state),
+                 .digest = state_digest(state)},
+        .membership = membership_of,
+        .arg = f,
+        .format = state_level(state),
+        .rows = store_rows,
+        .rows_count = rows.count};
+    rd_assert(getrandom(&b.cluster, sizeof b.cluster, 0) == (ssize_t)sizeof b.cluster);
+    memcpy(&b.mark.at.chain, b.cluster.bytes, sizeof b.mark.at.chain);
+    int code = store_offline_make(f->data_dir, &b);
+    mem_free(store_rows);
+    state_rows_done(&rows);
+    state_free(state);
+    return code;
+}
+
+int node_data_found(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e)
+{
+    struct founding f = {data_dir, {.id = id, .role = RAFT_VOTER, .session = 1}};
+
+    (void)snprintf(f.self.address, sizeof f.self.address, "%s", address);
+    return run(data_dir, found_job, &f, NULL, e);
+}

@@ -1,0 +1,37 @@
+/* node_data.h - what `init` and `join` find in the data directory, and what they do to it.
+ * Threads: one. Errors: 0, or a negative code and the error. */
+#ifndef RAFTD_RAFTCTL_SETUP_NODE_DATA_H
+#define RAFTD_RAFTCTL_SETUP_NODE_DATA_H
+
+#include <stdint.h>
+
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+
+enum node_data_kind {
+    DATA_NONE,
+    DATA_UNUSED,     /* a store that was never in a cluster, or was reset */
+    DATA_HALF_MADE,  /* by node_data_found() or `restore`, which was interrupted */
+    DATA_FOUNDED,    /* by node_data_found(), and raftd has not used it */
+    DATA_MEMBER,     /* any other store with entries or votes */
+    DATA_REMOVED,    /* of a node that was removed from its cluster */
+    DATA_UNANSWERED, /* a raftd uses it, and does not answer */
+};
+
+struct node_data {
+    enum node_data_kind kind;
+    bool is_running; /* a raftd uses it */
+    uint32_t id;     /* 0: unknown */
+};
+
+/* Changes nothing. If a raftd uses the directory, it is asked through ctl's socket. */
+int node_data_look(struct ctl *ctl, const char *data_dir, struct node_data *out,
+                   struct ctl_error *e);
+
+/* Empties the directory. Refused if it no longer is what `seen` says. */
+int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e);
+
+/* Makes the store of a new cluster with this one voter, in an empty directory. */
+int node_data_found(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e);
+
+#endif

@@ -1,0 +1,15 @@
+/* renewal.h - `join` with a line of `invite --renew`: a member gets a new certificate.
+ * Threads: one. */
+#ifndef RAFTD_RAFTCTL_SETUP_RENEWAL_H
+#define RAFTD_RAFTCTL_SETUP_RENEWAL_H
+
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/options.h"
+#include "raftctl/setup/invitation.h"
+
+/* Writes the files that [tls] names, makes a running raftd read them, and prints the result. 0, or
+ * a negative code and the error. */
+int renewal_take(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
+                 struct ctl_error *e);
+
+#endif

@@ -1,0 +1,165 @@
+#include "raftctl/setup/settings_plan.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/typed.h"
+#include "raftctl/client/node_config.h"
+#include "raftctl/data/place.h"
+#include "raftctl/setup/conf_text.h"
+#include "raftctl/setup/secret.h"
+
+#define NEW_FILE                                                                                   \
+    "# raftd.conf - configuration of raftd. raftd.conf(5) and `raftd --dump-config` show all "     \
+    "keys.\n"
+
+int plan_open(const char *path, struct settings_plan *out, struct ctl_error *e)
+{
+    int code = secret_read_file(path, &out->before);
+
+    out->path = path;
+    out->exists = code != -ENOENT;
+    if (code && out->exists) {
+        return ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID,
+                        "cannot read %s: %s. Correct that, or name another file with --config",
+                        path, err_text(code));
+    }
+    buf_put(&out->after, buf_str(&out->before), out->before.size);
+    if (!out->exists) {
+        buf_put_str(&out->after, NEW_FILE);
+    }
+    return 0;
+}
+
+void plan_done(struct settings_plan *p)
+{
+    for (uint32_t i = 0; i < p->changes_count; i++) {
+        mem_free(p->changes[i]);
+    }
+    secret_done(&p->before);
+    buf_done(&p->after);
+    buf_done(&p->conflicts);
+}
+
+/* Not from config_load(): before the changes, a file may lack its id, or ask for HTTPS without a
+ * certificate. */
+struct setting plan_get(const struct settings_plan *p, const char *section, const char *key,
+                        unsigned how)
+{
+    struct setting s = {0};
+    struct buf typed = BUF_INIT;
+    const unsigned line = conf_text_get(&p->before, section, key, &typed);
+
+    (void)snprintf(s.place, sizeof s.place, "RAFTD_%s_%s", section, key);
+    for (char *c = s.place; *c; c++) {
+        *c = (char)toupper((unsigned char)*c);
+    }
+    const char *variable = getenv(s.place); /* NOLINT(concurrency-mt-unsafe): one thread */
+    s.is_given = line || variable;
+    if (line) {
+        (void)snprintf(s.place, sizeof s.place, "line %u", line);
+    } else if (variable) {
+        buf_put_str(&typed, variable);
+    }
+    (void)buf_str(&typed);
+    (void)snprintf(s.value, sizeof s.value, "%s", typed_read((char *)typed.data, how, NULL));
+    buf_done(&typed);
+    return s;
+}
+
+void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value)
+{
+    struct buf change = BUF_INIT;
+
+    rd_assert(p->changes_count < PLAN_CHANGES_MAX);
+    buf_printf(&change, "%s.%s=", section, key);
+    typed_write(value, &change);
+    p->changes[p->changes_count++] = mem_strdup(buf_str(&change));
+    buf_done(&change);
+
+    const struct setting old = plan_get(p, section, key, TYPED_TEXT);
+    if (strcmp(old.value, value) != 0 || strncmp(old.place, "line", strlen("line")) != 0) {
+        conf_text_set(&p->after, section, key, value);
+    }
+}
+
+void plan_offer(struct settings_plan *p, const char *section, const char *key, const char *value)
+{
+    if (!plan_get(p, section, key, TYPED_TEXT).is_given) {
+        plan_set(p, section, key, value);
+    }
+}
+
+void plan_conflict(struct settings_plan *p, const char *name, const struct setting *s,
+                   const char *why, ...)
+{
+    va_list args;
+
+    buf_printf(&p->conflicts, "%s%s (%s) is '%s', ", p->conflicts.size ? "; " : "", name, s->place,
+               s->value);
+    va_start(args, why);
+    buf_vprintf(&p->conflicts, why, args);
+    va_end(args);
+}
+
+int plan_check(struct settings_plan *p, struct ctl_error *e)
+{
+    struct buf errors = BUF_INIT;
+
+    if (p->conflicts.size) {
+        return ctl_fail(e, -RD_ECONFLICT,
+                        "%s: %s. Delete or correct what is named here, and repeat the command",
+                        p->path, buf_str(&p->conflicts));
+    }
+    /* As overrides, the changes do not move the lines that an error names. */
+    int code = config_load(p->exists ? p->path : "/dev/null", (const char *const *)p->changes,
+                           p->changes_count, &p->config, &errors, NULL);
+    code = code ? node_config_fail(&errors, e) : 0;
+    buf_done(&errors);
+    return code;
+}
+
+static void count_cb(void *arg, const struct config_option_info *info)
+{
+    (void)info;
+    ++*(unsigned *)arg;
+}
+
+static int judge(const void *arg, const char *draft, struct ctl_error *e)
+{
+    const struct settings_plan *p = arg;
+    struct config *loaded = mem_zalloc(sizeof *loaded);
+    struct buf errors = BUF_INIT;
+    unsigned differences = 0;
+    int code = config_load(draft, NULL, 0, loaded, &errors, NULL);
+
+    if (code == 0) {
+        config_each_change(&p->config, loaded, count_cb, &differences);
+    }
+    if (code || differences) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s was not replaced, because its new text has another meaning than "
+                        "planned. Move it away, repeat the command, and copy your settings back",
+                        p->path);
+    }
+    buf_done(&errors);
+    mem_free(loaded);
+    return code;
+}
+
+int plan_write(struct settings_plan *p, struct ctl_error *e)
+{
+    const struct place_content content = {.bytes = &p->after,
+                                          .rights = {geteuid(), getegid(), 0644},
+                                          .keeps_rights = true,
+                                          .judge = judge,
+                                          .arg = p};
+
+    return place_write(p->path, &content, e);
+}

@@ -1,0 +1,382 @@
+#include "raftctl/setup/site.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/typed.h"
+#include "raftctl/client/node_config.h"
+#include "raftctl/data/place.h"
+#include "raftctl/setup/next_step.h"
+#include "raftctl/setup/site_settings.h"
+
+#define SERVICE_CONFIG "/etc/raftd/raftd.conf" /* an installation elsewhere has no units */
+#define DEFAULT_DATA_DIR "/var/lib/raftd"
+
+static const char *const file_names[SITE_FILES] = {[SITE_CA_KEY] = "ca.key",
+                                                   [SITE_KEY] = "node.key",
+                                                   [SITE_CERT] = "node.crt",
+                                                   [SITE_CA] = "ca.crt",
+                                                   [SITE_MARK] = "UNFINISHED"};
+
+bool site_has(const struct site *s, enum site_file file)
+{
+    return access(s->files[file], F_OK) == 0;
+}
+
+/* ---- Paths ---- */
+
+/* The directory of a file; "" is the root. */
+static void dir_of(const char *path, char *dir, size_t size)
+{
+    const char *slash = strrchr(path, '/');
+
+    (void)snprintf(dir, size, "%.*s", slash ? (int)(slash - path) : 1, slash ? path : ".");
+}
+
+/* Resolves the part of the path that exists, so that a repetition gets the same text. */
+static int make_absolute(const char *path, char out[PATH_MAX])
+{
+    char whole[PATH_MAX], known[PATH_MAX];
+
+    (void)snprintf(whole, sizeof whole, "%s%s", *path == '/' || !*path ? "/." : "./", path);
+    memcpy(known, whole, sizeof known);
+    while (!realpath(known, out)) {
+        char *slash = strrchr(known, '/');
+        if (errno != ENOENT || !slash || slash == known) {
+            return -errno;
+        }
+        *slash = 0;
+    }
+    const size_t used = strcmp(out, "/") == 0 ? 0 : strlen(out);
+    const int more = snprintf(out + used, PATH_MAX - used, "%s", whole + strlen(known));
+    return used + (size_t)more < PATH_MAX ? 0 : -ENAMETOOLONG;
+}
+
+bool site_is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return strcmp(a, b) == 0 ||
+           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+static int find_paths(struct site *s, const char *path, struct ctl_error *e)
+{
+    const char *slash = strrchr(path, '/');
+    char dir[PATH_MAX];
+
+    dir_of(path, dir, sizeof dir);
+    int code = make_absolute(dir, s->dir);
+    if (code || (slash && !slash[1])) {
+        return ctl_fail(e, -RD_EINVALID, "'%s' cannot be the configuration: %s. Name a file", path,
+                        err_text(code ? code : -EISDIR));
+    }
+    (void)snprintf(s->config, sizeof s->config, "%s/%s", s->dir, slash ? slash + 1 : path);
+    for (size_t i = 0; i < SITE_FILES; i++) {
+        (void)snprintf(s->files[i], sizeof s->files[i], "%s/tls/%s", s->dir, file_names[i]);
+    }
+    s->is_default = site_is_same_file(path, CONFIG_DEFAULT_PATH);
+    s->is_service = geteuid() == 0 && site_is_same_file(path, SERVICE_CONFIG) &&
+                    access("/run/systemd/system", F_OK) == 0;
+    return 0;
+}
+
+/* A file without data_dir that may be in use keeps the default directory. */
+static void find_data_dir(struct site *s)
+{
+    const struct setting given = plan_get(&s->plan, "node", "data_dir", TYPED_TEXT | TYPED_PATH);
+    const bool is_system = geteuid() == 0 && site_is_same_file(s->config, SERVICE_CONFIG);
+
+    s->is_beside =
+        !is_system && (given.is_given || !s->id || access(DEFAULT_DATA_DIR "/log", F_OK) != 0);
+    if (given.is_given || !s->is_beside) {
+        (void)snprintf(s->data_dir, sizeof s->data_dir, "%s",
+                       given.is_given ? given.value : DEFAULT_DATA_DIR);
+    } else {
+        (void)snprintf(s->data_dir, sizeof s->data_dir, "%s/data", s->dir);
+    }
+}
+
+/* Beside the configuration, another user needs a directory of its own for the socket. */
+static void find_socket(struct site *s)
+{
+    const struct setting given = plan_get(&s->plan, "admin", "socket", TYPED_TEXT);
+
+    if (given.is_given || !s->is_beside) {
+        (void)snprintf(s->socket, sizeof s->socket, "%s",
+                       given.is_given ? given.value : CTL_SOCKET_DEFAULT);
+    } else {
+        (void)snprintf(s->socket, sizeof s->socket, "%s/%sraftd.sock", s->dir,
+                       s->owner.name[0] ? "run/" : "");
+    }
+}
+
+/* ---- The user of raftd ---- */
+
+/* The first path that the owner could not use, or NULL. */
+static const char *out_of_reach(const struct site *s, char socket_dir[SITE_PATH_SIZE])
+{
+    dir_of(s->socket, socket_dir, SITE_PATH_SIZE);
+    const struct {
+        const char *path;
+        int mode;
+    } needs[] = {{s->config, R_OK},
+                 {s->files[SITE_MARK], F_OK},
+                 {s->data_dir, F_OK},
+                 {socket_dir, s->is_service ? F_OK : W_OK}};
+
+    for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++) {
+        if (!owner_may(&s->owner, needs[i].path, needs[i].mode)) {
+            return needs[i].path;
+        }
+    }
+    return NULL;
+}
+
+/* root may try raftd in a place that the user raftd cannot reach. Then raftd runs as root. */
+static void find_owner(struct site *s)
+{
+    char socket_dir[SITE_PATH_SIZE];
+
+    s->owner = owner_of(s->data_dir);
+    find_socket(s);
+    if (s->owner.name[0] && s->is_beside && out_of_reach(s, socket_dir)) {
+        s->owner = owner_caller();
+        find_socket(s);
+    }
+}
+
+static int check_reach(const struct site *s, struct ctl_error *e)
+{
+    char socket_dir[SITE_PATH_SIZE];
+    const char *path = out_of_reach(s, socket_dir);
+    struct place p;
+
+    if (path) {
+        return ctl_fail(e, -RD_EPERMISSION,
+                        "raftd will run as %s%s, which may not use %s. Correct the permissions of "
+                        "that path and the directories above it, and repeat the command",
+                        s->owner.name[0] ? "the user " : "this user", s->owner.name, path);
+    }
+    int code = place_open(s->socket, false, &p, e);
+    if (code == 0) {
+        code = p.has_dir || s->is_service ? 0 : place_check(socket_dir, e);
+        place_close(&p);
+    }
+    return code;
+}
+
+/* ---- Opening ---- */
+
+int site_lock(const char *file, struct ctl_error *e)
+{
+    char dir[SITE_PATH_SIZE];
+
+    dir_of(file, dir, sizeof dir);
+    int fd = open(*dir ? dir : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int error = fd < 0 || flock(fd, LOCK_EX | LOCK_NB) ? errno : 0;
+
+    if (!error) {
+        return fd;
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    if (error == EWOULDBLOCK) {
+        return ctl_fail(e, -RD_ENOT_READY,
+                        "another raftctl init or join works in %s. Repeat the command when it has "
+                        "ended",
+                        dir);
+    }
+    return ctl_fail(e, -RD_EINVALID, "cannot lock %s: %s. Correct that, and repeat the command",
+                    dir, err_text(-error));
+}
+
+static int lock(struct site *s, struct ctl_error *e)
+{
+    s->lock = site_lock(s->config, e);
+    return s->lock < 0 ? s->lock : 0;
+}
+
+static void read_settings(struct site *s)
+{
+    uint64_t id = 0;
+
+    (void)units_parse_number(plan_get(&s->plan, "node", "id", TYPED_WORD).value, 1, UINT32_MAX,
+                             &id);
+    s->id = (uint32_t)id;
+    s->has_tls = plan_get(&s->plan, "tls", "cert", TYPED_TEXT).value[0] != 0;
+    s->is_unfinished = site_has(s, SITE_MARK);
+    find_data_dir(s);
+    find_owner(s);
+}
+
+int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out, struct ctl_error *e)
+{
+    const char *path = node_config_path(inv);
+    struct site *s = *out = mem_zalloc(sizeof *s);
+    struct place p;
+
+    s->lock = -1;
+    (void)umask(077);
+    int code = place_check(path, e);
+    code = code ? code : find_paths(s, path, e);
+    code = code || access(s->dir, F_OK) ? code : lock(s, e);
+    code = code ? code : plan_open(s->config, &s->plan, e);
+    if (code) {
+        return code;
+    }
+    read_settings(s);
+    ctl->socket = inv->set[OPT_SOCKET] ? ctl->socket : s->socket;
+    code = place_open(s->data_dir, false, &p, e);
+    if (code) {
+        return code;
+    }
+    place_close(&p);
+    return node_data_look(ctl, s->data_dir, &s->data, e);
+}
+
+void site_close(struct site *s)
+{
+    if (s->lock >= 0) {
+        (void)close(s->lock);
+    }
+    plan_done(&s->plan);
+    mem_free(s);
+}
+
+/* ---- Checks ---- */
+
+int site_check_data(const struct site *s, struct ctl_error *e)
+{
+    const enum node_data_kind kind = s->data.kind;
+    struct buf text = BUF_INIT;
+    int code = -RD_ENOT_EMPTY;
+
+    if (kind == DATA_REMOVED) {
+        buf_printf(&text,
+                   "%s has the data of node %" PRIu32 ", which was removed from its cluster. ",
+                   s->data_dir, s->data.id);
+        next_step_put_reset(s, "Run ", &text);
+    } else if (kind == DATA_MEMBER || (kind == DATA_FOUNDED && !s->is_unfinished)) {
+        code = -RD_EALREADY_MEMBER;
+        buf_printf(&text,
+                   "this host is node %" PRIu32 " of a cluster already, with its data in %s. To "
+                   "add a host to that cluster, use raftctl invite. ",
+                   s->data.id, s->data_dir);
+        next_step_put_reset(s, "To delete that data instead, run ", &text);
+    } else if (kind == DATA_HALF_MADE && !s->is_unfinished) {
+        buf_printf(&text,
+                   "raftctl restore was interrupted in %s. Repeat it, or empty that directory",
+                   s->data_dir);
+    } else if (s->data.is_running) {
+        code = -RD_ENOT_READY;
+        buf_printf(&text, "raftd runs on %s%s. Stop it%s, and repeat the command", s->data_dir,
+                   kind == DATA_UNUSED ? ", in no cluster" : "",
+                   s->is_service ? " (systemctl stop raftd)" : "");
+    }
+    code = text.size ? ctl_fail(e, code, "%s", buf_str(&text)) : 0;
+    buf_done(&text);
+    return code;
+}
+
+static int check_data_dir(const struct site *s, struct ctl_error *e)
+{
+    char dir[PATH_MAX];
+    struct stat st;
+
+    if (make_absolute(s->data_dir, dir) == 0 && strncmp(s->config, dir, strlen(dir)) == 0 &&
+        s->config[strlen(dir)] == '/') {
+        return ctl_fail(
+            e, -RD_EINVALID,
+            "%s is in the data directory, %s, which may hold nothing else. Set data_dir "
+            "in [node] to another directory",
+            s->config, s->data_dir);
+    }
+    if (stat(s->data_dir, &st)) {
+        return place_check(s->data_dir, e);
+    }
+    if (access(s->data_dir, W_OK)) {
+        return ctl_fail(e, errno == EACCES ? -RD_EPERMISSION : -RD_EINVALID,
+                        "cannot write to the data directory, %s: %s. Correct that, or set data_dir "
+                        "in [node] to another directory",
+                        s->data_dir, err_text(-errno));
+    }
+    return 0;
+}
+
+int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e)
+{
+    int code = site_settings_plan(s, node, e);
+
+    for (size_t i = SITE_KEY; code == 0 && i < SITE_FILES; i++) {
+        code = place_check(s->files[i], e);
+    }
+    code = code ? code : check_data_dir(s, e);
+    return code ? code : check_reach(s, e);
+}
+
+/* ---- Writing ---- */
+
+int site_write(const struct site *s, enum site_file file, const struct buf *bytes,
+               struct ctl_error *e)
+{
+    struct place_content content = {.bytes = bytes, .rights = {geteuid(), getegid(), 0644}};
+
+    if (file == SITE_KEY) {
+        content.rights.group = s->owner.group;
+        content.rights.mode = s->owner.name[0] ? 0640 : 0600;
+    }
+    return place_write(s->files[file], &content, e);
+}
+
+/* A directory that did not exist could not be locked before the checks. */
+static int lock_new_dir(struct site *s, struct ctl_error *e)
+{
+    int code = place_make_dir(s->dir, (struct rights){geteuid(), getegid(), 0755}, e);
+
+    code = code ? code : lock(s, e);
+    if (code == 0 && (access(s->config, F_OK) == 0 || site_has(s, SITE_MARK))) {
+        return ctl_fail(e, -RD_ENOT_READY,
+                        "another raftctl init or join has written to %s meanwhile. Repeat the "
+                        "command to see what it has left",
+                        s->dir);
+    }
+    return code;
+}
+
+int site_begin(struct site *s, struct ctl_error *e)
+{
+    struct buf text = BUF_INIT;
+    int code = s->lock < 0 ? lock_new_dir(s, e) : 0;
+
+    buf_put_str(&text, "raftctl init or join was interrupted. Repeat the command.\n");
+    code = code ? code : site_write(s, SITE_MARK, &text, e);
+    buf_done(&text);
+    return code;
+}
+
+int site_write_settings(struct site *s, struct ctl_error *e)
+{
+    char socket_dir[SITE_PATH_SIZE];
+    int code = access(s->data_dir, F_OK) ? 0 : node_data_discard(s->data_dir, &s->data, e);
+
+    code = code ? code : owner_make_data_dir(&s->owner, s->data_dir, e);
+    dir_of(s->socket, socket_dir, sizeof socket_dir);
+    if (code == 0 && !s->is_service && *socket_dir && access(socket_dir, F_OK)) {
+        code = place_make_dir(socket_dir, (struct rights){s->owner.user, s->owner.group, 0755}, e);
+    }
+    return code ? code : plan_write(&s->plan, e);
+}
+
+int site_end(const struct site *s, struct ctl_error *e)
+{
+    return place_remove(s->files[SITE_MARK], e);
+}

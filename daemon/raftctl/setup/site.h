@@ -1,0 +1,73 @@
+/* site.h - what `init` and `join` share: the files of one node on this host.
+ *
+ * A command opens the site, decides, plans, and only then writes. While it writes, tls/UNFINISHED
+ * exists. That mark tells the next command that the files beside it are not an identity yet.
+ *
+ * Threads: one. Errors: 0, or a negative code and the error. */
+#ifndef RAFTD_RAFTCTL_SETUP_SITE_H
+#define RAFTD_RAFTCTL_SETUP_SITE_H
+
+#include <limits.h>
+
+#include "raftctl/client/options.h"
+#include "raftctl/data/owner.h"
+#include "raftctl/setup/node_data.h"
+#include "raftctl/setup/settings_plan.h"
+
+enum site_file { SITE_CA_KEY, SITE_KEY, SITE_CERT, SITE_CA, SITE_MARK, SITE_FILES };
+
+enum { SITE_PATH_SIZE = PATH_MAX + 32 };
+
+struct site {
+    char dir[PATH_MAX]; /* of the configuration. All paths are absolute, unless the operator's */
+    char config[SITE_PATH_SIZE + NAME_MAX];
+    char files[SITE_FILES][SITE_PATH_SIZE];
+    char data_dir[SITE_PATH_SIZE], socket[SITE_PATH_SIZE];
+    bool is_default; /* raftd reads this configuration by default */
+    bool is_service; /* and systemd starts it */
+    bool is_beside;  /* data and sockets are beside it, unless the operator has set them */
+    bool is_unfinished;
+    bool has_tls; /* [tls] names a certificate */
+    uint32_t id;  /* in the configuration; 0: none */
+    struct owner owner;
+    struct node_data data;
+    struct settings_plan plan;
+    int lock;
+};
+
+/* The node that the site is to become. */
+struct site_node {
+    const char *cluster;
+    uint32_t id;
+    const char *name; /* NULL: as it is */
+    const char *address;
+    const char *source; /* of these values, for messages: "the line has" */
+    bool replaces;      /* the settings of an earlier node give way */
+};
+
+/* Changes nothing. `ctl` gets the node's socket. Call site_close() also after an error. */
+int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out,
+              struct ctl_error *e);
+void site_close(struct site *s);
+
+bool site_has(const struct site *s, enum site_file file);
+bool site_is_same_file(const char *a, const char *b);
+
+/* Refuses a data directory that raftd uses, or that has data of a cluster. */
+int site_check_data(const struct site *s, struct ctl_error *e);
+
+/* Completes s->plan, and checks that everything can be written. Changes nothing. */
+int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e);
+
+/* The first write, which sets the mark; and the last one. */
+int site_begin(struct site *s, struct ctl_error *e);
+int site_end(const struct site *s, struct ctl_error *e);
+/* In between: one file of tls/; then an empty data directory and the configuration. */
+int site_write(const struct site *s, enum site_file file, const struct buf *bytes,
+               struct ctl_error *e);
+int site_write_settings(struct site *s, struct ctl_error *e);
+
+/* Keeps other commands away from the directory of this file. Returns a descriptor. */
+int site_lock(const char *file, struct ctl_error *e);
+
+#endif
