@@ -259,11 +259,13 @@ def test_lease_cgroup(make_cluster, start):
 
 def test_keys_move_from_etcd(single):
     """By the commands of docs/etcd.md."""
-    block, = re.findall(r"^```sh\n(etcdctl [^`]*raftctl import.*?)^```$", (ROOT / "docs/etcd.md").read_text(), re.M | re.S)
+    page = (ROOT / "docs/etcd.md").read_text()
+    block, = re.findall(r"^```sh\n(etcdctl [^`]*raftctl import.*?)^```$", page, re.M | re.S)
     with etcd.Cluster(1) as old:
         api = old[1].start().api
         etcdctl(api, "put", "empty", "")
-        subprocess.run([*command(api, "put"), b"binary\xff"], input=b"\0\xff\n", env=ENV, check=True, timeout=PATIENCE_S)
+        subprocess.run([*command(api, "put"), b"binary\xff"], input=b"\0\xff\n", env=ENV, check=True,
+                       timeout=PATIENCE_S)
         lease = etcdctl(api, "lease", "grant", 600)[0].split()[1]
         etcdctl(api, "put", "leader", "a", "--lease", lease)
         for option in ("--keys-only", "--limit=1"):

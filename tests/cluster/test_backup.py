@@ -235,9 +235,11 @@ def test_a_backup_goes_through_a_pipe(single):
     assert node.ok("check", "-", stdin=data)["keys"] == node.ok("check", single.dir / "b")["keys"] == 1
     for wrong, words in ((b"", "it is empty"), (data[:-1], "ends too early"), (data[:70_000], "ends too early"),
                          (gzip.compress(data), "it is compressed")):
-        checked, refused = node.ctl("check", "-", stdin=wrong), node.ctl("restore", "-", "--data-dir", target, stdin=wrong)
+        checked = node.ctl("check", "-", stdin=wrong)
+        refused = node.ctl("restore", "-", "--data-dir", target, stdin=wrong)
         assert checked.code == refused.code == 1 and checked.obj == {"ok": False, "problem": refused.message}
         assert refused.message.startswith("standard input ") and words in refused.message and not target.exists()
+    assert "No such file" in node.ctl("check", target).message
     want = data_of(node)
     node.stop()
     node.ok("restore", "-", "--data-dir", target, stdin=data)

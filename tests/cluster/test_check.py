@@ -34,7 +34,7 @@ def test_check_refuses_what_is_in_use_or_no_store(single, tmp_path):
     answer = node.ctl("check", "--data-dir", str(tmp_path / "nothing"))
     assert answer.code == 1 and "there is no raftd store here" in answer.message
     assert not os.path.exists(tmp_path / "nothing")
-    assert node.run("check").returncode == 2
+    assert "another process uses the data directory" in node.ctl("check", "--config", node.conf).message
 
 
 def test_check_finds_that_a_file_was_lost(single):

@@ -69,10 +69,12 @@ def test_import_of_our_own_json(single):
         node.ok("del", "--prefix", "a/")
         file.write_bytes(text)
         done = node.run("import", file, text=True)
-        assert done.stdout.startswith("imported 3, ") and "skipped 1 key with a lease or of a lock: a/leased." in done.stderr
+        assert done.stdout.startswith("imported 3, ")
+        assert "skipped 1 key with a lease or of a lock: a/leased." in done.stderr
         assert {key: value_of(node, f"a/{key}") for key in values} == values and len(node.ok("list")["kvs"]) == 3
     assert node.ok("import", "-", stdin=file.read_bytes())["imported"] == 3
     assert "cannot read /nonexistent: No such file" in node.ctl("import", "/nonexistent").message
+    assert "/dev/null is empty" in node.ctl("import", "/dev/null").message
     assert "--keys-only" in node.ctl("import", stdin=node.run("--json", "list", "--keys-only").stdout).message
 
 

@@ -543,12 +543,32 @@ def test_the_default_configuration_is_not_used_for_another_node(single):
         return subprocess.run([*private, RAFTCTL, *words], env={**os.environ, "RAFTCTL_SOCKET": str(socket)},
                               capture_output=True, text=True, check=False, timeout=60)
 
-    for words in (["check"], ["reset", "--force"], ["recover", "--members", "1", "--force"], ["restore", single.dir / "b"]):
+    for words in (["check"], ["reset", "--force"], ["recover", "--members", "1", "--force"],
+                  ["restore", single.dir / "b"]):
         for done in (run(*words, socket=other), run(*words, "--socket", other)):
             assert done.returncode == 2 and f"names {other}, but the node of /etc/raftd/raftd.conf" in done.stderr, done
     assert snapshot(node.data) == before
     assert run("check", socket=node.sock).returncode == 0
     assert run("reset", "--force").stdout.startswith(f"{node.data}: empty")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_root_restores_for_the_user_raftd(single):
+    """That user exists in a mount namespace of the command."""
+    node, passwd = single[1], single.dir / "passwd"
+    passwd.write_text("raftd:x:4321:4321::/:/bin/false\n")
+    private = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/passwd && exec "$@"', passwd]
+    if subprocess.run([*private, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("needs a mount namespace")
+    node.ok("backup", single.dir / "b")
+    node.stop()
+    assert "move it away" in node.ctl("restore", single.dir / "b", "-c", node.conf, prefix=private).message
+    assert node.data.stat().st_uid == 0
+    shutil.rmtree(node.data)
+    for directory in (single.dir, node.dir):
+        directory.chmod(0o755)
+    node.ok("restore", single.dir / "b", "-c", node.conf, prefix=private)
+    assert {path.stat().st_uid for path in (node.data, *node.data.rglob("*"))} == {4321}
 
 
 # ---- docs/recovery.md ----

@@ -24,8 +24,9 @@ static int read_line(struct lines *l, const char *text, size_t size, struct ctl_
     int found = key_text_read(text, size, &l->key, &l->value, &why);
 
     if (found < 0) {
-        (void)ctl_fail(e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->number, why,
-                       l->number == 1 ? ". For the keys of etcd, give etcdctl get -w json" : "");
+        (void)ctl_fail(
+            e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->number, why,
+            l->list->count ? "" : ". JSON, as from etcdctl get -w json, has to begin with { or [");
         e->line = l->number;
         return found;
     }
@@ -92,6 +93,9 @@ int key_file_read(const char *path, struct key_list *out, struct ctl_error *e)
                         "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
                         "needs raftctl restore, and a snapshot of etcd cannot be read",
                         name);
+    } else if (path && in.size == 0 && !out->force) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s is empty: check that the command that wrote it has succeeded", path);
     } else {
         code = (key_json_is(text, in.size) ? key_json_read : read_lines)(text, in.size, out, e);
     }

@@ -119,13 +119,24 @@ static bool has_order_of_raftd(json_t *kv)
            field(kv, "create_revision") && field(kv, "version");
 }
 
-/* Without its list, a key of etcd has the same fields as one of raftd. */
+static int refuse_single(struct reader *r)
+{
+    return refuse(r, r->doubt_line,
+                  "this key is outside its list, so it is not clear whether it is base64",
+                  "Keep the header of etcdctl's output, as in jq '.kvs |= map(...)'");
+}
+
+/* Without its list, a key of etcd has the same fields as one of raftd. Only etcd leaves a value
+ * out. */
 static int take_single(struct reader *r, json_t *kv)
 {
     if (!read_as_etcd(r, kv)) {
         r->has_plain = true;
-    } else if (!has_order_of_raftd(kv) && !r->doubt_line) {
-        r->doubt_line = r->line;
+    } else if (!has_order_of_raftd(kv)) {
+        r->doubt_line = r->doubt_line ? r->doubt_line : r->line;
+        if (!field(kv, "value")) {
+            return refuse_single(r);
+        }
     }
     return take_key(r, kv, false);
 }
@@ -318,9 +329,7 @@ int key_json_read(const char *text, size_t size, struct key_list *out, struct ct
     }
     code = code ? code : check_cut(&r, NULL);
     if (code == 0 && r.doubt_line && !r.has_plain) {
-        code = refuse(&r, r.doubt_line,
-                      "this key is outside its list, so it is not clear whether it is base64",
-                      "Keep the header of etcdctl's output, as in jq '.kvs |= map(...)'");
+        code = refuse_single(&r);
     }
     json_decref(r.cut);
     buf_done(&r.key);

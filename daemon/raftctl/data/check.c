@@ -2,7 +2,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/human.h"
 #include "raftctl/client/ctl.h"
@@ -266,7 +268,7 @@ static int check_backup(const struct ctl *ctl, const char *file, struct ctl_erro
         put_backup(ctl, &backup, &out);
         code = ctl_write_line(&out, e);
         backup_done(&backup);
-    } else if (code == -RD_EINVALID) {
+    } else if (code == -RD_EINVALID && (strcmp(file, "-") == 0 || access(file, F_OK) == 0)) {
         buf_put_str(&out, e->message);
         code = report_problem(ctl, "not sound", &out, e);
     }

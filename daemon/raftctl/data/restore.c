@@ -19,6 +19,7 @@
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
 #include "raftctl/data/numbers.h"
+#include "raftctl/data/owner.h"
 #include "raftctl/data/target.h"
 #include "store/offline.h"
 
@@ -189,6 +190,16 @@ static void note_owner(const struct ctl *ctl, const struct plan *p)
     }
 }
 
+/* A directory that exists keeps its owner, and so does one of --data-dir, which may be for any use. */
+static int make_for_raftd(const char *data_dir, const struct invocation *inv, struct ctl_error *e)
+{
+    if (inv->set[OPT_DATA_DIR] || access(data_dir, F_OK) == 0) {
+        return 0;
+    }
+    const struct owner owner = owner_of(data_dir);
+    return owner_make_data_dir(&owner, data_dir, e);
+}
+
 static int restore(struct ctl *ctl, struct plan *p, const struct invocation *inv,
                    struct ctl_error *e)
 {
@@ -198,8 +209,14 @@ static int restore(struct ctl *ctl, struct plan *p, const struct invocation *inv
     if (code == 0) {
         code = fill_beginning(p, numbers_choose(inv), e);
     }
+    code = code ? code : make_for_raftd(p->data_dir, inv, e);
     if (code == 0) {
         code = child_run(p->data_dir, job, p, NULL, 0, &reason);
+        if (code == -RD_ENOT_EMPTY && !inv->set[OPT_DATA_DIR]) {
+            buf_put_str(
+                &reason,
+                ". To replace the data of this node, move it away first: see raftd-recovery(7)");
+        }
         code = code ? child_fail(e, code, &reason) : print(ctl, p, e);
         if (code == 0) {
             note_owner(ctl, p);

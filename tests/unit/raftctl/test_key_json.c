@@ -65,6 +65,7 @@ static const struct row refused[] = {
     {"[1]", "not a list of keys"},
     {"{'kvs':[" A "]}", "neither etcd's header nor a revision"},
     {"\n[" A "," B "]", "line 2: this key is outside its list"},
+    {"{'key':'Yg==','mod_revision':2}", "outside its list"},
     {ETCD ",'kvs':[" A ",{'key':'app/a','value':'MQ=='}]}", "key number 2 lacks a key or a value"},
     {ETCD ",'kvs':[{'key':'YQ==','value':1}]}", "in base64"},
     {ETCD ",'kvs':[{'key':'AHJhZnRkL3g=','value':'MQ=='}]}", "key '\\x00raftd/x': keys that begin"},
