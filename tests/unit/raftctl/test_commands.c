@@ -96,7 +96,7 @@ static void offline_commands_refuse(void **state)
            "/dev/null exists and is not a regular file: give another FILE");
     expect("backup /nonexistent/f", 1, "",
            "cannot write /nonexistent/f: No such file or directory. There is no new backup");
-    expect("backup -", 2, "", "give a FILE\nUsage: raftctl backup FILE\n");
+    expect("backup - --keep 1", 2, "", "- is standard output\nUsage: raftctl backup FILE");
 }
 
 /* One that answers with anything but a backup. */
