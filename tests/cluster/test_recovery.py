@@ -592,7 +592,6 @@ class Page:
     def words(self, node, command):
         command = command.replace("/var/lib/raftd", str(node.data))
         command = command.replace("/var/backups", str(self.cluster.dir))
-        command = command.replace("-o raftd -g raftd", f"-o {os.geteuid()} -g {os.getegid()}")
         return re.sub(r"10\.0\.0\.(\d):7400", lambda m: self.cluster[int(m.group(1))].address, command)
 
     def run_command(self, node, command):
