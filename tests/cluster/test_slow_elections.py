@@ -27,7 +27,7 @@ def test_disks_that_are_slow_everywhere(make_cluster):
 
 
 def test_links_that_are_slow_everywhere(make_cluster):
-    lose_leaders(make_cluster, delay_ms=250)
+    lose_leaders(make_cluster, delay_ms=260)
 
 
 @needs_strace
