@@ -278,6 +278,7 @@ bool node_restore_names(struct node *n, const void *data, size_t size)
     uint32_t expected = sum(n, data, size - c.left);
     is_whole = is_whole && cursor_u32(&c) == expected && !c.bad;
     n->names.count = is_whole ? count : 0;
+    n->names.edits += !is_whole; /* so that such bytes are replaced */
     n->names.reviewed = 0;
     return is_whole;
 }

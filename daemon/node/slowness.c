@@ -71,7 +71,8 @@ bool slowness_of_answers(const struct node *n, mono_ms now, char *text, size_t s
     uint32_t timeout_ms = known_shortest_timeout(n);
     uint64_t ms = majority_ms(n, false, now);
 
-    if (ms == 0 || ms == UINT64_MAX || ms + n->config.raft.heartbeat_ms < timeout_ms / 10 * 7) {
+    if (ms == 0 || ms == UINT64_MAX ||
+        ms + n->config.raft.heartbeat_ms < (uint64_t)timeout_ms * 7 / 10) {
         return false;
     }
     (void)snprintf(text, size,

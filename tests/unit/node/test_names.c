@@ -239,6 +239,7 @@ static void corrupt_bytes_only_lose_the_names(void **state)
     grow(&g, 4, 3);
     node_save_names(g.nodes[1], &saved);
     assert_false(node_restore_names(g.nodes[4], saved.data, saved.size)); /* in no cluster */
+    assert_int_not_equal(node_names_edits(g.nodes[4]), 0);
     rig_restart(&g, 1);
     for (size_t i = 0; i < saved.size; i++) {
         assert_false(node_restore_names(g.nodes[1], saved.data, i));
