@@ -87,6 +87,7 @@ static void slow_answers_get_the_advice_until_they_end(void **state)
     grow(&g);
     delay_ms = 420;
     g.drop = delay_answers;
+    assert_false(says_within(&g, 1, advice, 800)); /* measured only once */
     assert_true(says_within(&g, 1, "takes 421 ms, too long for a lease: raise raft.", 2000));
     g.drop = NULL;
     rig_run(&g, 200);
