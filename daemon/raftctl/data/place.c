@@ -57,10 +57,16 @@ struct walk {
     unsigned links;
 };
 
-static void enter(struct place *p, int dir)
+/* The name "" is the root. */
+static void enter(struct place *p, int dir, const char *name)
 {
+    const size_t used = *name ? strlen(p->dir_path) : 0;
+
     place_close(p);
     p->dir = dir;
+    if (snprintf(p->dir_path + used, sizeof p->dir_path - used, "%s/", name) < 0) {
+        p->dir_path[used] = 0;
+    }
 }
 
 static int follow(struct walk *w, int link)
@@ -83,7 +89,7 @@ static int follow(struct walk *w, int link)
     memmove(w->rest + size, w->rest, rest_size);
     memcpy(w->rest, target, (size_t)size);
     if (target[0] == '/') {
-        enter(w->place, open("/", O_PATH | O_CLOEXEC));
+        enter(w->place, open("/", O_PATH | O_CLOEXEC), "");
     }
     return 0;
 }
@@ -129,7 +135,7 @@ static int step(struct walk *w)
     } else if (is_last) {
         p->has_dir = p->exists = w->is_done = true;
     } else {
-        enter(p, fd);
+        enter(p, fd, p->name);
         return 0;
     }
     (void)close(fd);
@@ -142,6 +148,7 @@ int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_e
     int error = strlen(path) < PATH_MAX ? 0 : ENAMETOOLONG;
 
     *out = (struct place){.path = path, .dir = open(*path == '/' ? "/" : ".", O_PATH | O_CLOEXEC)};
+    out->dir_path[0] = *path == '/' ? '/' : 0;
     (void)snprintf(w.rest, sizeof w.rest, "%s", path);
     while (!error && !w.is_done) {
         error = take_name(&w);
@@ -198,6 +205,21 @@ int place_check(const char *path, struct ctl_error *e)
     }
     place_close(&p);
     return code;
+}
+
+int place_read(const char *path, struct ctl_error *e)
+{
+    struct place p;
+    int code = place_open(path, false, &p, e);
+
+    if (code) {
+        return code;
+    }
+    const bool is_file = p.exists && S_ISREG(p.st.st_mode);
+    int fd = is_file ? openat(p.dir, p.name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
+    const int error = is_file ? errno : ENOENT;
+    place_close(&p);
+    return fd < 0 ? fail(e, error, "read", path) : fd;
 }
 
 /* Without /proc, or without an access control list, there is nothing to copy. */
@@ -257,21 +279,6 @@ static int move(int dir, const char *from, const char *to, bool is_new)
     return error ? error : sync_dir(dir);
 }
 
-/* The draft is beside the file that the path leads to. */
-static int judge_draft(const struct place *p, const char *draft, const struct place_content *c,
-                       struct ctl_error *e)
-{
-    const int before = open(".", O_PATH | O_CLOEXEC);
-
-    if (before < 0 || fchdir(p->dir)) {
-        return fail(e, errno, "check", p->path);
-    }
-    int code = c->judge(c->arg, draft, e);
-    code = fchdir(before) && !code ? fail(e, errno, "check", p->path) : code;
-    (void)close(before);
-    return code;
-}
-
 int place_write(const char *path, const struct place_content *content, struct ctl_error *e)
 {
     char draft[NAME_SIZE];
@@ -282,9 +289,14 @@ int place_write(const char *path, const struct place_content *content, struct ct
         return code;
     }
     (void)snprintf(draft, sizeof draft, ".%s" DRAFT_SUFFIX, p.name);
-    int error = write_draft(&p, draft, content);
+    const struct stat *source = content->source;
+    const bool is_swapped =
+        source && (!p.exists || p.st.st_dev != source->st_dev || p.st.st_ino != source->st_ino);
+    int error = is_swapped ? ESTALE : write_draft(&p, draft, content);
     if (!error && content->judge) {
-        code = judge_draft(&p, draft, content, e);
+        char whole[sizeof p.dir_path + sizeof draft];
+        (void)snprintf(whole, sizeof whole, "%s%s", p.dir_path, draft);
+        code = content->judge(content->arg, whole, e);
     }
     if (!error && !code) {
         error = move(p.dir, draft, p.name, content->is_new);
@@ -329,34 +341,48 @@ int place_remove(const char *path, struct ctl_error *e)
 
 /* ---- Directories ---- */
 
-static int give_dir(const struct place *p, struct rights rights)
+static int give_dir(int dir, const char *name, struct rights rights)
 {
     struct stat st;
-    int fd = openat(p->dir, p->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
     if (fd < 0) {
         return errno;
     }
     int error = fstat(fd, &st) ? errno : 0;
-    if (!error && geteuid() == 0 && st.st_uid == 0 && rights.user != 0) {
-        error = fchmod(fd, rights.mode) || fchown(fd, rights.user, rights.group) || fsync(fd)
-                    ? errno
-                    : 0;
+    if (!error && st.st_uid == 0 &&
+        (fchmod(fd, rights.mode) || fchown(fd, rights.user, rights.group) || fsync(fd))) {
+        error = errno;
     }
     (void)close(fd);
     return error;
 }
 
+/* It gets its name when it has its owner. */
+static int make_given_dir(const struct place *p, struct rights rights)
+{
+    char draft[NAME_SIZE];
+
+    (void)snprintf(draft, sizeof draft, ".%s" DRAFT_SUFFIX, p->name);
+    int error = make_dir(p->dir, draft, rights.mode);
+    error = error ? error : give_dir(p->dir, draft, rights);
+    return error ? error : move(p->dir, draft, p->name, false);
+}
+
 int place_make_dir(const char *path, struct rights rights, struct ctl_error *e)
 {
     struct place p;
+    int error = 0;
     int code = place_open(path, true, &p, e);
 
     if (code) {
         return code;
     }
-    int error = p.exists ? 0 : make_dir(p.dir, p.name, rights.mode);
-    error = error ? error : give_dir(&p, rights);
+    if (rights.user != geteuid()) {
+        error = p.exists ? give_dir(p.dir, p.name, rights) : make_given_dir(&p, rights);
+    } else if (!p.exists) {
+        error = make_dir(p.dir, p.name, rights.mode);
+    }
     place_close(&p);
     return error ? fail(e, error, "make", path) : 0;
 }

@@ -20,6 +20,7 @@ struct place {
     bool exists;
     struct stat st; /* if it exists; never that of a link */
     char name[NAME_MAX + 1];
+    char dir_path[PATH_MAX]; /* of `dir`, without links: empty, or with a / at its end */
 };
 
 struct rights {
@@ -35,14 +36,20 @@ void place_close(struct place *p);
 /* Checks that place_write() can work. Changes nothing. */
 int place_check(const char *path, struct ctl_error *e);
 
+/* Opens a regular file for reading. Returns a descriptor. */
+int place_read(const char *path, struct ctl_error *e);
+
 /* Gets the path of the complete new file before it replaces the old one. */
 typedef int place_judge(const void *arg, const char *draft, struct ctl_error *e);
 
 struct place_content {
     const struct buf *bytes;
     struct rights rights;
-    bool keeps_rights;  /* of a file that exists */
-    bool is_new;        /* a file that exists is an error */
+    bool keeps_rights; /* of a file that exists */
+    bool is_new;       /* a file that exists is an error */
+    /* If the bytes were read from the old file: its status. It has to be there still, or they could
+     * get the rights of another file. */
+    const struct stat *source;
     place_judge *judge; /* may be NULL */
     const void *arg;
 };

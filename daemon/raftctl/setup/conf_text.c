@@ -127,16 +127,15 @@ void conf_text_set(struct buf *text, const char *section, const char *key, const
     size_t at = f.example_end ? f.example_end : f.section_end;
     struct buf with = BUF_INIT, old = BUF_INIT;
 
-    if (f.line) {
-        buf_put_u8(&with, ' ');
-    } else if (at) {
-        buf_printf(&with, "%s%s = ", eol, key);
-    } else {
+    if (!f.line && at) {
+        buf_printf(&with, "%s%s =", eol, key);
+    } else if (!f.line) {
         const bool is_open =
             text->size && text->data[text->size - 1] != (uint8_t)eol[strlen(eol) - 1];
-        buf_printf(&with, "%s%s[%s]%s%s = ", is_open ? eol : "", text->size ? eol : "", section,
-                   eol, key);
+        buf_printf(&with, "%s%s[%s]%s%s =", is_open ? eol : "", text->size ? eol : "", section, eol,
+                   key);
     }
+    buf_put_str(&with, *value ? " " : "");
     typed_write(value, &with);
     if (f.line) {
         buf_put(&old, text->data + f.value, f.value_end - f.value);

@@ -18,7 +18,7 @@ static bool is_ipv6(const struct host_port *a)
 int endpoint_parse(const char *text, uint16_t port, struct host_port *out)
 {
     char whole[UNITS_ADDRESS_SIZE];
-    const bool is_bare = text[0] != '[' && strchr(text, ':');
+    const bool is_bare = text[0] != '[' && strchr(text, ':') != strrchr(text, ':');
 
     if (units_parse_host_port(text, out) == 0) {
         return 0;

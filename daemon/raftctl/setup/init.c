@@ -82,11 +82,12 @@ static void choose_node(struct init *i)
 
 /* ---- What the host has ---- */
 
-static bool is_done(const struct init *i)
+/* Is the data that of the node that this command makes? */
+static bool is_same_node(const struct init *i)
 {
     const struct site *s = i->site;
 
-    return s->data.kind == DATA_FOUNDED && !s->is_unfinished && s->has_tls && s->data.id == s->id &&
+    return s->has_tls && s->data.id == s->id &&
            strcmp(plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value, i->node.cluster) == 0 &&
            endpoint_same(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value, i->address) &&
            access(i->ca_key_path, F_OK) == 0;
@@ -121,6 +122,10 @@ static int open_authority(struct init *i, struct authority **out, struct ctl_err
     const struct site *s = i->site;
     const struct authority_files files = {.ca = s->files[SITE_CA], .key = i->ca_key_path};
 
+    if (site_uses(s, i->ca_key_path)) {
+        return ctl_fail(e, -RD_EUSAGE, "--ca-key: raftd uses %s. Name a file elsewhere",
+                        i->ca_key_path);
+    }
     if (access(i->ca_key_path, F_OK) == 0) {
         i->keeps_authority = s->is_unfinished && authority_open(&files, out, e) == 0;
         return i->keeps_authority ? 0
@@ -192,6 +197,23 @@ static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
     return code;
 }
 
+static int init_site(const struct ctl *ctl, struct init *i, struct ctl_error *e)
+{
+    const struct site *s = i->site;
+
+    choose_node(i);
+    const bool is_done = s->data.kind == DATA_FOUNDED && !s->is_unfinished && is_same_node(i);
+    int code = 0;
+    if (s->is_unfinished && s->data.kind == DATA_MEMBER && is_same_node(i)) {
+        code = site_end(s, e); /* only this step was missing, and raftd has started meanwhile */
+    } else if (!is_done) {
+        code = prepare(ctl, i, e);
+    }
+    return code ? code
+                : next_step_print(ctl, s, &(struct next_step){&i->node, !is_done, i->ca_key_path},
+                                  e);
+}
+
 int init_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct init i = {.inv = inv};
@@ -201,12 +223,7 @@ int init_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
         return code;
     }
     code = site_open(ctl, inv, &i.site, e);
-    if (code == 0) {
-        choose_node(&i);
-        const struct next_step next = {&i.node, !is_done(&i), i.ca_key_path};
-        code = next.is_changed ? prepare(ctl, &i, e) : 0;
-        code = code ? code : next_step_print(ctl, i.site, &next, e);
-    }
+    code = code ? code : init_site(ctl, &i, e);
     site_close(i.site);
     secret_done(&i.ca_key);
     secret_done(&i.key);

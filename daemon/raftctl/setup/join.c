@@ -61,20 +61,16 @@ static int check_data(const struct join *j, struct ctl_error *e)
                         "). Nothing is left to do: raftctl status shows its state",
                         j->in->name, s->id);
     }
-    next_step_put_reset(s, "to delete this node's data, run ", &reset);
+    next_step_put_reset(s, "If it is this one, and its cluster no longer needs this node, ",
+                        &reset);
+    const bool is_same = certified_id(j) != 0;
     int code =
-        certified_id(j)
-            ? ctl_fail(e, -RD_EALREADY_MEMBER,
-                       "this host is node %" PRIu32 " of the cluster %s already, and the line "
-                       "is for %s at %s. Run join on that host. If it is this one and its "
-                       "node was removed or replaced: %s",
-                       s->data.id, j->in->cluster, j->in->name, j->in->address, buf_str(&reset))
-            : ctl_fail(e, -RD_EWRONG_CLUSTER,
-                       "this host is node %" PRIu32 " of another cluster (%s), and the line is "
-                       "for %s at %s in the cluster %s. Run join on that host. If it is this "
-                       "one: %s",
-                       s->data.id, cluster.value[0] ? cluster.value : "without a name", j->in->name,
-                       j->in->address, j->in->cluster, buf_str(&reset));
+        ctl_fail(e, is_same ? -RD_EALREADY_MEMBER : -RD_EWRONG_CLUSTER,
+                 "this host is node %" PRIu32 " of %s cluster (%s), and the line is for %s at "
+                 "%s in the cluster %s. Run join on that host. %s",
+                 s->data.id, is_same ? "the same" : "another",
+                 cluster.value[0] ? cluster.value : "without a name", j->in->name, j->in->address,
+                 j->in->cluster, buf_str(&reset));
     buf_done(&reset);
     return code;
 }
@@ -139,7 +135,7 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
 
     former.id = certified_id(j);
     if (s->is_unfinished || former.id == 0 || former.id == j->in->id ||
-        secret_read_file(s->files[SITE_KEY], &key)) {
+        site_read(s->files[SITE_KEY], &key, NULL, e)) {
         secret_done(&key);
         return 0;
     }
@@ -165,6 +161,11 @@ static int ask_cluster(const struct join *j, bool needs_answer, struct ctl_error
     if (code == -RD_EUNREACHABLE && !needs_answer) {
         ctl_note(j->ctl, "no member has answered, so it is unknown whether the invitation is open");
         return 0;
+    }
+    if (code == -RD_EUNREACHABLE) {
+        const struct ctl_error why = *e;
+        return ctl_fail(e, code, "%s. With --force, it prepares this host without an answer",
+                        why.message);
     }
     return code;
 }
@@ -257,13 +258,18 @@ static int join_site(struct join *j, struct ctl_error *e)
 {
     const struct site *s = j->site;
 
-    (void)secret_read_file(s->files[SITE_CERT], &j->cert);
-    (void)secret_read_file(s->files[SITE_CA], &j->ca);
+    (void)site_read(s->files[SITE_CERT], &j->cert, NULL, e);
+    (void)site_read(s->files[SITE_CA], &j->ca, NULL, e);
     const bool is_empty = s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED;
     const struct next_step next = {&j->node, !is_empty || s->is_unfinished || !is_prepared(j),
                                    NULL};
-    int code = next.is_changed ? prepare(j, e) : ask_cluster(j, false, e);
+    int code;
 
+    if (s->is_unfinished && s->data.kind == DATA_MEMBER && is_prepared(j)) {
+        code = site_end(s, e); /* only this step was missing, and raftd has joined meanwhile */
+    } else {
+        code = next.is_changed ? prepare(j, e) : ask_cluster(j, false, e);
+    }
     code = code ? code : next_step_print(j->ctl, s, &next, e);
     secret_done(&j->cert);
     secret_done(&j->ca);

@@ -41,12 +41,9 @@ void next_step_put_start(const struct site *s, struct buf *out)
 
 void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *out)
 {
-    if (s->data.is_running) {
-        buf_printf(out, "%sthis after you have stopped raftd: ", lead_in);
-    } else {
-        buf_put_str(out, lead_in);
-    }
-    buf_printf(out, "`raftctl reset%s", s->data.kind == DATA_REMOVED ? "" : " --force");
+    buf_printf(out, "%s%srun `raftctl reset%s", lead_in,
+               s->data.is_running ? "stop raftd and " : "",
+               s->data.kind == DATA_REMOVED ? "" : " --force");
     put_option("--data-dir", s->data_dir, out);
     buf_put_str(out, "`. Then repeat the command");
 }

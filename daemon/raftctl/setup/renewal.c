@@ -1,6 +1,5 @@
 #include "raftctl/setup/renewal.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 
 #include "base/jw.h"
 #include "base/mem.h"
+#include "base/typed.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/node_config.h"
 #include "raftctl/client/output.h"
@@ -23,6 +23,7 @@ struct renewal {
     struct config config;
     struct node_data data;
     struct buf cert, key, ca; /* that the host has */
+    struct stat key_status;
 };
 
 /* ---- Checks ---- */
@@ -73,15 +74,9 @@ static int read_files(struct renewal *r, struct ctl_error *e)
     if (code) {
         return code;
     }
-    (void)secret_read_file(c->tls_cert, &r->cert);
-    (void)secret_read_file(c->tls_key, &r->key);
-    code = secret_read_file(c->tls_ca, &r->ca);
-    if (code) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "cannot read %s: %s. Copy it from another member, and repeat the command",
-                        c->tls_ca, err_text(code));
-    }
-    return 0;
+    (void)site_read(c->tls_cert, &r->cert, NULL, e);
+    (void)site_read(c->tls_key, &r->key, &r->key_status, e);
+    return site_read(c->tls_ca, &r->ca, NULL, e);
 }
 
 static int check_certificate(const struct renewal *r, bool force, struct ctl_error *e)
@@ -108,38 +103,35 @@ static int check_certificate(const struct renewal *r, bool force, struct ctl_err
 
 /* ---- Writing ---- */
 
-/* `second` may be NULL. The rights are for a file that was lost. */
-static int write_file(const char *path, const struct buf *first, const struct buf *second,
-                      struct rights rights, struct ctl_error *e)
-{
-    struct buf bytes = BUF_INIT;
-
-    secret_reserve(&bytes);
-    buf_put(&bytes, first->data, first->size);
-    if (second) {
-        buf_put(&bytes, second->data, second->size);
-    }
-    int code = place_write(
-        path, &(struct place_content){.bytes = &bytes, .rights = rights, .keeps_rights = true}, e);
-    secret_done(&bytes);
-    return code;
-}
-
 /* Two files cannot be replaced at once. So the key file has both keys for a moment, and raftd uses
- * the one that belongs to the certificate. */
+ * the one that belongs to the certificate. The rights are for a file that was lost. */
 static int write_files(const struct renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
     const struct owner owner = owner_of(c->data_dir);
-    const struct rights secret = {geteuid(), owner.group, owner.name[0] ? 0640 : 0600};
-    const struct rights public = {geteuid(), getegid(), 0644};
+    const bool is_one_file = site_is_same_file(c->tls_cert, c->tls_key);
+    const struct buf *second = is_one_file ? &r->in->cert : &r->key;
+    const struct place_content cert = {
+        .bytes = &r->in->cert, .rights = {geteuid(), getegid(), 0644}, .keeps_rights = true};
+    const struct place_content key = {
+        .bytes = &r->in->key,
+        .rights = {geteuid(), owner.group, owner.name[0] ? 0640 : 0600},
+        .keeps_rights = true};
+    struct place_content both = key;
+    struct buf bytes = BUF_INIT;
 
-    if (site_is_same_file(c->tls_cert, c->tls_key)) {
-        return write_file(c->tls_key, &r->in->cert, &r->in->key, secret, e);
+    secret_reserve(&bytes);
+    buf_put(&bytes, r->in->key.data, r->in->key.size);
+    buf_put(&bytes, second->data, second->size);
+    both.bytes = &bytes;
+    both.source = r->key.size ? &r->key_status : NULL;
+    int code = place_write(c->tls_key, &both, e);
+    secret_done(&bytes);
+    if (code || is_one_file) {
+        return code;
     }
-    int code = write_file(c->tls_key, &r->in->key, &r->key, secret, e);
-    code = code ? code : write_file(c->tls_cert, &r->in->cert, NULL, public, e);
-    return code ? code : write_file(c->tls_key, &r->in->key, NULL, secret, e);
+    code = place_write(c->tls_cert, &cert, e);
+    return code ? code : place_write(c->tls_key, &key, e);
 }
 
 static int reload(struct ctl *ctl, struct ctl_error *e)
@@ -185,23 +177,35 @@ static int print(const struct ctl *ctl, const struct renewal *r, struct ctl_erro
 static int renew(struct ctl *ctl, const struct invocation *inv, struct renewal *r,
                  struct ctl_error *e)
 {
-    int code = node_data_look(ctl, r->config.data_dir, &r->data, e);
+    int code = read_files(r, e);
 
+    code = code ? code : node_data_look(ctl, r->config.data_dir, &r->data, e);
     code = code ? code : check_data(r, e);
-    code = code ? code : read_files(r, e);
     code = code ? code : check_certificate(r, inv->set[OPT_FORCE], e);
     code = code ? code : write_files(r, e);
     code = code || !r->data.is_running ? code : reload(ctl, e);
     return code ? code : print(ctl, r, e);
 }
 
+/* On a host that was never set up, the file may be missing or lack its id. */
+static bool lacks_tls(const char *path)
+{
+    struct settings_plan *plan = mem_zalloc(sizeof *plan);
+    struct ctl_error ignored;
+    const bool lacks =
+        plan_open(path, plan, &ignored) == 0 && !plan_get(plan, "tls", "cert", TYPED_TEXT).value[0];
+
+    plan_done(plan);
+    mem_free(plan);
+    return lacks;
+}
+
 static int load(struct ctl *ctl, const struct invocation *inv, struct renewal *r,
                 struct ctl_error *e)
 {
-    const bool is_missing = access(r->path, F_OK) && errno == ENOENT;
     int code = node_config_load(inv, &r->config, e);
 
-    if (code && !is_missing) {
+    if (code && !lacks_tls(r->path)) {
         return code;
     }
     node_config_use_socket(ctl, inv, &r->config);

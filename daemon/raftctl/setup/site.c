@@ -14,6 +14,7 @@
 #include "raftctl/client/node_config.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/next_step.h"
+#include "raftctl/setup/secret.h"
 #include "raftctl/setup/site_settings.h"
 
 #define SERVICE_CONFIG "/etc/raftd/raftd.conf" /* an installation elsewhere has no units */
@@ -28,6 +29,21 @@ static const char *const file_names[SITE_FILES] = {[SITE_CA_KEY] = "ca.key",
 bool site_has(const struct site *s, enum site_file file)
 {
     return access(s->files[file], F_OK) == 0;
+}
+
+int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e)
+{
+    const int fd = place_read(path, e);
+
+    if (fd < 0) {
+        return fd;
+    }
+    int code = st && fstat(fd, st) ? -errno : secret_read(fd, out);
+    (void)close(fd);
+    return code ? ctl_fail(e, -RD_EINVALID,
+                           "cannot read %s: %s. Correct that, and repeat the command", path,
+                           err_text(code))
+                : 0;
 }
 
 /* ---- Paths ---- */
@@ -65,6 +81,28 @@ bool site_is_same_file(const char *a, const char *b)
 
     return strcmp(a, b) == 0 ||
            (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+static bool is_in_data_dir(const struct site *s, const char *absolute)
+{
+    char dir[PATH_MAX];
+
+    return make_absolute(s->data_dir, dir) == 0 && strncmp(absolute, dir, strlen(dir)) == 0 &&
+           (absolute[strlen(dir)] == '/' || !absolute[strlen(dir)]);
+}
+
+bool site_uses(const struct site *s, const char *path)
+{
+    char absolute[PATH_MAX];
+
+    if (make_absolute(path, absolute)) {
+        return false;
+    }
+    bool is_used = is_in_data_dir(s, absolute) || strcmp(absolute, s->config) == 0;
+    for (size_t i = SITE_KEY; i < SITE_FILES; i++) {
+        is_used = is_used || strcmp(absolute, s->files[i]) == 0;
+    }
+    return is_used;
 }
 
 static int find_paths(struct site *s, const char *path, struct ctl_error *e)
@@ -264,14 +302,14 @@ int site_check_data(const struct site *s, struct ctl_error *e)
         buf_printf(&text,
                    "%s has the data of node %" PRIu32 ", which was removed from its cluster. ",
                    s->data_dir, s->data.id);
-        next_step_put_reset(s, "Run ", &text);
+        next_step_put_reset(s, "To delete that data, ", &text);
     } else if (kind == DATA_MEMBER || (kind == DATA_FOUNDED && !s->is_unfinished)) {
         code = -RD_EALREADY_MEMBER;
         buf_printf(&text,
                    "this host is node %" PRIu32 " of a cluster already, with its data in %s. To "
                    "add a host to that cluster, use raftctl invite. ",
                    s->data.id, s->data_dir);
-        next_step_put_reset(s, "To delete that data instead, run ", &text);
+        next_step_put_reset(s, "To delete that data instead, ", &text);
     } else if (kind == DATA_HALF_MADE && !s->is_unfinished) {
         buf_printf(&text,
                    "raftctl restore was interrupted in %s. Repeat it, or empty that directory",
@@ -289,11 +327,9 @@ int site_check_data(const struct site *s, struct ctl_error *e)
 
 static int check_data_dir(const struct site *s, struct ctl_error *e)
 {
-    char dir[PATH_MAX];
     struct stat st;
 
-    if (make_absolute(s->data_dir, dir) == 0 && strncmp(s->config, dir, strlen(dir)) == 0 &&
-        s->config[strlen(dir)] == '/') {
+    if (is_in_data_dir(s, s->config)) {
         return ctl_fail(
             e, -RD_EINVALID,
             "%s is in the data directory, %s, which may hold nothing else. Set data_dir "

@@ -8,6 +8,7 @@
 #define RAFTD_RAFTCTL_SETUP_SITE_H
 
 #include <limits.h>
+#include <sys/stat.h>
 
 #include "raftctl/client/options.h"
 #include "raftctl/data/owner.h"
@@ -52,6 +53,10 @@ void site_close(struct site *s);
 
 bool site_has(const struct site *s, enum site_file file);
 bool site_is_same_file(const char *a, const char *b);
+/* Is it the configuration, a file of tls/ other than ca.key, or in the data directory? */
+bool site_uses(const struct site *s, const char *path);
+/* Reads a file into an empty buf, for secret_done(). `st` may be NULL. */
+int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e);
 
 /* Refuses a data directory that raftd uses, or that has data of a cluster. */
 int site_check_data(const struct site *s, struct ctl_error *e);
