@@ -163,12 +163,13 @@ def test_wrong_steps_of_init(first):
     unchanged(first, *init_words(first), says="lost its data, invite it again")
 
     node = host(first.cluster)
-    for text, says in [("[cluster]\nname = test\n", r"\[cluster\] name \(line 2\) is 'test', but the command has 'prod'"),
-                       ("[node]\nadvertise = 192.0.2.1:1\nlisten = 0.0.0.0:1\n", r"\] advertise .*\] listen .*Delete or"),
-                       (f"[cluster]\nmember = 1@{node.address}\n", "no member lines"),
-                       ("[tls]\ncert = /own.crt\n", r"\[tls\] cert \(line 2\)"),
-                       ("[node]\n\n\nnaem = a\n", "raftd.conf:4: unknown key"),
-                       (f"[node]\ndata_dir = {first.tls}\n", "holds other files")]:
+    for text, says in [
+            ("[cluster]\nname = test\n", r"\[cluster\] name \(line 2\) is 'test', but the command has 'prod'"),
+            ("[node]\nadvertise = 192.0.2.1:1\nlisten = 0.0.0.0:1\n", r"\] advertise .*\] listen .*Delete or"),
+            (f"[cluster]\nmember = 1@{node.address}\n", "no member lines"),
+            ("[tls]\ncert = /own.crt\n", r"\[tls\] cert \(line 2\)"),
+            ("[node]\n\n\nnaem = a\n", "raftd.conf:4: unknown key"),
+            (f"[node]\ndata_dir = {first.tls}\n", "holds other files")]:
         node.conf.write_text(text)
         unchanged(node, *init_words(node), says=says)
     node.conf.write_text("")
@@ -195,11 +196,11 @@ def test_wrong_lines(first):
         unchanged(node, *words, says="is a secret", status=2)
     unchanged(node, "join", line=works(first, "invite", "web1", "--renew"), says="without --renew")
 
+    lines = line, invite(first, node)
     works(node, "join", line=line)
-    for again in (line, invite(first, node)):
+    for again in lines:
         unchanged(node, "join", line=again, says="Nothing was changed.\n\nStart raftd", status=0)
     unchanged(node, *init_words(node), says="If it has run raftctl join, start it")
-    unchanged(node, "join", line=works(first, "invite", "web2", "--renew"), says="no data of a member")
     withdrawn = invite(first, other)
     unchanged(node, "join", line=withdrawn, says="still open.*remove-server")
     first.ok("remove-server", other.name)
@@ -253,6 +254,7 @@ def test_a_host_that_ran_raftd_or_was_a_member(first, make_cluster):
     node.kill()
     shutil.rmtree(node.data)  # a lost disk
     unchanged(node, "join", line=line, says="has lost its data.*--replace")
+    unchanged(node, "join", line=works(first, "invite", node.name, "--renew"), says="no data of a member.*--replace")
     first.ok("remove-server", node.name)
     works(node, "join", line=invite(first, node))
 
@@ -289,7 +291,7 @@ def test_a_terminal_shows_nothing_and_is_restored(first):
 
 # ---- Interruptions ----
 
-# A change of names is followed by one of these, so a kill before each of them leaves each state.
+# Each change is followed by an fsync. The variable names more calls for a longer run, with commas between them.
 STEPS = os.environ.get("RAFTD_SETUP_CALLS", "fsync").split(",")
 
 
@@ -407,8 +409,9 @@ def test_owners_and_modes_on_a_host_with_the_user_raftd(tmp_path):
                           timeout=SECONDS, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     for expected in ("may not write /etc/raftd/raftd.conf: run the command as root", "runuser -u raftd -- raftd\n",
-                     "/etc/raftd root:root 755", "raftd.conf root:root 644", "tls root:root 755", "ca.key root:root 600",
-                     "ca.crt root:root 644", "node.key root:raftd 640", "/var/lib/raftd raftd:raftd 700",
-                     "/run/raftd raftd:raftd 755", "listen = 0.0.0.0:7400", "not an address of this host",
+                     "/etc/raftd root:root 755", "raftd.conf root:root 644", "tls root:root 755",
+                     "ca.key root:root 600", "ca.crt root:root 644", "node.key root:raftd 640",
+                     "/var/lib/raftd raftd:raftd 700", "/run/raftd raftd:raftd 755", "listen = 0.0.0.0:7400",
+                     "not an address of this host",
                      "own/tls/node.key nobody 600", "own/data nobody 700", "root does not follow it"):
         assert expected in done.stdout

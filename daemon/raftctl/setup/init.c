@@ -1,6 +1,5 @@
 #include "raftctl/setup/init.h"
 
-#include <inttypes.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -74,8 +73,10 @@ static void choose_node(struct init *i)
                                  .address = i->address,
                                  .source = "the command has",
                                  .replaces = s->is_unfinished && s->has_tls};
-    while (i->node.id == 0) {
-        rd_assert(getrandom(&i->node.id, sizeof i->node.id, 0) == (ssize_t)sizeof i->node.id);
+    if (i->node.id == 0) {
+        uint32_t number = 0;
+        rd_assert(getrandom(&number, sizeof number, 0) == sizeof number);
+        i->node.id = 100000 + number % 900000; /* six digits, as for an invitation */
     }
     i->ca_key_path = i->inv->set[OPT_CA_KEY] ? i->inv->text[OPT_CA_KEY] : s->files[SITE_CA_KEY];
 }
