@@ -17,6 +17,7 @@ fuzz_targets = {
   'frame': [wire],
   'grpc': [port],
   'http': [http],
+  'invitation': [raftctl],
   'monitor': [monitor],
   'node': [node, wire],
   'raft_step': [wire, raft],

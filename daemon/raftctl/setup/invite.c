@@ -60,11 +60,10 @@ static int take_arguments(struct invite *v, struct ctl_error *e)
     const char *name = v->inv->args[0];
     struct host_port address;
 
-    if (!isalpha((unsigned char)name[0]) || !invitation_is_plain(name) ||
-        strlen(name) >= sizeof((struct admin_request *)NULL)->text) {
+    if (!isalpha((unsigned char)name[0]) || !invitation_is_plain(name)) {
         return ctl_fail(e, -RD_EUSAGE,
                         "'%s' cannot be the name of a node. A name, such as web2, begins with a "
-                        "letter, and has at most 63 bytes and no quotes, ';' or '#'",
+                        "letter, and has at most 64 bytes and no quotes, ';' or '#'",
                         name);
     }
     if (v->inv->args_count < 2) {
@@ -90,12 +89,6 @@ static int load_config(struct invite *v, struct ctl_error *e)
 {
     int code = node_config_load(v->inv, &v->config, e);
 
-    if (code == -RD_EINVALID) {
-        const struct ctl_error cause = *e;
-        return ctl_fail(e, code,
-                        "%s. Run raftctl invite on a member; raftctl init makes the first one",
-                        cause.message);
-    }
     if (code == 0 && !v->config.tls_ca[0]) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s has no [tls], and an invitation carries a certificate. For a new "
@@ -270,6 +263,12 @@ static int find_old(struct invite *v, struct ctl_error *e)
     if (code || !v->old) {
         return code ? code : judge_missing_old(v, old, e);
     }
+    if (v->old->id == v->roster.self) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "%s is this node, and --replace removes only a dead member. raftctl "
+                        "status shows which members do not answer",
+                        roster_label(v->old).text);
+    }
     if (v->old == v->open && strcmp(old, v->in.name) == 0) {
         v->old = NULL; /* an earlier run has replaced the member with that name */
     } else if (v->old == v->open) {
@@ -310,7 +309,13 @@ static int check_free(struct invite *v, struct ctl_error *e)
 
 static int choose_id(struct invite *v, struct ctl_error *e)
 {
-    (void)e;
+    if (v->open && v->open->is_to_vote == v->inv->set[OPT_LEARNER]) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "%s was invited %s --learner. Repeat the command in that way, or withdraw "
+                        "the invitation first: raftctl remove-server %" PRIu32,
+                        roster_label(v->open).text, v->open->is_to_vote ? "without" : "with",
+                        v->open->id);
+    }
     if (v->open) {
         v->in.id = v->open->id;
         memcpy(v->in.address, v->open->address, sizeof v->in.address); /* as it is spelled there */
@@ -396,12 +401,6 @@ static int check_old_is_dead(struct invite *v, struct ctl_error *e)
     if (!v->old || v->old->is_invited) {
         return 0;
     }
-    if (v->old->id == v->roster.self) {
-        return ctl_fail(e, -RD_EALREADY_MEMBER,
-                        "%s is this node, and --replace removes only a dead member. raftctl "
-                        "status shows which members do not answer",
-                        roster_label(v->old).text);
-    }
     return roster_await_silence(v->ctl, v->old, v->config.election_timeout_ms, e);
 }
 
@@ -431,8 +430,9 @@ static int add_invitation(struct invite *v, struct ctl_error *e)
                                 .member_id = v->in.id,
                                 .learner = v->inv->set[OPT_LEARNER]};
 
+    _Static_assert(sizeof req.text == sizeof v->in.name, "a name fits");
     memcpy(req.address, v->in.address, sizeof req.address);
-    memcpy(req.text, v->in.name, sizeof req.text); /* take_arguments() has checked its length */
+    memcpy(req.text, v->in.name, sizeof req.text);
     return command_ask(v->ctl, v->inv->command, &req, NULL, e);
 }
 

@@ -26,6 +26,7 @@ static void take_member(const json_t *json, struct roster_member *m)
     take_text(json, "name", m->name, sizeof m->name);
     take_text(json, "address", m->address, sizeof m->address);
     m->is_voter = strcmp(answer_or_dash(json, "role"), "voter") == 0;
+    m->is_to_vote = json_is_true(json_object_get(json, "auto_promote"));
     m->is_invited = json_is_true(json_object_get(json, "invited"));
     m->is_silent = json_is_false(json_object_get(json, "answers"));
 }

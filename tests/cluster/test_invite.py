@@ -1,0 +1,252 @@
+"""raftctl invite: its certificates, what it refuses, and what the members say about its lines."""
+import json
+import os
+import re
+import ssl
+import subprocess
+
+import pytest
+from harness import RAFTCTL, ROOT, SLOWDOWN, wait_until
+
+TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
+EC = "ec -pkeyopt ec_paramgen_curve:P-256"
+CA = "-addext basicConstraints=critical,CA:true -addext keyUsage=critical,keyCertSign"
+
+
+def sh(commands, cwd, expect=0):
+    done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", commands], cwd=cwd, capture_output=True, text=True,
+                          timeout=120 * SLOWDOWN, check=False)
+    assert done.returncode == expect, done.stderr
+    return done
+
+
+def host(cluster, **settings):
+    """A host whose configuration is left to init and join."""
+    node = cluster.add_node(start=False)
+    node.name = f"web{node.id}"
+    node.tls = node.dir / "tls"
+    node.conf.write_text(f"[node]\nname = {node.name}\ndata_dir = {node.data}\nlisten = {node.address}\n"
+                         f"[admin]\nsocket = {node.sock}\ngroup =\n[storage]\nmap_size = 1G\n"
+                         f"[http]\nlisten = {node.http}\n"
+                         + "".join(f"[{section}]\n{lines}\n" for section, lines in settings.items()))
+    node.write_conf = lambda: None
+    return node
+
+
+def run(node, *words, **options):
+    return node.run(*words, "--config", node.conf, text=True, **options)
+
+
+def works(node, *words, **options):
+    done = run(node, *words, **options)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+def members(node):
+    return {m["name"]: m for m in node.ok("members")["members"]}
+
+
+def refused(node, *words, status=1, **options):
+    """The message of a command that fails, and changes no member."""
+    before = node.ok("members")["index"]
+    done = run(node, *words, **options)
+    assert (done.returncode, done.stdout) == (status, ""), done.stderr
+    assert node.ok("members")["index"] == before
+    return done.stderr
+
+
+def start_as_voter(node, inviter):
+    node.start()
+    wait_until(lambda: node.status()["role"] == members(inviter)[node.name]["role"] == "voter", 20, "it is a voter")
+    node.id = node.status()["node"]["id"]
+    return node
+
+
+def grow(inviter, *words):
+    node = host(inviter.cluster)
+    works(node, "join", stdin=works(inviter, "invite", node.name, node.address, *words).stdout.encode())
+    return start_as_voter(node, inviter)
+
+
+def join_fails(node, line, **options):
+    done = run(node, "join", stdin=line.encode(), **options)
+    assert done.returncode == 1 and not (node.tls / "node.key").exists(), done.stderr
+    return done.stderr
+
+
+@pytest.fixture(name="first")
+def _first(make_cluster):
+    node = host(make_cluster(0), raft=TIMEOUT)
+    works(node, "init", "--name", "prod", "--advertise", node.address)
+    node.start().ok("wait", "--for", "leader")
+    return node
+
+
+def test_the_certificate_suits_strict_clients(first):
+    node = host(first.cluster, http="https = yes")
+    done = works(first, "invite", node.name, node.address, "--host", "a.example,fd00::2", "--days", "30", "--json")
+    assert f"for web2, {first.cluster.address}, a.example, fd00::2, localhost, 127.0.0.1, ::1" in done.stderr
+    assert "secret" in done.stderr and json.loads(done.stdout)["id"] == members(first)["web2"]["id"]
+    works(node, "join", stdin=done.stdout.encode())
+    assert TIMEOUT in node.conf.read_text() and "heartbeat_interval" not in node.conf.read_text()
+    start_as_voter(node, first)
+    assert 29 * 86400 < node.status()["tls"]["cert_expires_in_s"] <= 30 * 86400
+    for tls in (first.tls, node.tls):
+        sh("openssl verify -x509_strict -purpose sslserver -CAfile ca.crt node.crt", tls)
+    context = ssl.create_default_context(cafile=first.tls / "ca.crt")
+    context.verify_flags |= ssl.VERIFY_X509_STRICT
+    for name in ("web2", "a.example", first.cluster.address):
+        context.wrap_socket(node.connect_http(), server_hostname=name).close()
+
+
+def test_mistakes_change_nothing(first, single):
+    free = host(first.cluster).address
+    for words, status, expected in [
+            (["2web", free], 2, "begins with a letter"),
+            (["w" * 65, free], 2, "at most 64 bytes"),
+            (["web2"], 2, "add --renew"),
+            (["web2", "a b"], 2, "is not HOST[:PORT]"),
+            (["web2", "0.0.0.0"], 2, "an address to listen on"),
+            (["web2", free, "--host", "a:80"], 2, "without a port"),
+            (["web1", free, "--renew"], 2, "takes no address"),
+            (["web1", free], 1, "--renew"),
+            (["web2", first.address], 1, "--replace"),
+            (["web2", free, "--replace", "web1"], 1, "is this node"),
+            (["web2", "192.0.2.2"], 1, "uses loopback"),
+            (["web9", "--renew"], 7, "raftctl members"),
+            (["web2", free, "--ca-key", first.dir / "none"], 7, "where raftctl init ran"),
+            (["web2", free, "--ca-key", first.tls / "node.key"], 1, "is not the key of an authority"),
+            (["web2", free, "--ca-key", first.tls / "ca.crt"], 1, "no private key")]:
+        assert expected in refused(first, "invite", *words, status=status)
+    assert "add-server" in refused(single[1], "invite", "web2", free)
+    done = single[1].run("invite", "web2", free, "--config", first.conf, text=True)
+    assert done.returncode == 1 and "does not run with" in done.stderr
+
+
+def test_an_open_invitation_gets_another_line(first):
+    node, other = host(first.cluster), host(first.cluster)
+    reader, writer = os.pipe()
+    os.close(reader)
+    command = first.command("invite", node.name, node.address, "--config", first.conf, as_json=False)
+    done = subprocess.run(command, stdout=writer, stderr=subprocess.PIPE, text=True, check=False)
+    os.close(writer)
+    assert done.returncode == 1 and "stays open" in done.stderr and "remove-server web2" in done.stderr
+    invited = members(first)["web2"]
+
+    assert "withdraw" in refused(first, "invite", node.name, other.address)
+    assert "withdraw" in refused(first, "invite", other.name, node.address)
+    assert "without --renew" in refused(first, "invite", node.name, "--renew")
+    assert "without --learner" in refused(first, "invite", node.name, node.address, "--learner")
+    saved = first.dir / "line"
+    with open(saved, "wb") as out:
+        saved.chmod(0o644)
+        subprocess.run(command, stdout=out, check=True)
+    assert saved.stat().st_mode & 0o777 == 0o600
+    assert members(first)["web2"]["id"] == invited["id"] and invited["invited"]
+
+    works(first, "invite", node.name, node.address, "--replace", invited["id"])
+    assert members(first)["web2"]["id"] != invited["id"]
+    assert "was withdrawn" in join_fails(node, saved.read_text())
+
+
+def test_a_dead_member_is_replaced(first):
+    second, third = grow(first), grow(first)
+    key = ("--ca-key", first.tls / "ca.key")
+    node = host(first.cluster)
+    node.name = "web1"
+    replace = ("invite", "web1", node.address, *key, "--replace")
+
+    first.ok("transfer", "web3")
+    assert "answers at" in refused(second, *replace, "web1")
+    first.ok("transfer", "web1")
+    first.kill()
+    assert "Did you mean web1" in refused(second, "invite", "web4", node.address, *key, "--replace", "wep1", status=7)
+    assert "is removed" in works(second, *replace, "web1").stderr
+    invited = members(second)["web1"]["id"]
+    works(third, *replace, first.id)
+    line = works(second, *replace, "web1").stdout
+    assert members(second)["web1"]["id"] == invited
+    third.pause()  # one member that answers is enough
+    node.conf.write_text(node.conf.read_text().replace("name = web4\n", ""))
+    works(node, "join", stdin=line.encode())
+    done = run(second, "invite", "web5", first.address, *key, timeout="500ms")
+    assert done.returncode in (4, 5) and "needs a majority" in done.stderr
+    works(second, "invite", "web3", "--renew", *key)
+    third.resume()
+    start_as_voter(node, second)
+    assert len(members(second)) == 3
+
+
+def test_no_member_answers(first):
+    node = host(first.cluster)
+    line = works(first, "invite", node.name, node.address).stdout
+    first.pause()
+    said = join_fails(node, line, timeout="300ms")
+    assert f"{first.address} does not answer" in said and "firewall" in said
+    first.resume()
+    first.stop()
+    assert f"connection refused by {first.address}" in join_fails(node, line)
+
+    (first.tls / "node.key").unlink()  # raftd cannot start, and the renewal does not need it
+    works(first, "join", stdin=works(first, "invite", "web1", "--renew").stdout.encode())
+    first.start()
+    works(node, "join", stdin=line.encode())
+
+
+def test_own_authorities(first):
+    sh(f"""openssl req -x509 -newkey rsa:2048 -nodes -keyout rsa.key -out rsa.crt -days 40 -subj /CN=rsa {CA}
+           openssl req -x509 -newkey ed25519 -nodes -keyout ed.key -out ed.crt -days 50 -subj /CN=ed {CA}
+           openssl req -x509 -newkey {EC} -nodes -keyout mid.key -out mid.crt -days 60 -subj /CN=mid {CA} \
+               -CA rsa.crt -CAkey rsa.key
+           openssl req -new -newkey {EC} -nodes -keyout old.key -out old.csr -subj /CN=old {CA}
+           printf '%s\\n' [old] database=index serial=serial new_certs_dir=. policy=any copy_extensions=copy \
+               [any] commonName=supplied >old.conf; touch index
+           openssl ca -batch -notext -config old.conf -name old -selfsign -keyfile old.key -in old.csr -out old.crt \
+               -md sha256 -rand_serial -startdate 20200101000000Z -enddate 20200102000000Z
+           openssl pkey -in ed.key -aes128 -passout pass:secret -out locked.key
+           cat mid.key mid.crt >both.pem
+           cat rsa.crt ed.crt old.crt >>ca.crt""", first.tls)
+    renew = ("invite", "web1", "--renew", "--ca-key")
+    for key, expected in [("locked.key", "password"), ("old.key", "expired on 2020-01-02"), ("mid.key", "is not the key of")]:
+        assert expected in refused(first, *renew, first.tls / key)
+    # The last key finds its certificate in node.crt.
+    for key, days in [("rsa.key", 40), ("ed.key", 50), ("both.pem", 40), ("mid.key", 40)]:
+        line = works(first, *renew, "/dev/stdin", stdin=(first.tls / key).read_bytes()).stdout
+        works(first, "join", stdin=line.encode())
+        assert (days - 1) * 86400 < first.status()["tls"]["cert_expires_in_s"] <= days * 86400
+        sh("openssl verify -x509_strict -CAfile ca.crt -untrusted node.crt node.crt", first.tls)
+    node = host(first.cluster)
+    line = works(first, "invite", node.name, node.address, "--ca-key", first.tls / "mid.key", "--learner").stdout
+    works(node, "join", stdin=line.encode())
+    node.start()
+    wait_until(lambda: node.status()["role"] == "learner", 20, "it is a member")
+    assert not members(first)[node.name]["auto_promote"]
+    sh("cp mid.crt ca.crt", first.tls)
+    assert "members would refuse" in refused(first, *renew, first.tls / "mid.key")
+
+
+@pytest.mark.no_sanitizer("the other tests run the same code")
+def test_the_documented_steps_replace_a_lost_key(first):
+    nodes = [first, grow(first), grow(first)]
+    node = host(first.cluster)
+    stale = works(first, "invite", node.name, node.address).stdout
+    first.ok("remove-server", node.name)
+    (first.tls / "ca.key").unlink()
+    heading = "If the authority's key is lost"
+    assert heading in refused(first, "invite", node.name, node.address, status=7)
+
+    section = (ROOT / "docs/tls.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    steps = "".join(re.findall(r"^```sh\n(.*?)^```$", section, re.M | re.S))
+    sh(f"""etc={first.dir}
+           raftctl() {{
+               [ "$1" = reload ] || set -- "$@" --config $etc/raftd.conf
+               {RAFTCTL} --socket $etc/raftd.sock "$@"
+           }}
+           ssh() (etc={first.cluster.dir}/n${{1#web}}; shift; eval "$*")
+           {steps.replace("/etc/raftd", "$etc")}""", first.tls)
+
+    assert {(n.tls / "ca.crt").read_text() for n in nodes} == {(first.tls / "ca-new.crt").read_text()}
+    assert "not signed by an authority in tls.ca" in join_fails(node, stale)
+    grow(first)
+    nodes[1].restart().ok("put", "k", "v")
