@@ -119,29 +119,17 @@ def test_fence_is_refused_as_the_page_says(single):
     assert (done.returncode, done.stderr) == (1, said.group().replace(said.group(1), str(term)) + "\n")
 
 
-def documented(directory):
-    """The commands of docs/tls.md that make an authority and the certificate of node 1."""
-    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/tls.md").read_text(), re.M | re.S)
-    for commands in blocks[:2]:
-        done = run("sh", "-e", "-c", commands, cwd=directory)
-        assert done.returncode == 0, done.stderr
-    return directory / "node.crt"
-
-
-def developed(directory):
-    done = run(ROOT / "scripts/dev-certs", directory, "--ids", "1")
-    assert done.returncode == 0, done.stderr
-    return directory / "1.crt"
-
-
-@pytest.mark.parametrize("make", [documented, developed])
-def test_certificates_pass_strict_checks(make, tmp_path):
+def test_documented_certificates_pass_strict_checks(tmp_path):
     """Python uses strict checks by default since 3.13."""
-    certificate = make(tmp_path)
+    blocks = re.findall(r"^```sh\n(openssl .*?)^```$", (ROOT / "docs/tls.md").read_text(), re.M | re.S)
+    for commands in blocks:
+        done = run("sh", "-e", "-c", commands, cwd=tmp_path)
+        assert done.returncode == 0, done.stderr
+    certificate = tmp_path / "node.crt"
     done = run("openssl", "verify", "-x509_strict", "-purpose", "sslserver",
-               "-CAfile", tmp_path / "ca.crt", certificate)
+               "-CAfile", tmp_path / "ca-new.crt", certificate)
     assert done.returncode == 0, done.stderr
-    for path, usage in ((tmp_path / "ca.crt", "Certificate Sign"), (certificate, "Digital Signature")):
+    for path, usage in ((tmp_path / "ca-new.crt", "Certificate Sign"), (certificate, "Digital Signature")):
         text = run("openssl", "x509", "-in", path, "-noout", "-text").stdout
         assert usage in text
         for extension in ("Basic Constraints: critical", "Key Usage: critical", "Subject Key Identifier",

@@ -208,7 +208,8 @@ def test_own_authorities(first):
            cat mid.key mid.crt >both.pem
            cat rsa.crt ed.crt old.crt >>ca.crt""", first.tls)
     renew = ("invite", "web1", "--renew", "--ca-key")
-    for key, expected in [("locked.key", "password"), ("old.key", "expired on 2020-01-02"), ("mid.key", "is not the key of")]:
+    for key, expected in [("locked.key", "password"), ("old.key", "expired on 2020-01-02"),
+                          ("mid.key", "is not the key of")]:
         assert expected in refused(first, *renew, first.tls / key)
     # The last key finds its certificate in node.crt.
     for key, days in [("rsa.key", 40), ("ed.key", 50), ("both.pem", 40), ("mid.key", 40)]:

@@ -1,4 +1,4 @@
-"""Certificates for tests: made by scripts/dev-certs, and given to nodes as options."""
+"""Certificates for tests: made by tests/lib/make-certs, and given to nodes as options."""
 import ssl
 import subprocess
 
@@ -16,7 +16,7 @@ class Certs:
         self.make(ids)
 
     def make(self, ids, *words, cluster=None):
-        done = subprocess.run([ROOT / "scripts/dev-certs", self.dir, "--cluster", cluster or self.cluster,
+        done = subprocess.run([ROOT / "tests/lib/make-certs", self.dir, "--cluster", cluster or self.cluster,
                                "--ids", ids, *words], capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
 

@@ -532,7 +532,7 @@ static void certs_remove(void)
 void certs_make(const char *arguments)
 {
     char command[1024];
-    const char *script = getenv("RAFTD_DEV_CERTS");
+    const char *script = getenv("RAFTD_MAKE_CERTS");
 
     if (!certs_made) {
         assert_non_null(mkdtemp(certs_dir));

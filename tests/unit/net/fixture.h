@@ -146,11 +146,11 @@ bool trouble_has(struct stage *s, const char *text);
 
 /* ---- Certificates ---- */
 
-/* The path of a file that scripts/dev-certs has made: an authority and the nodes 1 to 4 of the
+/* The path of a file that tests/lib/make-certs has made: an authority and the nodes 1 to 4 of the
  * cluster "test". The directory is removed when the process ends. Borrowed until the fourth call
  * after this. */
 const char *certs_path(const char *name);
-/* Runs scripts/dev-certs there with these arguments. */
+/* Runs tests/lib/make-certs there with these arguments. */
 void certs_make(const char *arguments);
 /* The context of node `id`. The caller releases it. */
 struct tls_context *certs_context(raft_id id);

@@ -1,4 +1,4 @@
-dev_certs = meson.project_source_root() / 'scripts/dev-certs'
+make_certs = meson.project_source_root() / 'tests/lib/make-certs'
 # A message that arrives is freed by the rooms it is made for.
 net_fixture_lib = static_library('net_fixture', 'far.c', 'fixture.c', files('../../../daemon/node/types.c'),
   include_directories: inc, dependencies: [net, raft, cmocka], c_args: warnings)
@@ -7,10 +7,10 @@ foreach file : ['attempt', 'conn', 'duplicates', 'inbound', 'link', 'listener', 
               'socket', 'tls', 'tls_crowd', 'tls_files', 'tunnel']
   exe = executable('test_net_' + file, 'test_' + file + '.c',
     dependencies: net_fixture, include_directories: inc, c_args: warnings)
-  test('net/' + file, exe, env: ['RAFTD_DEV_CERTS=' + dev_certs], timeout: 60)
+  test('net/' + file, exe, env: ['RAFTD_MAKE_CERTS=' + make_certs], timeout: 60)
   if file == 'net'
     # What nodes do with each other is the same within TLS.
-    test('net/' + file + '-tls', exe, env: ['RAFTD_DEV_CERTS=' + dev_certs, 'RAFTD_TEST_TLS=1'], timeout: 60)
+    test('net/' + file + '-tls', exe, env: ['RAFTD_MAKE_CERTS=' + make_certs, 'RAFTD_TEST_TLS=1'], timeout: 60)
   endif
 endforeach
 benchmark('net/round-trip',
