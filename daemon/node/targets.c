@@ -49,10 +49,8 @@ static void member_targets(const struct node *n, struct targets *t)
     raft_id id;
 
     for (uint32_t i = 0; i < m->members_count; i++) {
-        const struct raft_member *member = &m->members[i];
-        bool stays = membership_is_invitation(&member->store); /* it is for this address only */
-        (void)add_target(n, t, member->id,
-                         stays ? member->address : address_to_dial(n, member->id, member->address));
+        raft_id member = m->members[i].id;
+        (void)add_target(n, t, member, address_to_dial(n, member, m->members[i].address));
     }
     for (uint32_t i = 0; tasks_candidate(n, i, &id, &address); i++) {
         struct node_target *target = add_target(n, t, id, address);

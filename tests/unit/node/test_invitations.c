@@ -164,6 +164,41 @@ static void a_node_whose_entry_was_lost_takes_it_up_again(void **state)
     rig_done(&g);
 }
 
+static void four_has_moved(raft_id id, struct node_config *c)
+{
+    if (id == 4) {
+        memcpy(c->address, "h4:7401", sizeof "h4:7401");
+    }
+}
+
+static bool not_its_old_address(raft_id from, const char *address)
+{
+    (void)from;
+    return address[1] != '4' || strcmp(address, "h4:7401") == 0;
+}
+
+/* The log of node 3 still has the invitation, with the old address. */
+static void a_member_that_was_away_finds_it_after_it_has_moved(void **state)
+{
+    (void)state;
+    struct rig g;
+    const struct peer_change to_four = change_of(PEER_CHANGE_TRANSFER, 4);
+
+    begin(&g);
+    rig_kill(&g, 3);
+    rig_empty(&g, 4);
+    rig_run(&g, 2000);
+    g.configure = four_has_moved;
+    g.reaches = not_its_old_address;
+    rig_restart(&g, 4);
+    rig_run(&g, 5000);
+    assert_code(rig_do(&g, 1, &to_four), 0);
+    rig_restart(&g, 3);
+    rig_run(&g, 5000);
+    assert_int_equal(committed(&g, 3), committed(&g, 4));
+    rig_done(&g);
+}
+
 static void it_is_no_fault_and_no_voter(void **state)
 {
     (void)state;
@@ -214,6 +249,7 @@ int main(void)
         cmocka_unit_test(a_withdrawn_invitation_lets_no_node_in),
         cmocka_unit_test(a_node_with_other_data_does_not_take_it_up),
         cmocka_unit_test(a_node_whose_entry_was_lost_takes_it_up_again),
+        cmocka_unit_test(a_member_that_was_away_finds_it_after_it_has_moved),
         cmocka_unit_test(it_is_no_fault_and_no_voter),
         cmocka_unit_test(an_earlier_release_among_the_members_prevents_it),
     };
