@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/internal.h"
-#include "raft/membership.h"
 #include "wire/peer.h"
 
 /* ---- Our hello ---- */
@@ -130,9 +129,9 @@ void net_refuse(struct net *n, struct conn *c, const struct peer_hello *hello,
         told.cluster = (struct uuid){{0}};
         told.index = 0;
     }
-    if (membership_is_invitation(&hello->store) && told.code == -RD_ENOT_READY) {
-        log_debug("net", "a host asks about its invitation, which is open",
-                  LOG_U64("peer", hello->id), LOG_STR("address", c->peer));
+    if (told.code == -RD_ENOT_READY) { /* only raftctl join gets this code, and it is good news */
+        log_debug("net", "an invitation is open", LOG_U64("peer", hello->id),
+                  LOG_STR("address", c->peer));
     } else {
         n->stats.refused_hellos++;
         net_log_peer(n, "hello refused", hello->id, c, told.code, told.why);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "raft/membership.h"
 #include "raftd/internal.h"
 
 enum {
@@ -75,7 +76,7 @@ static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_
     struct server *s = arg;
     int code = node_hello_check(s->node, hello, refusal);
 
-    if (code) {
+    if (code && !membership_is_invitation(&hello->store)) { /* that is a question, not a node */
         /* A peer that does not fit us refuses us, too, but its refusal may not reach us. So ours
          * is shown to the operator of this node. If the peer was removed, that does not concern
          * this node. */

@@ -196,9 +196,8 @@ def test_wrong_lines(first):
         unchanged(node, *words, says="is a secret", status=2)
     unchanged(node, "join", line=works(first, "invite", "web1", "--renew"), says="without --renew")
 
-    lines = line, invite(first, node)
     works(node, "join", line=line)
-    for again in lines:
+    for again in (line, invite(first, node)):
         unchanged(node, "join", line=again, says="Nothing was changed.\n\nStart raftd", status=0)
     unchanged(node, *init_words(node), says="If it has run raftctl join, start it")
     withdrawn = invite(first, other)
