@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from certs import Certs
 from harness import BUILD, RAFTCTL, RAFTD, ROOT, wait_until
 
 CONF = ROOT / "conf"
@@ -99,8 +100,11 @@ def test_page_names_files_that_exist(page):
         assert (ROOT / path).exists(), path
 
 
-def test_readme_shows_what_status_prints(trio):
-    sample = re.search(r"^\$ raftctl status\n(.*?)^\$", (ROOT / "README.md").read_text(), re.M | re.S).group(1)
+def test_readme_shows_what_status_prints(make_cluster, tmp_path):
+    trio = make_cluster(3)
+    Certs(tmp_path / "certs").use(trio)
+    trio.formed()
+    sample = re.search(r"^\$ raftctl status\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S).group(1)
 
     def words(text):
         """The first word of each line of the first part, and the column names of the table."""

@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+import readme
 from harness import BUILD, EXIT_CONFIG, EXIT_DATA, EXIT_USAGE, RAFTD, ROOT
 
 UNIT = BUILD / "conf/raftd.service"
@@ -141,6 +142,12 @@ def test_the_package_refuses_a_libevent_that_clients_can_crash(package, version,
     """CVE-2026-63388."""
     bounds = dict(re.findall(r"^ (\S+) \(<< (\S+)\),", (ROOT / "debian/control").read_text(), re.M))
     assert (run("dpkg", "--compare-versions", version, "lt", bounds[package]).returncode == 0) is is_refused
+
+
+def test_the_package_gives_the_commands_of_the_readme():
+    """scripts/test-systemd runs those."""
+    commands = re.findall(r"^    ((?:raftctl|systemctl) .*)", (ROOT / "debian/README.Debian").read_text(), re.M)
+    assert commands[:3] == readme.block("raftctl init") and all(map(readme.line, commands))
 
 
 def test_the_package_names_all_build_dependencies():
