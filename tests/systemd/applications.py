@@ -1,0 +1,186 @@
+"""The installed examples and the [api] port, on a cluster of three hosts."""
+import base64
+import concurrent.futures
+import json
+import re
+
+from hosts import ROOT, Host, Hosts, expect, wait_until
+
+
+def hooks(hosts: Hosts) -> str:
+    """The installed examples: a target is active on the host of the leader."""
+    examples = "/usr/share/doc/raftd/examples"
+    for host in hosts:
+        host.run("install", "-D", "-t", "/etc/raftd/hooks.d", f"{examples}/hooks.d/50-leader-target")
+        host.run("install", "-m", "644", "-t", "/etc/systemd/system", f"{examples}/raftd-leader.target")
+        text = (host.root / examples[1:] / "leader-bound.service").read_text()
+        host.unit("leader-bound.service", text.replace("/usr/bin/app", "/bin/sleep infinity"))
+        host.run("systemctl", "enable", "leader-bound")
+        host.run("systemctl", "start", "raftd-follow")
+
+    def where() -> Hosts:
+        return [host for host in hosts if host.run("systemctl", "is-active", "leader-bound", check=False) == "active\n"]
+
+    for step_down in (False, True, True):  # no hook may run at the end: its start job would cancel the stop
+        if step_down:
+            hosts[0].ctl("step-down")
+            hosts[0].ctl("wait", "--for", "has-leader")
+        leader_id = hosts[0].ctl("leader")["leader"]["id"]
+        wait_until(lambda: [host.id() for host in where()] == [leader_id], 15, "the unit follows the leader")
+    for host in hosts:
+        host.run("systemctl", "stop", "raftd-follow")
+    wait_until(lambda: not where(), 15, "the unit stops with raftd-follow")
+    return "a unit followed the leader"
+
+
+def application(hosts: Hosts) -> str:
+    """The installed example starts a program again that ends with exit status 2, as after a panic of Go."""
+    leader_id = hosts[0].ctl("leader")["leader"]["id"]
+    host = next(x for x in hosts if x.id() == leader_id)
+    text = (host.root / "usr/share/doc/raftd/examples/leader-app.service").read_text()
+    host.unit("leader-app.service", text.replace(
+        "/usr/bin/app", "/bin/sh -c 'exit 2'").replace("User=app", "User=nobody"))
+    host.run("systemctl", "start", "leader-app")
+    wait_until(lambda: int(host.run("systemctl", "show", "--value", "-p", "NRestarts", "leader-app")) >= 2, 15,
+               "the program is started again")
+    host.run("systemctl", "stop", "leader-app")
+    return "exit status 2: started again"
+
+
+def lock(hosts: Hosts) -> str:
+    """The installed example outlasts a restart of raftd. If both stop, as at a shutdown, it releases its lock."""
+    def copies() -> list[str]:
+        return [host.run("pidof", "locked-app", check=False) for host in hosts]
+
+    text = (hosts[0].root / "usr/share/doc/raftd/examples/lock-app.service").read_text()
+    for host in hosts:
+        host.run("cp", "/bin/sleep", "/usr/local/bin/locked-app")
+        host.unit("lock-app.service", text.replace(  # with this TTL, only a release lets the next copy start
+            "-- /usr/bin/app", "--ttl 1h -- /usr/local/bin/locked-app infinity").replace("User=app", "User=nobody"))
+        host.run("systemctl", "start", "lock-app")
+        wait_until(lambda: copies()[0], 30, "the first host runs the application")
+    before = copies()
+    hosts[0].run("systemctl", "restart", "raftd")
+    hosts[0].ctl("holder", "app")
+    expect(copies() == [before[0], "", ""], "the same process still runs, and no other")
+    hosts[0].unit("down.target", "[Unit]\nConflicts=raftd.service lock-app.service\nAfter=raftd.service\n")
+    hosts[0].run("systemctl", "start", "down.target")
+    wait_until(lambda: any(copies()[1:]), 30, "another host runs the application")
+    expect(sum(map(bool, copies())) == 1, copies())
+    hosts[0].run("systemctl", "start", "raftd")
+    for host in hosts:
+        host.run("systemctl", "stop", "lock-app")
+    return "outlasted a restart of raftd, and moved when both stopped"
+
+
+STAMPED_APP = """#!/bin/sh
+date +%s%N >/tmp/started
+exec sleep infinity
+"""
+
+# `systemctl kill` signals one process after the other, so the guardian might release the lock before its turn.
+KILLS = {"raftctl": 'pid=$(systemctl show -P MainPID "$0"); date +%s%N; kill -KILL "$pid"',
+         "unit": 'cd /sys/fs/cgroup; test -d unified && cd unified; date +%s%N; echo 1 >"system.slice/$0/cgroup.kill"'}
+
+
+def contend(host: Host, place: int) -> None:
+    """Start the installed example, with a TTL that cannot help. It gets this place in the line."""
+    text = (host.root / "usr/share/doc/raftd/examples/lock-app.service").read_text()
+    (host.root / "usr/local/bin/stamped-app").write_text(STAMPED_APP)
+    (host.root / "usr/local/bin/stamped-app").chmod(0o755)
+    host.run("rm", "-f", "/tmp/started")
+    host.unit("lock-app.service", text.replace("-- /usr/bin/app", "--ttl 1h -- /usr/local/bin/stamped-app")
+              .replace("User=app", "User=nobody"))
+    host.run("systemctl", "start", "lock-app")
+    wait_until(lambda: len(host.ctl("list", "app/")["kvs"]) == place, 30, f"{host.name} is in the line")
+
+
+def started_ns(host: Host) -> int:
+    return int(host.run("cat", "/tmp/started", check=False) or 0)
+
+
+def fail_over_ms(holder: Host, unit: str, victim: str, successor: Host) -> int:
+    """From SIGKILL until the application of the successor runs. The containers share one clock."""
+    contend(successor, 2)
+    expect(not started_ns(successor), "the successor waits")
+    killed_ns = int(holder.run("sh", "-c", KILLS[victim], unit))
+    took_ns = wait_until(lambda: started_ns(successor), 30, "the successor runs its application") - killed_ns
+    for host, name in ((holder, unit), (successor, "lock-app")):
+        host.run("systemctl", "stop", name)
+    return round(took_ns / 1e6)
+
+
+def killed_under_a_lock(hosts: Hosts) -> str:
+    """The lock moves without its TTL if raftctl is killed, or its whole unit."""
+    holder = hosts[2]
+    ms: dict[str, list[int]] = {victim: [] for victim in KILLS}
+    for victim in [*KILLS] * 3:
+        contend(holder, 1)
+        wait_until(lambda: started_ns(holder), 30, "the holder runs its application")
+        ms[victim].append(fail_over_ms(holder, "lock-app.service", victim, hosts[0]))
+    expect("no process is left in the control group of its holder" in holder.journal(), holder.journal()[-1000:])
+    return f"the next holder ran {ms['raftctl']} ms after a kill of raftctl, {ms['unit']} ms after one of its unit"
+
+
+ETCD_CLIENT = r"""#!/bin/bash
+post() {
+    exec 3<>/dev/tcp/127.0.0.1/2379
+    printf 'POST /v3/%s HTTP/1.1\r\nHost: 127.0.0.1:2379\r\nContent-Length: %s\r\n\r\n%s' "$1" ${#2} "$2" >&3
+    read -r _ status _ <&3
+    test "$status" = 200
+}
+post lease/grant '{"ID":77,"TTL":3600}' && post election/campaign '{"name":"YXBw","lease":77}' && exec sleep infinity
+"""
+
+
+def lease_cgroup(hosts: Hosts) -> str:
+    """A client of etcd's API wins the election `app`, with the same lease id each time. Then its unit is killed."""
+    host = hosts[2]
+    before = host.conf().read_text()
+    host.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379\nlease_cgroup = system.slice/client.service"))
+    host.run("systemctl", "restart", "raftd")
+    host.ctl("wait", "--for", "has-leader")
+    (host.root / "usr/local/bin/client").write_text(ETCD_CLIENT)
+    host.unit("client.service", "[Service]\nUser=nobody\nExecStart=/bin/bash /usr/local/bin/client\n")
+    ms = []
+    for _ in range(3):
+        host.run("systemctl", "start", "client")
+        wait_until(lambda: "lease 4d" in host.run("raftctl", "holder", "app", check=False), 30, "the client has won")
+        ms.append(fail_over_ms(host, "client.service", "unit", hosts[0]))
+    host.conf().write_text(before)
+    host.run("systemctl", "restart", "raftd")
+    return f"the next holder ran {ms} ms after a kill of the client's unit"
+
+
+def api_put(host: Host, credentials: str, key: str) -> str:
+    """The HTTP status, or "" if the connection was closed without one. A refused connection fails the test."""
+    body = json.dumps({"key": base64.b64encode(key.encode()).decode()})
+    request = (f"POST /v3/kv/put HTTP/1.1\r\nHost: 127.0.0.1:2379\r\nContent-Length: {len(body)}\r\n"
+               f"Authorization: Basic {base64.b64encode(credentials.encode()).decode()}\r\n\r\n{body}")
+    client = 'exec 3<>/dev/tcp/127.0.0.1/2379 || exit; env printf %s "$1" >&3; read -r _ status _ <&3; echo "$status"'
+    return host.run("bash", "-c", client, "bash", request).strip()
+
+
+def api(hosts: Hosts) -> str:
+    """The commands of docs/api.md. With the socket unit, a restart refuses no connection."""
+    host = hosts[2]
+    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/api.md").read_text(), re.M | re.S)
+    make_user, hold_port = (next(x for x in blocks if word in x) for word in ("new-user", "raftd-api.socket"))
+    user = "patroni:" + host.run("sh", "-e", "-c", f"exec 2>&1; {make_user}").split()[-1]
+    host.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379"), ("#users = ", "users = "))
+    host.run("systemctl", "restart", "raftd")
+    host.run("sh", "-e", "-c", hold_port)
+    wait_until(lambda: api_put(host, user, "/service/a") == "200", 30, "the user writes a key")
+    expect(api_put(host, user, "/other") == "403", "the user is confined to its prefix")
+    expect(api_put(host, "patroni:wrong", "/service/a") == "400", "a wrong secret is refused")
+    host.run("systemctl", "reload", "raftd")
+    statuses = []
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for _ in range(5):
+            restart = pool.submit(host.run, "systemctl", "restart", "raftd")
+            while not restart.done():
+                statuses.append(api_put(host, user, "/service/a"))
+            restart.result()
+    host.run("systemctl", "stop", "raftd")
+    expect(api_put(host, user, "/service/b") == "200", "a connection starts raftd, and waits for it")
+    return f"five restarts: {len(statuses)} connections, 0 refused, {statuses.count('200')} puts succeeded"

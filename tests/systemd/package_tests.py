@@ -1,0 +1,114 @@
+"""What the package does when it is installed, removed and purged."""
+import re
+
+import members
+from hosts import READY_MS_MAX, ROOT, SLOWDOWN, Host, Hosts, expect
+
+NOT_ENABLED = ("raftd-follow", "raftd-api.socket", "raftd-backup.timer")
+
+
+def install(host: Host) -> None:
+    said = host.install()
+    expect("raftctl init" in said and "raftctl join" in said, said)
+    if SLOWDOWN != 1:
+        host.edit(("#election_timeout = 500ms", f"election_timeout = {500 * SLOWDOWN:.0f}ms"))
+
+
+def installation(hosts: Hosts) -> str:
+    """The package starts nothing, and no two hosts have the same id."""
+    for host in hosts:
+        install(host)
+        expect(host.run("systemctl", "is-active", "raftd", check=False) == "inactive\n", "raftd is not started")
+        expect(host.run("systemctl", "is-enabled", "raftd") == "enabled\n", "raftd is enabled")
+        for unit in NOT_ENABLED:
+            expect("disabled" in host.run("systemctl", "is-enabled", unit, check=False), f"{unit} is disabled")
+        for shell in ("bash-completion/completions/raftctl", "zsh/vendor-completions/_raftctl",
+                      "fish/vendor_completions.d/raftctl.fish"):
+            expect((host.root / "usr/share" / shell).exists(), shell)
+    expect(len({host.id() for host in hosts}) == len(hosts), "ids differ")
+    return "ids " + " ".join(str(host.id()) for host in hosts)
+
+
+def first_start(hosts: Hosts) -> str:
+    """With the installed configuration, as after a reboot, raftd starts and is `unconfigured`."""
+    host = hosts[2]
+    # On this host a system call that the filter forbids kills raftd, because an error could go unnoticed.
+    host.unit("raftd.service.d/kill.conf", "[Service]\nSystemCallErrorNumber=\n")
+    ms = host.ms_of("systemctl", "start", "raftd")
+    expect(host.ctl("status")["state"] == "unconfigured", host.ctl("status"))
+    expect("unconfigured" in host.show("StatusText"), host.show("StatusText"))
+    expect(host.modes("/var/lib/raftd", "/run/raftd") == ["raftd:raftd 700", "raftd:raftd 755"], "the directories")
+    warnings = host.run("journalctl", "-u", "raftd", "-p", "warning", "-o", "cat")
+    expect(warnings == "", warnings)
+    limits = host.run("sh", "-c", f"cat /proc/{host.show('MainPID')}/limits")
+    expect(re.search(r"^Max core file size +0 +0 ", limits, re.M), limits)
+    expect(ms < READY_MS_MAX, ms)
+    said = host.fails("raftctl init --name prod --advertise 10.0.0.3")
+    expect("systemctl stop raftd" in said, said)
+    host.run("systemctl", "stop", "raftd")
+    return f"unconfigured, ready after {ms} ms"
+
+
+def removal(hosts: Hosts) -> str:
+    """A purge deletes configuration and data. It keeps keys, backups and the files of the operator."""
+    mounted = hosts[3]
+    mounted.run("systemctl", "stop", "raftd")
+    mounted.run("mount", "-t", "tmpfs", "tmpfs", "/var/lib/raftd")
+    mounted.run("systemctl", "start", "raftd")
+    expect((mounted.run("sh", "-c", "ls /var/lib/raftd")), "raftd makes new data on the mounted file system")
+    mounted.run("dpkg", "--purge", "raftd")
+    expect(mounted.run("sh", "-c", "ls -A /var/lib/raftd") == "", "only its files are deleted")
+
+    host = hosts[2]
+    (host.root / "etc/raftd/tls/clients.crt").touch()
+    host.run("dpkg", "--remove", "raftd")
+    expect(host.run("pidof", "raftd", check=False) == "" and host.conf().exists(), "it stops, files stay")
+    expect(host.run("ss", "-Hltn", "sport = 2379") == "", "the [api] port is free")
+    expect(host.run("systemctl", "is-active", "raftd-backup.timer", check=False) != "active\n", "the timer stops")
+    expect((host.root / "var/lib/raftd/log/data.mdb").exists(), "the data is kept")
+    said = host.run("dpkg", "--purge", "raftd")
+    expect(not host.conf().exists() and not (host.root / "var/lib/raftd").exists(),
+           "configuration and data are deleted")
+    expect(host.run("ls", "/etc/raftd/tls") == "clients.crt\n", "other files of the operator are kept")
+    expect("raftd-backups" in said and host.run("ls", "/var/lib/raftd-backups"), "the backups are kept")
+
+    key = hosts[0].run("cat", "/etc/raftd/tls/ca.key")
+    said = hosts[0].run("dpkg", "--purge", "raftd")
+    aside = "".join(re.findall(r"/etc/raftd/tls\.purged-[\w-]+", said))
+    expect("authority" in said and hosts[0].run("cat", f"{aside}/ca.key") == key, said)
+    expect(hosts[0].modes(aside, f"{aside}/ca.key") == ["root:root 700", "root:root 600"], "only root can read it")
+    return f"removed, then purged; ca.key is in {aside}"
+
+
+def install_anew(hosts: Hosts) -> None:
+    for host in hosts:
+        host.run("dpkg", "--purge", "raftd")
+        install(host)
+
+
+def new_installation(hosts: Hosts) -> str:
+    """After a purge, the README's lines form a new cluster. A member that was purged comes back in its own place."""
+    for host in hosts[4:]:
+        host.run("systemctl", "stop", "raftd")
+    hosts[1].boot()
+    install_anew(hosts[:3])
+    members.form(hosts[:3])
+    install_anew(hosts[2:3])
+    hosts[0].shell("raftctl invite web3 10.0.0.3 --replace web3 | ssh web3 'raftctl join && systemctl start raftd'")
+    members.await_voters(hosts[:3])
+    return "a new cluster on purged hosts; a purged member replaced itself"
+
+
+def without_tls(hosts: Hosts) -> str:
+    """The `member` lines of raftd.conf(5) form a cluster, and `add-server` adds a host."""
+    lines = "".join(re.findall(r"^member = .*\n", (ROOT / "conf/man/raftd.conf.5.in").read_text(), re.M))
+    install_anew(hosts[:4])
+    for host in hosts[:4]:
+        host.edit((f"\nid = {host.id()}\n", f"\nid = {host.number}\n"),
+                  ("#listen = 0.0.0.0:7400", f"listen = {host.address}:7400"),
+                  ("#member = 1@10.0.0.1:7400\n", lines if host.number <= 3 else ""))
+        host.run("systemctl", "start", "raftd")
+    hosts[0].ctl("wait", "--for", "has-leader")
+    hosts[0].ctl("add-server", 4, f"{hosts[3].address}:7400")
+    members.await_voters(hosts[:4])
+    return "three voters by a list, a fourth by add-server"

@@ -1,0 +1,180 @@
+"""The units of raftd on a cluster of three hosts: starts, stops, reloads, failures and backups."""
+import subprocess
+import time
+
+import readme
+from hosts import READY_MS_MAX, Host, Hosts, Load, expect, told, wait_until
+
+WATCHDOG_S = 10
+
+
+def reboot(hosts: Hosts) -> str:
+    """The host that made the cluster is a member again after a reboot."""
+    with Load(hosts[1:]) as load:
+        hosts[0].reboot()
+        hosts[0].ctl("wait", "--for", "caught-up")
+    wait_until(lambda: hosts[0].run("raftctl", "health", check=False).startswith("healthy: 3 voters"), 30, "healthy")
+    return told(load)
+
+
+NEEDS_A_LEADER = """[Unit]
+Requires=raftd-wait-online.service
+After=raftd-wait-online.service
+[Service]
+ExecStart=/bin/sleep infinity
+"""
+
+
+def late_address(hosts: Hosts) -> str:
+    """A host gets its address after its services were started. A unit that requires a leader waits for it."""
+    host = hosts[2]
+    host.unit("needs.service", NEEDS_A_LEADER)
+    host.edit(("\nlisten = 0.0.0.0:7400", f"\nlisten = {host.address}:7400"))
+    host.run("systemctl", "stop", "raftd-wait-online", "raftd")
+    host.run("ip", "address", "del", f"{host.address}/24", "dev", "host0")
+    host.run("systemctl", "start", "--no-block", "needs")
+    wait_until(lambda: int(host.show("NRestarts")) >= 3, 20, "systemd starts raftd again and again")
+    state = host.run("systemctl", "is-active", "raftd-wait-online", check=False)
+    expect(state == "activating\n", f"raftd-wait-online is {state}")
+    host.run("ip", "address", "add", f"{host.address}/24", "dev", "host0")
+    began = time.monotonic()
+    wait_until(lambda: host.run("systemctl", "is-active", "needs", check=False) == "active\n", 30, "it is started")
+    took = time.monotonic() - began
+    host.run("systemctl", "stop", "needs")
+    host.run("systemctl", "reset-failed", "raftd")
+    return f"raftd-wait-online waited, all started {took:.1f} s after the address came"
+
+
+def without_a_quorum(hosts: Hosts) -> str:
+    """The start is complete without the other members."""
+    for host in hosts:
+        host.run("systemctl", "stop", "raftd")
+    ms = []
+    for _ in range(5):
+        ms.append(hosts[0].ms_of("systemctl", "start", "raftd"))
+        expect(not hosts[0].ctl("status")["leader"], "no leader without a quorum")
+        hosts[0].run("systemctl", "stop", "raftd")
+    expect(max(ms) < READY_MS_MAX, ms)
+    for host in hosts:
+        host.run("systemctl", "start", "raftd")
+    hosts[0].ctl("wait", "--for", "has-leader")
+    return f"five starts, ready after {ms} ms"
+
+
+def reload(hosts: Hosts) -> str:
+    host = hosts[1]
+    good = host.conf().read_text()
+    host.conf().write_text(good.replace("#uri = amqp://10.0.0.1:5672", "uri = amqp://here").replace(
+        "#log_keep_entries = 10000", "log_keep_entries = 5"))
+    host.run("systemctl", "reload", "raftd")
+    journal = host.journal()
+    expect("reloaded changed=node.uri" in journal and "keys=storage.log_keep_entries" in journal, journal[-2000:])
+    host.conf().write_text(good + "[frob]\n")
+    expect("failed" in host.fails("systemctl reload raftd"), "a bad file is refused")
+    expect(host.show("ActiveState") == "active", "the service keeps running")
+    host.conf().write_text(good)
+    host.run("systemctl", "reload", "raftd")
+    return "logged in the journal, refused for a bad file"
+
+
+def upgrade(hosts: Hosts) -> str:
+    """An upgrade keeps the process and the configuration."""
+    before = [(host.show("MainPID"), host.conf().read_text()) for host in hosts]
+    for host in hosts:
+        host.install()
+    expect(before == [(host.show("MainPID"), host.conf().read_text()) for host in hosts], "all is as before")
+    return "no process was restarted"
+
+
+def restart_of_the_leader(hosts: Hosts) -> str:
+    """No request through the other hosts fails. Units that require raftd-wait-online keep running."""
+    gone: list[int] = []
+    loads: list[Load] = []
+    for host in hosts:
+        host.unit("needs.service", NEEDS_A_LEADER)
+        host.run("systemctl", "start", "needs")
+    pids = [host.run("systemctl", "show", "--value", "-p", "MainPID", "needs") for host in hosts]
+    for _ in range(3):
+        leader_id = hosts[0].ctl("leader")["leader"]["id"]
+        leader = next(host for host in hosts if host.id() == leader_id)
+        with Load([host for host in hosts if host is not leader]) as load:
+            gone.append(leader.ms_of("systemctl", "restart", "raftd"))
+        loads.append(load)
+        expect(hosts[0].ctl("leader")["leader"]["id"] != leader_id, "another node leads")
+        leader.ctl("wait", "--for", "caught-up")
+    expect(pids == [host.run("systemctl", "show", "--value", "-p", "MainPID", "needs") for host in hosts],
+           "a restart of raftd restarts no other unit")
+    return f"three times: {told(*loads)}; restarts took {gone} ms"
+
+
+def crash(hosts: Hosts) -> str:
+    """systemd starts raftd again after each crash."""
+    host = hosts[2]
+    for number in range(1, 8):
+        host.kill("KILL")
+        wait_until(lambda: host.show("NRestarts") == str(number) and host.show("ActiveState") == "active", 10,
+                   f"restart {number}")
+    host.ctl("wait", "--for", "caught-up")
+    return "7 times SIGKILL, 7 restarts"
+
+
+def watchdog(hosts: Hosts) -> str:
+    """systemd ends and restarts a raftd that hangs."""
+    host = hosts[1]
+    host.run("systemctl", "reset-failed", "raftd")
+    host.kill("STOP")
+    began = time.monotonic()
+    wait_until(lambda: host.show("NRestarts") == "1" and host.show("ActiveState") == "active", 2 * WATCHDOG_S + 5,
+               "the watchdog restarts raftd")
+    took = time.monotonic() - began
+    expect("Watchdog timeout" in host.run("journalctl", "-u", "raftd", "-o", "cat"), "the journal names the watchdog")
+    host.ctl("wait", "--for", "caught-up")
+    return f"SIGSTOP, restarted after {took:.1f} s"
+
+
+def fails_once(host: Host, status: int) -> None:
+    subprocess.run(host.command("systemctl", "restart", "raftd"), capture_output=True, check=False, timeout=60)
+    time.sleep(3)
+    found = (host.show("ActiveState"), host.show("ExecMainStatus"), host.show("NRestarts"))
+    expect(found == ("failed", str(status), "0"), found)
+
+
+def no_restart(hosts: Hosts) -> str:
+    """No restart after a bad command line (64), a bad configuration (78) or damaged data (79)."""
+    host = hosts[2]
+    host.run("systemctl", "reset-failed", "raftd")
+    drop_in = "raftd.service.d/bad.conf"
+    host.unit(drop_in, "[Service]\nExecStart=\nExecStart=/usr/sbin/raftd --frobnicate\n")
+    fails_once(host, 64)
+    host.unit(drop_in, "")
+    good = host.conf().read_text()
+    host.conf().write_text(good + "[frob]\nx = 1\n")
+    fails_once(host, 78)
+    host.conf().write_text(good)
+    host.run("systemctl", "start", "raftd")
+    host.run("systemctl", "stop", "raftd")
+    data = host.root / "var/lib/raftd/log/data.mdb"
+    kept = data.read_bytes()
+    data.write_bytes(kept[:16] + bytes([kept[16] ^ 1]) + kept[17:4096] + bytes(4096) + kept[8192:])
+    fails_once(host, 79)
+    data.write_bytes(kept)
+    host.run("systemctl", "start", "raftd")
+    host.ctl("wait", "--for", "caught-up")
+    return "exit status 64, 78, 79: not started again"
+
+
+def backup_timer(hosts: Hosts) -> str:
+    """The README's line enables the timer. Its service writes a backup that only root and raftd can read."""
+    host = hosts[2]
+    host.shell(readme.line("raftd-backup.timer"))
+    expect("raftd-backup.service" in host.run("systemctl", "list-timers"), "the timer waits")
+    host.unit("raftd-backup.timer.d/now.conf", "[Timer]\nOnActiveSec=0\nRandomizedDelaySec=0\nAccuracySec=1ms\n")
+    host.run("systemctl", "restart", "raftd-backup.timer")
+    directory = "/var/lib/raftd-backups"
+    file = wait_until(lambda: list((host.root / directory[1:]).glob("raftd-*.backup")), 30, "a backup")[0]
+    wait_until(lambda: host.run("systemctl", "is-active", "raftd-backup", check=False) == "inactive\n", 30,
+               "the service succeeds")
+    modes = host.modes(directory, f"{directory}/{file.name}")
+    expect(modes == ["raftd:raftd 700", "raftd:raftd 600"], modes)
+    host.run("raftctl", "check", f"{directory}/{file.name}")
+    return f"wrote {file.name}"
