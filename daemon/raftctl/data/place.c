@@ -179,6 +179,14 @@ void place_close(struct place *p)
 
 /* ---- Files ---- */
 
+bool place_is_same(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return strcmp(a, b) == 0 ||
+           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
 static bool is_mounted(const struct place *p)
 {
     struct statx stx;

@@ -33,6 +33,9 @@ struct rights {
 int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_error *e);
 void place_close(struct place *p);
 
+/* Are the paths equal, or do they lead to one file? */
+bool place_is_same(const char *a, const char *b);
+
 /* Checks that place_write() can work. Changes nothing. */
 int place_check(const char *path, struct ctl_error *e);
 

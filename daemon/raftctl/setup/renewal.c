@@ -109,7 +109,7 @@ static int write_files(const struct renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
     const struct owner owner = owner_of(c->data_dir);
-    const bool is_one_file = site_is_same_file(c->tls_cert, c->tls_key);
+    const bool is_one_file = place_is_same(c->tls_cert, c->tls_key);
     const struct buf *second = is_one_file ? &r->in->cert : &r->key;
     const struct place_content cert = {
         .bytes = &r->in->cert, .rights = {geteuid(), getegid(), 0644}, .keeps_rights = true};

@@ -75,14 +75,6 @@ static int make_absolute(const char *path, char out[PATH_MAX])
     return used + (size_t)more < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
-bool site_is_same_file(const char *a, const char *b)
-{
-    struct stat x, y;
-
-    return strcmp(a, b) == 0 ||
-           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
-}
-
 static bool is_in_data_dir(const struct site *s, const char *absolute)
 {
     char dir[PATH_MAX];
@@ -120,8 +112,8 @@ static int find_paths(struct site *s, const char *path, struct ctl_error *e)
     for (size_t i = 0; i < SITE_FILES; i++) {
         (void)snprintf(s->files[i], sizeof s->files[i], "%s/tls/%s", s->dir, file_names[i]);
     }
-    s->is_default = site_is_same_file(path, CONFIG_DEFAULT_PATH);
-    s->is_service = geteuid() == 0 && site_is_same_file(path, SERVICE_CONFIG) &&
+    s->is_default = place_is_same(path, CONFIG_DEFAULT_PATH);
+    s->is_service = geteuid() == 0 && place_is_same(path, SERVICE_CONFIG) &&
                     access("/run/systemd/system", F_OK) == 0;
     return 0;
 }
@@ -130,7 +122,7 @@ static int find_paths(struct site *s, const char *path, struct ctl_error *e)
 static void find_data_dir(struct site *s)
 {
     const struct setting given = plan_get(&s->plan, "node", "data_dir", TYPED_TEXT | TYPED_PATH);
-    const bool is_system = geteuid() == 0 && site_is_same_file(s->config, SERVICE_CONFIG);
+    const bool is_system = geteuid() == 0 && place_is_same(s->config, SERVICE_CONFIG);
 
     s->is_beside =
         !is_system && (given.is_given || !s->id || access(DEFAULT_DATA_DIR "/log", F_OK) != 0);

@@ -52,7 +52,6 @@ int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out,
 void site_close(struct site *s);
 
 bool site_has(const struct site *s, enum site_file file);
-bool site_is_same_file(const char *a, const char *b);
 /* Is it the configuration, a file of tls/ other than ca.key, or in the data directory? */
 bool site_uses(const struct site *s, const char *path);
 /* Reads a file into an empty buf, for secret_done(). `st` may be NULL. */

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/typed.h"
+#include "raftctl/data/place.h"
 #include "raftctl/setup/endpoint.h"
 
 enum { HTTP_PORT_OFFSET = 80 }; /* 7400 and 7480 */
@@ -61,7 +62,7 @@ static void plan_tls(struct site *s)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const char *path = s->files[rows[i].file];
         const struct setting old = plan_get(&s->plan, "tls", rows[i].key, TYPED_TEXT | TYPED_PATH);
-        const bool is_same = site_is_same_file(old.value, path);
+        const bool is_same = place_is_same(old.value, path);
 
         if (old.value[0] && !is_same) {
             plan_conflict(&s->plan, rows[i].name, &old, "but the new file is %s", path);
