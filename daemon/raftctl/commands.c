@@ -536,7 +536,6 @@ const struct command command_table[] = {
                         OPT_CONFIG, OPT_FORCE, OPT_END),
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
-     .progress = true,
      .help = "print the line with which a new host joins",
      .details = invite_details,
      .examples = invite_examples,
