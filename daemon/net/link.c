@@ -459,13 +459,14 @@ void link_renew(struct link *l)
 void link_poke(struct link *l, uint64_t incarnation)
 {
     bool stale_link = l->state == LINK_UP && incarnation > l->hello->incarnation;
-    bool stale_dial = l->state == LINK_CONNECTING && l->conn->state == CONN_CONNECTING &&
-                      mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
+    bool is_dialling = l->state == LINK_RESOLVING ||
+                       (l->state == LINK_CONNECTING && l->conn->state == CONN_CONNECTING);
+    bool stale_dial = is_dialling && mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
 
     if (stale_link) {
         link_set_why(l, "node %" PRIu32 " has restarted", l->id);
         link_lost(l, -ECONNRESET);
-    } else if (stale_dial) { /* its first packets may be lost, because the host was down */
+    } else if (stale_dial) { /* it began when the host was down, or its name was not known */
         link_let_go(l);
         link_set_state(l, LINK_WAITING);
     }

@@ -11,13 +11,20 @@
 #include "base/check.h"
 #include "base/mem.h"
 
+enum { RESOLVER_SERVERS_MAX = 8 };
+
+struct resolver_query { /* to one name server */
+    struct resolver_request *request;
+    struct evdns_getaddrinfo_request *dns; /* NULL unless libevent works on it */
+};
+
 struct resolver_request {
     LIST_ENTRY(resolver_request) entry;
     struct resolver *resolver;
-    struct evdns_getaddrinfo_request *dns; /* NULL until libevent has accepted it */
-    bool starting;                         /* inside resolver_ask() */
-    bool answered;
-    resolver_cb *cb; /* NULL: cancelled */
+    struct resolver_query queries[RESOLVER_SERVERS_MAX];
+    int unanswered;  /* name servers */
+    int references;  /* the queries that libevent works on, and resolver_ask() */
+    resolver_cb *cb; /* NULL: answered or cancelled */
     void *arg;
 };
 
@@ -29,8 +36,11 @@ struct resolver_stamp { /* shows whether a file has changed */
 
 struct resolver {
     struct event_base *base;
-    struct evdns_base *dns; /* created for the first name */
-    const char *paths[2];   /* resolv.conf, hosts */
+    /* One for each name server, because evdns would take turns among them. Created for the first
+     * name. */
+    struct evdns_base *servers[RESOLVER_SERVERS_MAX];
+    int servers_count;
+    const char *paths[2]; /* resolv.conf, hosts */
     struct resolver_stamp stamps[2];
     LIST_HEAD(resolver_requests, resolver_request) requests;
     bool orphaned; /* resolver_free() was called */
@@ -47,11 +57,16 @@ struct resolver *resolver_new(struct event_base *base, const char *resolv_conf, 
     return r;
 }
 
+static void resolver_close_servers(struct resolver *r)
+{
+    while (r->servers_count > 0) {
+        evdns_base_free(r->servers[--r->servers_count], 0);
+    }
+}
+
 static void resolver_destroy(struct resolver *r)
 {
-    if (r->dns) {
-        evdns_base_free(r->dns, 0);
-    }
+    resolver_close_servers(r);
     mem_free(r);
 }
 
@@ -83,7 +98,11 @@ void resolver_free(struct resolver *r)
 void resolver_cancel(struct resolver_request *request)
 {
     request->cb = NULL;
-    evdns_getaddrinfo_cancel(request->dns);
+    for (int i = 0; i < RESOLVER_SERVERS_MAX; i++) {
+        if (request->queries[i].dns) {
+            evdns_getaddrinfo_cancel(request->queries[i].dns);
+        }
+    }
 }
 
 static const char *resolver_why(int code)
@@ -99,11 +118,14 @@ static const char *resolver_why(int code)
     }
 }
 
-static void resolver_request_free(struct resolver_request *request)
+static void resolver_request_unref(struct resolver_request *request)
 {
     const struct timeval at_once = {0};
     struct resolver *r = request->resolver;
 
+    if (--request->references > 0) {
+        return;
+    }
     LIST_REMOVE(request, entry);
     mem_free(request);
     /* Not freed here, because evdns may be calling us. */
@@ -112,20 +134,24 @@ static void resolver_request_free(struct resolver_request *request)
     }
 }
 
+/* Each name server may give the address. As in libc, the first one decides that there is none. */
 static void resolver_answered(int code, struct evutil_addrinfo *list, void *arg)
 {
-    struct resolver_request *request = arg;
+    struct resolver_query *query = arg;
+    struct resolver_request *request = query->request;
+    resolver_cb *cb = request->cb;
+    const bool is_unknown = code == EVUTIL_EAI_NONAME && query == request->queries;
 
-    if (request->cb) {
-        request->cb(request->arg, code ? NULL : list, code ? resolver_why(code) : NULL);
+    query->dns = NULL;
+    request->unanswered--;
+    if (cb && (code == 0 || is_unknown || request->unanswered == 0)) {
+        resolver_cancel(request);
+        cb(request->arg, code ? NULL : list, code ? resolver_why(code) : NULL);
     }
     if (list) {
         evutil_freeaddrinfo(list);
     }
-    request->answered = true;
-    if (!request->starting) {
-        resolver_request_free(request);
-    }
+    resolver_request_unref(request);
 }
 
 static bool resolver_files_changed(struct resolver *r)
@@ -147,27 +173,48 @@ static bool resolver_files_changed(struct resolver *r)
     return changed;
 }
 
-/* Creates the evdns base, or a new one when its files have changed. */
+static struct evdns_base *resolver_read_conf(const struct resolver *r, int what)
+{
+    struct evdns_base *dns = evdns_base_new(r->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+
+    rd_assert(dns);
+    (void)evdns_base_resolv_conf_parse(dns, what, r->paths[0]);
+    (void)evdns_base_set_option(dns, "timeout:", "1");
+    (void)evdns_base_set_option(dns, "attempts:", "3");
+    /* The name server of podman 4.3 does not find a name in mixed case. */
+    (void)evdns_base_set_option(dns, "randomize-case:", "0");
+    return dns;
+}
+
+static void resolver_open_servers(struct resolver *r)
+{
+    /* Without a readable resolv.conf, evdns asks a local name server, as resolv.conf(5) says. */
+    struct evdns_base *all = resolver_read_conf(r, DNS_OPTION_NAMESERVERS);
+    const int count = evdns_base_count_nameservers(all);
+
+    do { /* /etc/hosts needs one even if there is no name server */
+        struct evdns_base *dns = resolver_read_conf(r, DNS_OPTION_SEARCH | DNS_OPTION_MISC);
+        struct sockaddr_storage address;
+        int size = evdns_base_get_nameserver_addr(all, r->servers_count,
+                                                  (struct sockaddr *)&address, sizeof address);
+
+        if (size > 0) {
+            (void)evdns_base_nameserver_sockaddr_add(dns, (struct sockaddr *)&address,
+                                                     (ev_socklen_t)size, 0);
+        }
+        r->servers[r->servers_count++] = dns;
+    } while (r->servers_count < count && r->servers_count < RESOLVER_SERVERS_MAX);
+    evdns_base_free(all, 0);
+    (void)evdns_base_load_hosts(r->servers[0], r->paths[1]);
+}
+
+/* Reads the files for the first name, and again when they have changed. */
 static void resolver_refresh(struct resolver *r)
 {
-    if (r->dns && (!LIST_EMPTY(&r->requests) || !resolver_files_changed(r))) {
-        return;
+    if (LIST_EMPTY(&r->requests) && (resolver_files_changed(r) || r->servers_count == 0)) {
+        resolver_close_servers(r);
+        resolver_open_servers(r);
     }
-    if (r->dns) {
-        evdns_base_free(r->dns, 0);
-    } else {
-        (void)resolver_files_changed(r);
-    }
-    r->dns = evdns_base_new(r->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-    rd_assert(r->dns);
-    /* Without a readable resolv.conf, evdns asks a local name server, as resolv.conf(5) says. */
-    (void)evdns_base_resolv_conf_parse(r->dns, DNS_OPTIONS_ALL & ~DNS_OPTION_HOSTSFILE,
-                                       r->paths[0]);
-    (void)evdns_base_load_hosts(r->dns, r->paths[1]);
-    (void)evdns_base_set_option(r->dns, "timeout:", "1");
-    (void)evdns_base_set_option(r->dns, "attempts:", "3");
-    /* The name server of podman 4.3 does not find a name in mixed case. */
-    (void)evdns_base_set_option(r->dns, "randomize-case:", "0");
 }
 
 struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,
@@ -188,14 +235,19 @@ struct resolver_request *resolver_ask(struct resolver *r, const struct host_port
     }
     resolver_refresh(r);
     struct resolver_request *request = mem_zalloc(sizeof *request);
-    *request = (struct resolver_request){.resolver = r, .starting = true, .cb = cb, .arg = arg};
+    *request = (struct resolver_request){
+        .resolver = r, .unanswered = r->servers_count, .references = 1, .cb = cb, .arg = arg};
     LIST_INSERT_HEAD(&r->requests, request, entry);
     hints.ai_flags = 0;
-    request->dns = evdns_getaddrinfo(r->dns, name->host, port, &hints, resolver_answered, request);
-    request->starting = false;
-    if (request->answered) {
-        resolver_request_free(request);
-        return NULL;
+    for (int i = 0; i < r->servers_count && request->cb; i++) {
+        struct resolver_query *query = &request->queries[i];
+
+        query->request = request;
+        request->references++;
+        query->dns =
+            evdns_getaddrinfo(r->servers[i], name->host, port, &hints, resolver_answered, query);
     }
-    return request;
+    struct resolver_request *open = request->cb ? request : NULL;
+    resolver_request_unref(request);
+    return open;
 }

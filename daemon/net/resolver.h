@@ -1,7 +1,7 @@
 /* resolver.h - resolves names to addresses without blocking the loop.
  *
  * Numeric addresses are answered at once; names come from /etc/hosts, then from the name servers
- * of resolv.conf (libevent's evdns). Both files are read again when they have changed.
+ * of resolv.conf (libevent's evdns), which are all asked at once. Both files are read again when they have changed.
  *
  * Threads:   loop thread only.
  * Ownership: the list given to the callback is borrowed for the call. */

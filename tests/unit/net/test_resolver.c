@@ -72,7 +72,9 @@ struct name_server {
     int fd;
     struct evdns_server_port *port;
     bool silent;
+    bool ignorant; /* it does not even know that name */
     uint32_t asked;
+    uint16_t port_number;
 };
 
 /* The case of a name matters, as for the name server of podman 4.3. */
@@ -88,7 +90,7 @@ static void name_server_cb(struct evdns_server_request *request, void *arg)
     }
     for (int i = 0; i < request->nquestions; i++) {
         const struct evdns_server_question *q = request->questions[i];
-        if (strcmp(q->name, "known.test") == 0) {
+        if (strcmp(q->name, "known.test") == 0 && !s->ignorant) {
             known = true;
             if (q->type == EVDNS_TYPE_A) {
                 struct in_addr at = {.s_addr = htonl(0x0a000009)};
@@ -112,7 +114,8 @@ static void name_server_open(struct world *w, struct name_server *s, char *conf_
     assert_int_equal(getsockname(s->fd, (struct sockaddr *)&at, &size), 0);
     s->port = evdns_add_server_port_with_base(w->base, s->fd, 0, name_server_cb, s);
     assert_non_null(s->port);
-    (void)snprintf(conf, sizeof conf, "nameserver 127.0.0.1:%u\n", ntohs(at.sin_port));
+    s->port_number = ntohs(at.sin_port);
+    (void)snprintf(conf, sizeof conf, "nameserver 127.0.0.1:%u\n", s->port_number);
     file_write(conf_path, conf);
 }
 
@@ -179,6 +182,42 @@ static void name_server_answers(void **state)
     assert_string_equal(answer.why, "no such name");
     resolver_free(r);
     name_server_close(&s, conf);
+    world_done(&w);
+}
+
+/* In a container, only the first knows the members, and the second may be out of reach. */
+static void one_of_two_name_servers_is_enough(void **state)
+{
+    struct world w;
+    struct name_server s[2];
+    char conf[2][32];
+    char both[80];
+
+    (void)state;
+    world_init(&w);
+    name_server_open(&w, &s[0], conf[0]);
+    name_server_open(&w, &s[1], conf[1]);
+    (void)snprintf(both, sizeof both, "nameserver 127.0.0.1:%u\nnameserver 127.0.0.1:%u\n",
+                   s[0].port_number, s[1].port_number);
+    file_rewrite(conf[0], both);
+    struct resolver *r = resolver_new(w.base, conf[0], "/nonexistent");
+    for (int round = 0; round < 40; round++) {
+        s[1].ignorant = round / 10 == 1;
+        s[1].silent = round / 10 == 2;
+        s[0].silent = round / 10 == 3;
+        assert_non_null(ask(r, "known.test"));
+        until(&w, answer.count == 1);
+        assert_string_equal(answer.first, "10.0.0.9:7400");
+        if (!s[0].silent) {
+            assert_non_null(ask(r, "unknown.test"));
+            until(&w, answer.count == 1);
+            assert_string_equal(answer.why, "no such name");
+        }
+    }
+    resolver_free(r);
+    still_ms(&w, 50, answer.count == 1);
+    name_server_close(&s[0], conf[0]);
+    name_server_close(&s[1], conf[1]);
     world_done(&w);
 }
 
@@ -251,9 +290,13 @@ static void silent_name_server_is_named(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(numbers_at_once),     cmocka_unit_test(hosts_file_and_its_changes),
-        cmocka_unit_test(name_server_answers), cmocka_unit_test(cancelled_is_silent),
-        cmocka_unit_test(freed_while_asking),  cmocka_unit_test(silent_name_server_is_named),
+        cmocka_unit_test(numbers_at_once),
+        cmocka_unit_test(hosts_file_and_its_changes),
+        cmocka_unit_test(name_server_answers),
+        cmocka_unit_test(cancelled_is_silent),
+        cmocka_unit_test(one_of_two_name_servers_is_enough),
+        cmocka_unit_test(freed_while_asking),
+        cmocka_unit_test(silent_name_server_is_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
