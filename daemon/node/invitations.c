@@ -17,6 +17,11 @@ bool invitations_fit(const struct node *n, const struct peer_hello *hello)
     return uuid_is_set(&hello->cluster) ? uuid_equal(&hello->cluster, &view.cluster) : hello->empty;
 }
 
+bool node_hello_is_question(const struct peer_hello *hello)
+{
+    return membership_is_invitation(&hello->store);
+}
+
 static int say(struct peer_refusal *refusal, int code, raft_id id, const char *what)
 {
     (void)snprintf(refusal->why, PEER_WHY_SIZE, "the invitation of node %" PRIu32 " %s", id, what);
@@ -29,7 +34,7 @@ int invitations_answer(const struct node *n, const struct peer_hello *hello,
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_member *member = membership_find(m, hello->id);
 
-    if (!membership_is_invitation(&hello->store)) {
+    if (!node_hello_is_question(hello)) {
         return 0;
     }
     if (member) {

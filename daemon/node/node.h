@@ -226,6 +226,8 @@ bool node_message(struct node *n, raft_id from, struct peer_msg *msg);
  * send, whose sentence fits both nodes' logs. Changes nothing. */
 int node_hello_check(const struct node *n, const struct peer_hello *hello,
                      struct peer_refusal *refusal);
+/* Is it not from a node, but from raftctl join? Then the refusal answers about its invitation. */
+bool node_hello_is_question(const struct peer_hello *hello);
 /* What the sender of a hello that passed node_hello_check() is to this node. The cluster id
  * proves a member: it is random and only members get it. Ids and store ids are no secrets. */
 enum node_standing {

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "raft/membership.h"
 #include "raftd/internal.h"
 
 enum {
@@ -76,7 +75,7 @@ static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_
     struct server *s = arg;
     int code = node_hello_check(s->node, hello, refusal);
 
-    if (code && !membership_is_invitation(&hello->store)) { /* that is a question, not a node */
+    if (code && !node_hello_is_question(hello)) {
         /* A peer that does not fit us refuses us, too, but its refusal may not reach us. So ours
          * is shown to the operator of this node. If the peer was removed, that does not concern
          * this node. */
