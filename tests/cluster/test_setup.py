@@ -169,6 +169,7 @@ def test_wrong_steps_of_init(first):
             (f"[cluster]\nmember = 1@{node.address}\n", "no member lines"),
             ("[tls]\ncert = /own.crt\n", r"\[tls\] cert \(line 2\)"),
             ("[node]\n\n\nnaem = a\n", "raftd.conf:4: unknown key"),
+            ("[node]\ndata_dir = relative\n", "Write the whole path"),
             (f"[node]\ndata_dir = {first.tls}\n", "holds other files")]:
         node.conf.write_text(text)
         unchanged(node, *init_words(node), says=says)

@@ -321,6 +321,12 @@ static int check_data_dir(const struct site *s, struct ctl_error *e)
 {
     struct stat st;
 
+    if (s->data_dir[0] != '/') {
+        return ctl_fail(e, -RD_EINVALID,
+                        "data_dir in [node] is '%s', which depends on the directory in which raftd "
+                        "starts. Write the whole path in %s, and repeat the command",
+                        s->data_dir, s->config);
+    }
     if (is_in_data_dir(s, s->config)) {
         return ctl_fail(
             e, -RD_EINVALID,
