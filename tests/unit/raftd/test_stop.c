@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdlib.h>
@@ -102,12 +103,43 @@ static void a_second_one_ends_the_process(void **state)
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
 }
 
+enum { NO_NAMESPACE = 77 };
+
+static void ask_twice_as_process_1(void)
+{
+    int status;
+
+    if (unshare(CLONE_NEWPID) != 0) {
+        _exit(NO_NAMESPACE);
+    }
+    pid_t pid = fork();
+    if (pid == 0) {
+        ask_twice();
+        _exit(0);
+    }
+    _exit(waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status) : 1);
+}
+
+/* The kernel drops a signal to this process if it has no handler. */
+static void a_second_one_ends_the_first_process_of_a_container(void **state)
+{
+    char text[256];
+
+    (void)state;
+    int status = in_child(ask_twice_as_process_1, text, sizeof text);
+    if (WEXITSTATUS(status) == NO_NAMESPACE) {
+        skip(); /* only root makes one */
+    }
+    assert_int_equal(WEXITSTATUS(status), 128 + SIGINT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_is_noted),
         cmocka_unit_test(many_at_once_are_one),
         cmocka_unit_test(a_second_one_ends_the_process),
+        cmocka_unit_test(a_second_one_ends_the_first_process_of_a_container),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
