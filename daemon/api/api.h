@@ -8,6 +8,7 @@
 #define RAFTD_API_API_H
 
 #include "api/users.h"
+#include "http/operation.h"
 #include "http/server.h"
 #include "owners/owners.h"
 
@@ -20,6 +21,7 @@ struct api_config {
     struct owners *owners;     /* borrowed */
     bool is_open;              /* other hosts may connect */
     uint32_t streams_max;
+    struct cursor document; /* the answer to /v1/openapi.json; borrowed */
 };
 
 /* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */
@@ -48,6 +50,9 @@ void api_stats_get(const struct api *a, struct api_stats *out);
 /* For the manual: calls cb for each method that is served, in the order of the table. */
 typedef void api_method_cb(void *arg, const char *path, const char *help);
 void api_each_method(api_method_cb *cb, void *arg);
-void api_each_route(api_method_cb *cb, void *arg); /* the same for the paths under /v1/ */
+
+/* The paths under /v1/, and their errors in the order of the statuses. */
+http_operation_at api_operation_at;
+http_error_at api_error_at;
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api/json.h"
+#include "api/v1_errors.h"
 #include "base/err.h"
 #include "base/jw.h"
 #include "call/calls.h"
@@ -184,28 +185,9 @@ bool exchanges_have_work(const struct exchange_shared *shared)
 
 /* ---- Errors ---- */
 
-int exchange_status(int code)
-{
-    static const struct {
-        int code, status;
-    } statuses[] = {
-        {RD_EINVALID, 400},      {RD_EFUTURE, 410},    {RD_ENO_USER, 401},   {RD_EPERMISSION, 403},
-        {RD_ENOT_FOUND, 404},    {RD_ENO_LEASE, 404},  {RD_ECONFLICT, 409},  {RD_ESTALE_FENCE, 409},
-        {RD_ELEASE_EXISTS, 409}, {RD_ECOMPACTED, 410}, {RD_ETOO_LARGE, 413}, {RD_ETOO_MANY, 429},
-        {RD_ENO_SPACE, 507},
-    };
-
-    for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
-        if (statuses[i].code == -code) {
-            return statuses[i].status;
-        }
-    }
-    return 503;
-}
-
 void exchange_count(struct api_stats *stats, const struct call_error *error)
 {
-    int status = exchange_status(error->code);
+    int status = v1_error_status(error->code);
 
     stats->denied += status == 401 || status == 403;
     stats->http.refused += status == 413 || status == 429;

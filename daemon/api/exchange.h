@@ -14,6 +14,7 @@ struct exchange_shared { /* by all exchanges of the port */
     struct calls *calls;
     struct owners *owners;
     struct api_stats *stats;
+    struct cursor document;   /* /v1/openapi.json */
     struct mem_cache blocks;  /* of exchanges */
     struct buf body;          /* of the answer that is being built, or the next part of a stream */
     struct exchanges sending; /* those with a backlog */
@@ -53,7 +54,6 @@ bool exchange_fits(void *exchange, size_t size);
 
 void exchange_put(struct exchange *x, const char *type); /* sends the body as part of a stream */
 void exchange_reply(struct exchange *x); /* sends status and body, or ends the stream. Frees it */
-int exchange_status(int code);           /* of an error under /v1/ */
 void exchange_count(struct api_stats *stats, const struct call_error *error);
 /* Appends the error as the body of a call without a stream. Returns the status. */
 int exchange_put_error(struct etcd_status error, struct buf *out);

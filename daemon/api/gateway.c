@@ -23,8 +23,8 @@ static void refuse(struct exchange *x, const struct sink *sink, enum etcd_failur
     static const char *const under_v1[ETCD_FAILURES] = {
         [ETCD_NO_USER] = "this port needs a user: send NAME:SECRET as Authorization: Basic",
         [ETCD_WRONG_SECRET] = "the name of the user or the secret is wrong",
-        [ETCD_NO_PATH] =
-            "there is no such path; try /v1/keys, /v1/changes, /v1/leases or /v1/locks/NAME",
+        [ETCD_NO_PATH] = ("there is no such path; try /v1/keys, /v1/changes, /v1/leases or "
+                          "/v1/locks/NAME, or see " HTTP_DOCUMENT_PATH),
         [ETCD_BAD_TOKEN] = "the token is not valid: get a new one, or use Authorization: Basic"};
     struct call_error error = etcd_error(failure);
 
@@ -224,6 +224,9 @@ static void serve(struct gateway *g, struct exchange *x)
         exchange_cut(x, NULL);
         return;
     }
+    if (v1_send_document(x)) {
+        return;
+    }
     path_server *server = server_of(x);
     bool is_v1 = after(V1_PATHS, http_path(x->request));
     if (is_from_browser(x->request)) {
@@ -296,10 +299,12 @@ int gateway_open(struct gateway *g, struct event_base *base, struct entrance *en
         .on_gone = on_gone,
         .put_refusal = put_refusal};
 
-    *g = (struct gateway){
-        .entrance = entrance,
-        .shared = {.calls = entrance->calls, .owners = port->owners, .stats = &g->stats},
-        .users = port->users};
+    *g = (struct gateway){.entrance = entrance,
+                          .shared = {.calls = entrance->calls,
+                                     .owners = port->owners,
+                                     .stats = &g->stats,
+                                     .document = port->document},
+                          .users = port->users};
     TAILQ_INIT(&g->shared.sending);
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&g->fresh[lane]);

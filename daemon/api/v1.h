@@ -8,8 +8,9 @@
 
 /* v1_routes.c */
 const struct method *
-v1_find(const struct http_request *r);   /* NULL: no route has its path and verb */
-bool v1_refuse_verb(struct exchange *x); /* false: no route has its path, so nothing was sent */
+v1_find(const struct http_request *r);     /* NULL: its path and verb make no call */
+bool v1_refuse_verb(struct exchange *x);   /* false: no route has its path, so nothing was sent */
+bool v1_send_document(struct exchange *x); /* false: it asks for something else */
 void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user);
 
 /* v1_reply.c */

@@ -35,37 +35,65 @@ static int read_flag(const char *text, void *field)
     return units_parse_yes_no(text[0] ? text : "yes", field);
 }
 
-#define BYTES NULL, NULL
-#define NUMBER read_number, "a number"
-#define LEASE read_lease, "the hexadecimal id of a lease"
-#define FLAG read_flag, "yes or no"
+#define BYTES HTTP_STRING, NULL, NULL
+#define NUMBER HTTP_INTEGER, read_number, "a number"
+#define LEASE HTTP_STRING, read_lease, "the hexadecimal id of a lease"
+#define FLAG HTTP_FLAG, read_flag, "yes or no"
 #define AT(field) offsetof(struct v1_query, field)
 
+/* clang-format off */
 static const struct parameter {
     const char *name;
+    enum http_value type;
     int (*read)(const char *text, void *field); /* not 0: the text is wrong. NULL: it is a blob */
     const char *expected;
     size_t field, given; /* given: a bool that is set, too; 0: none */
+    const char *help;
 } parameters[V1_PARAMETERS] = {
-    [V1_KEY] = {"key", BYTES, AT(request.key), 0},
-    [V1_PREFIX] = {"prefix", BYTES, AT(request.key), AT(request.prefix)},
-    [V1_FROM] = {"from", BYTES, AT(request.from), 0},
-    [V1_LOCK] = {"lock", BYTES, AT(request.lock), 0},
-    [V1_LIMIT] = {"limit", NUMBER, AT(request.limit), 0},
-    [V1_IF_REVISION] = {"if_revision", NUMBER, AT(request.if_revision),
-                        AT(request.if_revision_set)},
-    [V1_FENCE] = {"fence", NUMBER, AT(request.fence), AT(request.fence_set)},
-    [V1_AFTER] = {"after", NUMBER, AT(request.after), AT(request.after_set)},
-    [V1_LEASE] = {"lease", LEASE, AT(request.lease), 0},
-    [V1_AFTER_LEASE] = {"after", LEASE, AT(request.after), 0},
-    [V1_TTL] = {"ttl", read_ttl, "a time above 0 with a unit, as in 30s, of at most 9000000000s",
-                AT(request.ttl_ms), 0},
-    [V1_WAIT] = {"wait", read_wait, "a time with a unit, as in 30s", AT(options.wait_ms), 0},
-    [V1_STALE] = {"stale", FLAG, AT(request.stale), 0},
-    [V1_KEYS_ONLY] = {"keys_only", FLAG, AT(request.keys_only), 0},
-    [V1_RAW] = {"raw", FLAG, AT(options.is_raw), 0},
-    [V1_WATCH] = {"watch", FLAG, AT(is_watch), 0},
+    [V1_KEY] = {"key", BYTES, AT(request.key), 0,
+        "Only this key. Give it or `prefix`, but not both."},
+    [V1_PREFIX] = {"prefix", BYTES, AT(request.key), AT(request.prefix),
+        "Only the keys that begin with this. If it is empty, all keys."},
+    [V1_FROM] = {"from", BYTES, AT(request.from), 0,
+        "The list begins at this key. For a further page, give the `next` of the last one."},
+    [V1_LOCK] = {"lock", BYTES, AT(request.lock), 0,
+        "A condition: the holder of this lock has the fence in `fence`."},
+    [V1_LIMIT] = {"limit", NUMBER, AT(request.limit), 0,
+        "The list has at most this many keys. 0, the default, means no limit."},
+    [V1_IF_REVISION] = {"if_revision", NUMBER, AT(request.if_revision), AT(request.if_revision_set),
+        "A condition: the key has this mod_revision. 0 means that the key does not exist."},
+    [V1_FENCE] = {"fence", NUMBER, AT(request.fence), AT(request.fence_set),
+        "A condition: the holder of the lock has this fence. In a write without `lock`, it is the "
+        "fence of raftd's own leader: the current term."},
+    [V1_AFTER] = {"after", NUMBER, AT(request.after), AT(request.after_set),
+        "The stream begins with the changes after this revision. The default is the current one."},
+    [V1_LEASE] = {"lease", LEASE, AT(request.lease), 0,
+        "The id of an existing lease, in hexadecimal. No request takes it together with `ttl`."},
+    [V1_AFTER_LEASE] = {"after", LEASE, AT(request.after), 0,
+        "The list of leases begins after this id. For a further page, give the `more_after` of the "
+        "last one."},
+    [V1_TTL] = {"ttl", HTTP_STRING, read_ttl,
+        "a time above 0 with a unit, as in 30s, of at most 9000000000s", AT(request.ttl_ms), 0,
+        "raftd makes a new lease with this TTL: a time with a unit, as in 30s."},
+    [V1_WAIT] = {"wait", HTTP_STRING, read_wait, "a time with a unit, as in 30s", AT(options.wait_ms), 0,
+        "How long the request waits for the lock: a time with a unit, as in 30s. The default is 0s."},
+    [V1_STALE] = {"stale", FLAG, AT(request.stale), 0,
+        "The node answers from its own state, also without a quorum. That state may be outdated."},
+    [V1_KEYS_ONLY] = {"keys_only", FLAG, AT(request.keys_only), 0,
+        "Each key has the `size` of its value instead of the value."},
+    [V1_RAW] = {"raw", FLAG, AT(options.is_raw), 0,
+        "The answer is the value itself, as application/octet-stream. Errors are still JSON."},
+    [V1_WATCH] = {"watch", FLAG, AT(is_watch), 0,
+        "The answer is a stream: the state of the lock now, and after each change."},
 };
+/* clang-format on */
+
+struct http_parameter v1_query_describe(enum v1_parameter parameter)
+{
+    const struct parameter *p = &parameters[parameter];
+
+    return (struct http_parameter){.name = p->name, .type = p->type, .help = p->help};
+}
 
 /* ---- One parameter ---- */
 

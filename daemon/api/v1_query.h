@@ -1,9 +1,10 @@
 /* v1_query.h - reads the parameters of a path under /v1/. For this directory only.
  *
- * Each function returns 0, or -RD_EINVALID or -RD_ETOO_LARGE with the reason in `out->why`. */
+ * Each int is 0, or -RD_EINVALID or -RD_ETOO_LARGE with the reason in `out->why`. */
 #ifndef RAFTD_API_V1_QUERY_H
 #define RAFTD_API_V1_QUERY_H
 
+#include "http/operation.h"
 #include "native/native.h"
 
 struct v1_query {
@@ -33,6 +34,7 @@ enum v1_parameter {
     V1_PARAMETERS,
 };
 
+struct http_parameter v1_query_describe(enum v1_parameter parameter);
 int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
 /* `allowed` has a bit for each parameter. Another one is refused: it may be a misspelt condition. */
 int v1_query_read(const char *query, unsigned allowed, struct v1_query *out);

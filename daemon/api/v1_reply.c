@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "api/v1.h"
+#include "api/v1_errors.h"
 #include "base/err.h"
 #include "base/number.h"
 #include "native/native.h"
@@ -9,12 +10,11 @@
 
 int v1_put_error(const struct call_error *error, struct buf *out)
 {
-    int code = error->code == -RD_ETOO_MANY ? -RD_ENOT_READY : error->code;
     struct jw json = jw_begin(out);
 
     jw_object(&json, NULL);
     jw_object(&json, "error");
-    jw_str(&json, "code", err_name(code == -RD_ENO_USER ? -RD_EPERMISSION : code));
+    jw_str(&json, "code", v1_error_name(error->code));
     jw_str(&json, "message", error->why);
     jw_object_end(&json);
     if (error->json) {
@@ -22,7 +22,7 @@ int v1_put_error(const struct call_error *error, struct buf *out)
     } else {
         jw_object_end(&json);
     }
-    return exchange_status(error->code);
+    return v1_error_status(error->code);
 }
 
 /* ---- Streams ---- */

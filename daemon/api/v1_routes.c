@@ -1,9 +1,11 @@
 /* The table of the paths under /v1/. Makes calls of their requests. */
+#include <stdio.h>
 #include <string.h>
 
 #include "api/headers.h"
 #include "api/v1.h"
 #include "api/v1_query.h"
+#include "base/check.h"
 #include "base/err.h"
 #include "call/calls.h"
 #include "native/request.h"
@@ -12,14 +14,35 @@ enum { BEAT_MS = 5000 };
 
 enum argument { NONE, KEY, ID, NAME, NAME_WATCHED };
 
+#define IN_PATH(name, help) {name, HTTP_STRING, help, HTTP_IN_PATH, true}
+#define SLASHES " A slash may be written as / or as %2F."
+
+/* clang-format off */
 static const struct {
     const char *shown;           /* in the manual */
     enum v1_parameter parameter; /* that it is read as */
-} arguments[] = {[NONE] = {"", V1_PARAMETERS},
-                 [KEY] = {"KEY", V1_KEY},
-                 [ID] = {"ID", V1_LEASE},
-                 [NAME] = {"NAME", V1_KEY},
-                 [NAME_WATCHED] = {"NAME?watch", V1_KEY}};
+    struct http_parameter described;
+} arguments[] = {
+    [NONE] = {"", V1_PARAMETERS, {0}},
+    [KEY] = {"KEY", V1_KEY, IN_PATH("key", "The key: 1 to 480 bytes." SLASHES)},
+    [ID] = {"ID", V1_LEASE, IN_PATH("id", "The id of the lease, in hexadecimal.")},
+    [NAME] = {"NAME", V1_KEY, IN_PATH("name", "The name of the lock: 1 to 463 bytes." SLASHES)},
+    [NAME_WATCHED] = {"NAME", V1_KEY, {0}},
+};
+
+/* A route that has the parameter takes the header, too. */
+static const struct {
+    enum v1_parameter parameter;
+    struct http_parameter described;
+} headers[] = {
+    {V1_IF_REVISION, {"If-Match", HTTP_STRING,
+     "As if_revision, with the ETag of the key. A conflict then has the status 412.", HTTP_IN_HEADER, false}},
+    {V1_IF_REVISION, {"If-None-Match", HTTP_STRING,
+     "Only `*`, which means if_revision=0. A conflict then has the status 412.", HTTP_IN_HEADER, false}},
+    {V1_AFTER, {"Last-Event-ID", HTTP_STRING,
+     "The id of the last event that the client has. It replaces `after`.", HTTP_IN_HEADER, false}},
+};
+/* clang-format on */
 
 static const char *const verbs[] = {
     [HTTP_GET] = "GET", [HTTP_POST] = "POST", [HTTP_PUT] = "PUT", [HTTP_DELETE] = "DELETE"};
@@ -28,10 +51,16 @@ struct route {
     enum http_method verb;
     const char *path;
     enum argument argument; /* the rest of the path */
-    enum native_op op;
+    enum native_op op;      /* NATIVE_OPS: it makes no call */
     unsigned parameters;
     const char *(*check)(const struct admin_request *r); /* may be NULL */
+
+    /* The rest only describes it, as in struct http_operation. */
+    const char *id, *forms;
+    short statuses[6]; /* of errors, besides those that each call can have */
     const char *help;
+    const char *body, *lines;
+    unsigned required; /* of the parameters */
 };
 
 static const char *check_changes(const struct admin_request *r)
@@ -57,59 +86,131 @@ static const char *check_unlock(const struct admin_request *r)
 /* clang-format off */
 static const struct route routes[] = {
     {HTTP_GET, "/v1/keys/", KEY, NATIVE_GET, P(STALE) | P(RAW), native_check_key,
-     "The key and its value. With `raw`, only the value. With `stale`, from this node's own state."},
+     "getKey", "Key application/octet-stream", {404, 413},
+     .help = "Reads a key."},
     {HTTP_PUT, "/v1/keys/", KEY, NATIVE_PUT, CONDITIONS | P(TTL) | P(LEASE), native_check_write,
-     "Stores the body. `ttl=30s` or `lease=ID` gives the key a lease. Conditions: `if_revision=N`, "
-     "`lock=NAME&fence=N`, or `fence=TERM`."},
+     "putKey", "PutResult", {404, 409, 412, 413, 507},
+     .help = "Writes a key. With `ttl` or `lease`, the key is deleted when that lease ends.",
+     .body = "the value"},
     {HTTP_DELETE, "/v1/keys/", KEY, NATIVE_DELETE, CONDITIONS, native_check_key,
-     "Deletes the key, with the same conditions."},
+     "deleteKey", "DeleteResult", {409, 412, 413},
+     .help = "Deletes a key. It is no error if the key does not exist."},
     {HTTP_GET, "/v1/keys", NONE, NATIVE_LIST,
      P(PREFIX) | P(FROM) | P(LIMIT) | P(KEYS_ONLY) | P(STALE), NULL,
-     "Lists keys: `prefix=P`, `from=KEY`, `limit=N`, `keys_only`, `stale`."},
+     "listKeys", "KeyList", {413},
+     .help = "Lists keys, in the order of their bytes."},
     {HTTP_GET, "/v1/changes", NONE, NATIVE_WATCH, P(KEY) | P(PREFIX) | P(AFTER), check_changes,
-     "A stream of the changes of `key=KEY` or `prefix=P`, from now on or `after=REVISION`. The "
-     "header Last-Event-ID replaces that revision."},
+     "watchKeys", "", {410, 413, 429},
+     .help = "Streams the changes of a key or a prefix. To follow keys, list them, and ask for the "
+     "changes after the revision of that list.",
+     .lines = "Change Heartbeat Failure"},
 
     {HTTP_POST, "/v1/leases", NONE, NATIVE_GRANT, P(TTL), check_grant,
-     "Makes a lease with `ttl=30s`."},
+     "grantLease", "Lease", {507},
+     .help = "Makes a lease.", .required = P(TTL)},
     {HTTP_GET, "/v1/leases", NONE, NATIVE_LEASES, P(AFTER_LEASE), NULL,
-     "Lists the leases. If more_after is not null, continue with `after=ID`."},
+     "listLeases", "LeaseList", {0},
+     .help = "Lists the leases."},
     {HTTP_GET, "/v1/leases/", ID, NATIVE_LEASES, 0, NULL,
-     "The remaining time and the keys of the lease."},
+     "getLease", "Lease", {404},
+     .help = "Reads the remaining time and the keys of a lease."},
     {HTTP_POST, "/v1/leases/", ID, NATIVE_RENEW, 0, NULL,
-     "Renews it. It then lasts for ttl_ms from the time at which the request was sent."},
+     "renewLease", "Lease", {404},
+     .help = "Renews a lease. It then lasts for ttl_ms from the time at which the request was sent."},
     {HTTP_DELETE, "/v1/leases/", ID, NATIVE_REVOKE, 0, NULL,
-     "Ends it, which deletes its keys and releases its locks."},
+     "revokeLease", "RevokeResult", {404},
+     .help = "Ends a lease. That deletes its keys and releases its locks."},
 
     {HTTP_POST, "/v1/locks/", NAME, NATIVE_LOCK, P(TTL) | P(LEASE) | P(WAIT), native_check_name,
-     "Acquires the lock, with the body as its value. If it is still held after `wait=30s` (default "
-     "0), the answer is 409 with the holder. raftd makes a lease with `ttl=10s` (the default), and "
-     "renews it until the answer. With `lease=ID`, the client renews that lease."},
+     "acquireLock", "LockResult", {404, 409, 413, 429, 507},
+     .help = "Acquires a lock. If it is still held after `wait`, the answer is 409 with the holder. "
+     "Without `lease`, raftd makes one with `ttl` (default 10s), and renews it until the answer. "
+     "From then on, the client has to renew it.",
+     .body = "the value of the lock, such as the holder's address"},
     {HTTP_GET, "/v1/locks/", NAME, NATIVE_HOLDER, P(WATCH), native_check_name,
-     "The holder, or 404."},
-    {HTTP_GET, "/v1/locks/", NAME_WATCHED, NATIVE_WATCH_HOLDER, P(WATCH), native_check_name,
-     "A stream: the holder now and after each change. Without one, value, lease and fence are null."},
+     "getLock", "Holder", {404, 413, 429},
+     .help = "Reads the holder of a lock. Without one, the answer is 404, unless it is a stream.",
+     .lines = "LockState Heartbeat Failure"},
     {HTTP_DELETE, "/v1/locks/", NAME, NATIVE_UNLOCK, P(LEASE), check_unlock,
-     "The client with `lease=ID` releases the lock, or stops waiting. The lease remains."},
+     "releaseLock", "DeleteResult", {413},
+     .help = "Releases a lock. If the client with `lease` waits, it leaves the line. The lease remains.",
+     .required = P(LEASE)},
     {HTTP_POST, "/v1/evictions/", NAME, NATIVE_EVICT, P(FENCE), native_check_name,
-     "Evicts the holder of the lock; with `fence=N`, only that one. Its renewals then get 404, so "
-     "the lock moves within ttl_ms. The answer does not wait for that."},
+     "evictHolder", "EvictResult", {404, 409, 413},
+     .help = "Evicts the holder of a lock. Its renewals then get 404, so the lock moves within "
+     "ttl_ms. The answer does not wait for that."},
+
+    {HTTP_GET, HTTP_DOCUMENT_PATH, NONE, NATIVE_OPS, 0, NULL,
+     "getOpenApi", "Document", {0},
+     .help = "Describes these paths in OpenAPI 3.0. It needs no credentials, and a browser may read it."},
+
+    /* Last, because the row without ?watch describes it. */
+    {HTTP_GET, "/v1/locks/", NAME_WATCHED, NATIVE_WATCH_HOLDER, P(WATCH), .check = native_check_name},
 };
 /* clang-format on */
 
 enum { ROUTES = sizeof routes / sizeof *routes };
 
-void api_each_route(api_method_cb *cb, void *arg)
+static bool has_etag(const struct route *route)
 {
-    struct buf text = BUF_INIT;
+    return route->op == NATIVE_GET || route->op == NATIVE_PUT;
+}
 
-    for (const struct route *route = routes; route < routes + ROUTES; route++) {
-        text.size = 0;
-        buf_printf(&text, "%s %s%s", verbs[route->verb], route->path,
-                   arguments[route->argument].shown);
-        cb(arg, buf_str(&text), route->help);
+/* ---- Describing a route ---- */
+
+static void describe_parameters(const struct route *route, struct http_operation *out)
+{
+    struct http_parameter *next = out->parameters;
+
+    if (route->argument) {
+        *next++ = arguments[route->argument].described;
     }
-    buf_done(&text);
+    for (enum v1_parameter p = 0; p < V1_PARAMETERS; p++) {
+        if (route->parameters & 1U << p) {
+            rd_assert(next < out->parameters + HTTP_PARAMETERS_MAX);
+            *next = v1_query_describe(p);
+            next++->is_required = route->required & 1U << p;
+        }
+    }
+    for (size_t i = 0; i < sizeof headers / sizeof *headers; i++) {
+        if (route->parameters & 1U << headers[i].parameter) {
+            rd_assert(next < out->parameters + HTTP_PARAMETERS_MAX);
+            *next++ = headers[i].described;
+        }
+    }
+}
+
+static void describe_outcomes(const struct route *route, struct http_operation *out)
+{
+    static const short of_each_call[] = {400, 401, 403, 503, 0};
+    const short *const lists[] = {of_each_call, route->statuses};
+    struct http_outcome *next = out->outcomes;
+
+    *next++ = (struct http_outcome){200, route->forms, "The request has succeeded.", route->lines};
+    for (size_t i = 0; route->op != NATIVE_OPS && i < sizeof lists / sizeof *lists; i++) {
+        for (const short *status = lists[i]; *status; status++) {
+            *next++ = (struct http_outcome){.status = *status, .forms = "Failure"};
+        }
+    }
+}
+
+bool api_operation_at(size_t index, struct http_operation *out)
+{
+    if (index >= ROUTES || routes[index].argument == NAME_WATCHED) {
+        return false;
+    }
+    const struct route *route = &routes[index];
+    *out = (struct http_operation){.verb = verbs[route->verb],
+                                   .id = route->id,
+                                   .help = route->help,
+                                   .body = route->body,
+                                   .has_etag = has_etag(route),
+                                   .is_public = route->op == NATIVE_OPS};
+    (void)snprintf(out->path, sizeof out->path, "%s%s", route->path,
+                   arguments[route->argument].shown);
+    describe_parameters(route, out);
+    describe_outcomes(route, out);
+    return true;
 }
 
 /* ---- Finding the route ---- */
@@ -141,7 +242,28 @@ const struct method *v1_find(const struct http_request *r)
 {
     const struct route *route = find(r, false);
 
-    return route ? &native_methods[route->op] : NULL;
+    return route && route->op != NATIVE_OPS ? &native_methods[route->op] : NULL;
+}
+
+/* It is the same on each node of a version, so it has no secret. Any client may ask, so the limit on
+ * unread answers applies. */
+bool v1_send_document(struct exchange *x)
+{
+    const struct cursor document = x->shared->document;
+
+    if (strcmp(http_path(x->request), HTTP_DOCUMENT_PATH) != 0 || !find(x->request, false)) {
+        return false;
+    }
+    if (exchange_fits(x, document.left)) {
+        buf_put(x->body, document.data, document.left);
+        exchange_reply(x);
+    } else {
+        exchange_v1.end(
+            x, NULL,
+            &(struct call_error){.code = -RD_ETOO_MANY,
+                                 .why = "too many large answers are unread: try again"});
+    }
+    return true;
 }
 
 bool v1_refuse_verb(struct exchange *x)
@@ -210,7 +332,7 @@ static int read_headers(const struct route *route, struct exchange *x, struct v1
         headers_read(x->request, route->parameters & P(IF_REVISION) ? &out->request : NULL, &why);
 
     x->has_precondition = out->request.if_revision_set && !had_revision;
-    x->has_etag = route->op == NATIVE_GET || route->op == NATIVE_PUT;
+    x->has_etag = has_etag(route);
     code = code ? v1_query_refuse(out, code, "%s", buf_str(&why)) : 0;
     buf_done(&why);
     return code;

@@ -3,9 +3,9 @@
 
 #include "api/api.h"
 #include "config/config.h"
+#include "manual/operations.h"
 #include "manual/roff.h"
 #include "manual/template.h"
-#include "monitor/monitor.h"
 #include "raftd/show/metrics.h"
 
 struct options {
@@ -68,34 +68,23 @@ static void path_cb(void *arg, const char *path, const char *help)
     roff_put_text(arg, help);
 }
 
-static int put_each(void (*each)(monitor_path_cb *cb, void *arg), const char *word, struct buf *out)
+static int put_methods(const char *word, struct buf *out)
 {
     buf_put_str(out, ".Bl -tag -width Ds\n");
-    each(path_cb, out);
+    api_each_method(path_cb, out);
     buf_put_str(out, ".El\n");
     return *word ? -1 : 0;
 }
 
-static int put_paths(const char *word, struct buf *out)
-{
-    return put_each(monitor_each_path, word, out);
-}
-
-static int put_methods(const char *word, struct buf *out)
-{
-    return put_each(api_each_method, word, out);
-}
-
-static int put_routes(const char *word, struct buf *out)
-{
-    return put_each(api_each_route, word, out);
-}
-
 int main(int argc, char **argv)
 {
-    static const struct template_list lists[] = {{"options", put_options}, {"metrics", put_metrics},
-                                                 {"routes", put_routes},   {"paths", put_paths},
-                                                 {"methods", put_methods}, {0}};
+    static const struct template_list lists[] = {{"options", put_options},
+                                                 {"metrics", put_metrics},
+                                                 {"methods", put_methods},
+                                                 {"paths", operations_put_paths},
+                                                 {"answers", operations_put_answers},
+                                                 {"errors", operations_put_errors},
+                                                 {0}};
 
     return template_main(argc, argv, lists);
 }

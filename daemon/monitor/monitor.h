@@ -15,6 +15,7 @@
 #define RAFTD_MONITOR_MONITOR_H
 
 #include "base/mem.h"
+#include "http/operation.h"
 #include "http/server.h"
 
 struct monitor;
@@ -66,6 +67,7 @@ struct monitor_config {
     uint32_t watchers_max;
     uint32_t beat_ms;        /* between two heartbeats on a stream */
     struct tls_context *tls; /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
+    struct cursor document;  /* the answer to /v1/openapi.json; borrowed */
 };
 
 /* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. With a listen_count of 0 it does not
@@ -93,8 +95,6 @@ bool monitor_has_watchers(const struct monitor *m);
 
 void monitor_stats_get(const struct monitor *m, struct http_stats *out);
 
-/* Calls cb for each row of the table of paths, in order. For the manual and for tests. */
-typedef void monitor_path_cb(void *arg, const char *path, const char *help);
-void monitor_each_path(monitor_path_cb *cb, void *arg);
+http_operation_at monitor_operation_at;
 
 #endif

@@ -1,4 +1,5 @@
 /* The table of paths. */
+#include "base/check.h"
 #include "base/units.h"
 #include "monitor/internal.h"
 #include "monitor/page.h"
@@ -17,14 +18,38 @@
 struct monitor_route {
     const char *path;
     void (*run)(struct monitor *m, struct monitor_call *call); /* `m->body` is empty */
-    const char *help;                                          /* sentences for the manual */
+
+    /* The rest only describes it, as in struct http_operation. */
+    const char *id, *help;
+    const struct http_outcome *outcomes;
+    const struct http_parameter *parameters; /* may be NULL */
 };
 
 /* ---- Answers ---- */
 
-static void put_path(void *out, const char *path, const char *help)
+/* A generated client writes `verbose=false`. */
+static bool has_flag(const struct monitor_call *call, const char *flag)
 {
-    buf_printf(out, "%s: %s\n", path, help);
+    const char *rest = http_query(call->request);
+    struct buf name = BUF_INIT, value = BUF_INIT;
+    bool is_set = false;
+
+    while (!is_set && http_query_next(&rest, &name, &value)) {
+        is_set = strcmp(buf_str(&name), flag) == 0 &&
+                 (units_parse_yes_no(buf_str(&value), &is_set) || is_set);
+    }
+    buf_done(&name);
+    buf_done(&value);
+    return is_set;
+}
+
+static void put_paths(struct buf *out)
+{
+    struct http_operation operation;
+
+    for (size_t i = 0; monitor_operation_at(i, &operation); i++) {
+        buf_printf(out, "%s: %s\n", operation.path, operation.help);
+    }
 }
 
 /* The text is for curl, and for health checks without a path. */
@@ -39,7 +64,7 @@ static void run_index(struct monitor *m, struct monitor_call *call)
         return;
     }
     buf_put_str(&m->body, "raftd is running. Its paths:\n\n");
-    monitor_each_path(put_path, &m->body);
+    put_paths(&m->body);
     monitor_reply(call, 200, TYPE_TEXT, &m->body);
 }
 
@@ -51,7 +76,7 @@ static void run_livez(struct monitor *m, struct monitor_call *call)
 
 static void run_readyz(struct monitor *m, struct monitor_call *call)
 {
-    m->ops.put_ready(m->ops.server, http_query_has(call->request, "verbose"), &m->body);
+    m->ops.put_ready(m->ops.server, has_flag(call, "verbose"), &m->body);
     monitor_reply(call, m->state.is_ready ? 200 : 503, TYPE_TEXT, &m->body);
 }
 
@@ -198,7 +223,7 @@ static void run_leader(struct monitor *m, struct monitor_call *call)
 static void run_watch(struct monitor *m, struct monitor_call *call)
 {
     call->is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
-    if (http_query_has(call->request, "overview")) {
+    if (has_flag(call, "overview")) {
         monitor_watchers_view(m, call);
     } else {
         monitor_watchers_stream(m, call);
@@ -264,61 +289,114 @@ static void run_metrics(struct monitor *m, struct monitor_call *call)
     monitor_reply(call, 200, TYPE_METRICS, &m->body);
 }
 
-/* The table of paths. The manual has the same order. */
+static void run_document(struct monitor *m, struct monitor_call *call)
+{
+    buf_put(&m->body, m->config.document.data, m->config.document.left);
+    monitor_reply(call, 200, HTTP_TYPE_JSON, &m->body);
+}
+
+/* ---- The table of paths. The manual has the same order ---- */
+
 /* clang-format off */
+#define OUTCOMES(...) (const struct http_outcome[]){__VA_ARGS__, {0}}
+#define PARAMETERS(...) (const struct http_parameter[]){__VA_ARGS__, {0}}
+#define SUCCESS(forms) {200, forms, .help = "The request has succeeded."}
+#define PASSES {200, "text/plain", .help = "The check passes."}
+#define FAILS {503, "text/plain", .help = "The check fails. The first line says why."}
+#define INVALID {400, "Refusal", .help = "`invalid`: A parameter is wrong."}
+
+static const struct http_outcome of_a_check[] = {PASSES, FAILS, {0}};
+
 static const struct monitor_route routes[] = {
-    {"/", run_index,
+    {"/", run_index, "getIndex",
      "200 and this list, when the event loop answers. A browser (`Accept: text/html`) gets a "
-     "page that shows the cluster."},
-    {"/livez", run_livez,
-     "200 when the event loop answers."},
-    {"/readyz", run_readyz,
-     "200 when this node is a member and was not removed, has heard from a leader recently and "
-     "keeps up with it, and its disk works; otherwise 503, and the first line says why. With "
-     "`?verbose` one line for each check."},
-    {"/health/leader", run_health_leader,
-     "200 while this node may act as leader, otherwise 503."},
-    {"/leader", run_health_leader,
-     "The same as /health/leader."},
-    {"/primary", run_health_leader,
-     "The same as /health/leader."},
-    {"/health/follower", run_health_follower,
-     "200 while this node is a follower and ready, otherwise 503."},
-    {"/replica", run_health_follower,
-     "The same as /health/follower."},
-    {LOCK_PATH "/NAME", run_health_lock,
+     "page that shows the cluster.",
+     OUTCOMES(SUCCESS("text/plain text/html")), NULL},
+    {"/livez", run_livez, "checkLive",
+     "200 when the event loop answers.", OUTCOMES(PASSES), NULL},
+    {"/readyz", run_readyz, "checkReady",
+     "200 when this node is ready, otherwise 503, and the first line says why. A ready node is a "
+     "member, has heard from a leader recently and keeps up with it, and its disk works.",
+     of_a_check,
+     PARAMETERS({"verbose", HTTP_FLAG, .help = "The answer has one line for each check."})},
+    {"/health/leader", run_health_leader, "checkLeader",
+     "200 while this node may act as leader, otherwise 503.", of_a_check, NULL},
+    {"/leader", run_health_leader, "checkLeaderAlias",
+     "The same as /health/leader.", of_a_check, NULL},
+    {"/primary", run_health_leader, "checkPrimary",
+     "The same as /health/leader.", of_a_check, NULL},
+    {"/health/follower", run_health_follower, "checkFollower",
+     "200 while this node is a follower and ready, otherwise 503.", of_a_check, NULL},
+    {"/replica", run_health_follower, "checkReplica",
+     "The same as /health/follower.", of_a_check, NULL},
+    {LOCK_PATH "/NAME", run_health_lock, "checkLock",
      "200 while the holder of the lock NAME holds it through this node, and is not stopping "
      "or evicted. Otherwise 503, and one line says why. A node that cannot confirm its "
-     "state with the leader answers 503 within 1.2 s."},
-    {"/v1/leader", run_leader,
-     "The leader, and whether this node may act as leader, for how long and with which fence, as "
-     "JSON. 503 with the same body when no leader is known. With `?wait=30s&after=ETAG` it waits "
-     "until the state differs from that of ETAG, and answers 304 if the time ends first."},
-    {"/v1/watch", run_watch,
-     "The same now and at each change, as Server-Sent Events, with a heartbeat three times per "
-     "lease; lines of JSON with `Accept: application/x-ndjson`. 503 above max_watchers. With "
-     "`?overview` it sends /v1/overview instead, at least once a second."},
-    {"/v1/status", run_status,
-     "What `raftctl status --json` shows."},
-    {"/v1/members", run_members,
-     "What `raftctl members --json` shows."},
-    {"/v1/overview", run_overview,
-     "What the page and `raftctl top` show, as JSON. It never has a claim."},
-    {"/v1/history", run_history,
-     "The last changes of leadership that this node saw, with their reasons, as JSON. With "
-     "`?lock=NAME` the changes of that lock's holder; 403 if show_locks is no."},
-    {"/metrics", run_metrics,
-     "Metrics as text for Prometheus, listed below."},
+     "state with the leader answers 503 within 1.2 s.",
+     OUTCOMES(PASSES, INVALID, FAILS),
+     PARAMETERS({"name", HTTP_STRING,
+                 "The name of the lock: 1 to 463 bytes. A slash may be written as / or as %2F.",
+                 HTTP_IN_PATH, true})},
+    {"/v1/leader", run_leader, "getLeader",
+     "The leader, and whether this node may act as leader, for how long and with which fence. "
+     "503 with the same body when no leader is known. With `?wait=30s&after=ETAG` it waits "
+     "until the state differs from that of ETAG, and answers 304 if the time ends first.",
+     OUTCOMES(SUCCESS("Leadership"), {304, "", .help = "The state is still that of the etag."}, INVALID,
+              {503, "Leadership Refusal",
+               .help = "No leader is known. Or `too_large`: max_watchers clients wait or stream."}),
+     PARAMETERS({"after", HTTP_STRING, .help = "The etag of the state that the client has."},
+                {"wait", HTTP_STRING,
+                 .help = "How long the request waits for another state: a time with a unit, as in 30s, "
+                         "of at most 10m. The default is 0s."},
+                {"If-None-Match", HTTP_STRING, "The same as `after`.", HTTP_IN_HEADER, false})},
+    {"/v1/watch", run_watch, "watchLeader",
+     "The state of /v1/leader now and at each change, with a heartbeat three times per lease. It has "
+     "Server-Sent Events, or lines of JSON with `Accept: application/x-ndjson`. 503 above max_watchers.",
+     OUTCOMES({200, "", "The stream has begun.", "Leadership Overview Beat"},
+              {503, "Refusal", .help = "`too_large`: max_watchers clients wait or stream."}),
+     PARAMETERS({"overview", HTTP_FLAG,
+                 .help = "The stream has /v1/overview instead, at least once a second."})},
+    {"/v1/status", run_status, "getStatus",
+     "What `raftctl status --json` shows.", OUTCOMES(SUCCESS("Status")), NULL},
+    {"/v1/members", run_members, "getMembers",
+     "What `raftctl members --json` shows.", OUTCOMES(SUCCESS("MemberList")), NULL},
+    {"/v1/overview", run_overview, "getOverview",
+     "What the page and `raftctl top` show. The node answers immediately, also without a quorum, and "
+     "never with a claim.",
+     OUTCOMES(SUCCESS("Overview")), NULL},
+    {"/v1/history", run_history, "getHistory",
+     "The last changes of leadership that this node saw, with their reasons.",
+     OUTCOMES(SUCCESS("LeaderHistory LockHistory"), INVALID,
+              {403, "Refusal", .help = "`permission_denied`: show_locks is no."}),
+     PARAMETERS({"lock", HTTP_STRING,
+                 .help = "The answer has the changes of this lock's holder instead; 403 if show_locks is no."})},
+    {HTTP_DOCUMENT_PATH, run_document, "getOpenApi",
+     "Describes these paths in OpenAPI 3.0.", OUTCOMES(SUCCESS("Document")), NULL},
+    {"/metrics", run_metrics, "getMetrics",
+     "Metrics as text for Prometheus. raftd-http(7) lists them.", OUTCOMES(SUCCESS("text/plain")), NULL},
 };
 /* clang-format on */
 
 enum { ROUTES_COUNT = sizeof routes / sizeof routes[0] };
 
-void monitor_each_path(monitor_path_cb *cb, void *arg)
+bool monitor_operation_at(size_t index, struct http_operation *out)
 {
-    for (size_t i = 0; i < ROUTES_COUNT; i++) {
-        cb(arg, routes[i].path, routes[i].help);
+    if (index >= ROUTES_COUNT) {
+        return false;
     }
+    const struct monitor_route *route = &routes[index];
+    *out = (struct http_operation){
+        .verb = "GET", .id = route->id, .help = route->help, .has_etag = route->run == run_leader};
+    (void)snprintf(out->path, sizeof out->path, "%s", route->path);
+    for (size_t i = 0; route->parameters && route->parameters[i].name; i++) {
+        rd_assert(i < HTTP_PARAMETERS_MAX);
+        out->parameters[i] = route->parameters[i];
+    }
+    for (size_t i = 0; route->outcomes[i].status; i++) {
+        rd_assert(i < HTTP_OUTCOMES_MAX);
+        out->outcomes[i] = route->outcomes[i];
+    }
+    return true;
 }
 
 /* ---- Requests ---- */

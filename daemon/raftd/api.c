@@ -1,6 +1,7 @@
 /* Opens the [api] port, and reads the files that say which clients it accepts. */
 #include "base/err.h"
 #include "base/log.h"
+#include "openapi/documents.h"
 #include "raftd/internal.h"
 
 enum { SOCKET_MODE = 0660 };
@@ -62,6 +63,7 @@ int raftd_api_open(struct server *s)
 {
     const struct config *c = s->config;
     struct api_config config = {.owners = s->owners,
+                                .document = openapi_document_api,
                                 .is_open = config_api_may_be_remote(c),
                                 .streams_max = (uint32_t)c->api_max_streams};
     struct raftd_access access;

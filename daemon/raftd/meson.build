@@ -1,5 +1,5 @@
 # Everything but main(), so that the tests can link it.
-raftd_needs = [admin, api, config, dns, health, monitor, net, node, owners, store, wire, libevent]
+raftd_needs = [admin, api, config, dns, health, monitor, net, node, openapi_documents, owners, store, wire, libevent]
 raftd_parts_lib = static_library('raftd_parts',
   'server/addresses.c', 'server/groups.c', 'server/health.c', 'server/holders.c', 'server/snapshots.c',
   'server/certainty.c', 'server/stall.c', 'server/systemd.c',

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "openapi/documents.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
 
@@ -310,6 +311,7 @@ static int open_monitor(struct server *s)
     struct monitor_config config = {.listen_count = c->http_listen.count,
                                     .watchers_max = (uint32_t)c->http_max_watchers,
                                     .tls = c->http_https ? s->certs : NULL,
+                                    .document = openapi_document_http,
                                     /* a third of a lease */
                                     .beat_ms = (uint32_t)(c->election_timeout_ms * 8 / 10 / 3)};
 

@@ -114,7 +114,7 @@ def test_every_metric_and_path(single):
     entries = heads(page("raftd-http.7"))
     served = set(re.findall(r"^# TYPE (\S+)", node.get("/metrics").text, re.M))
     assert served and not served - entries, served - entries
-    paths = set(re.findall(r"/[\w/]+", node.get("/none").text.partition("there are")[2]))
+    paths = set(re.findall(r"/[\w/.]+", node.get("/none").text.partition("there are")[2]))
     assert "/v1/leader" in paths and not paths - entries, paths - entries
 
 

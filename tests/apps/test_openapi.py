@@ -1,0 +1,249 @@
+"""/v1/openapi.json of both ports is valid OpenAPI, and says neither less nor more than real answers do."""
+import contextlib
+import hashlib
+import pathlib
+import subprocess
+
+import jsonschema
+import pytest
+import yaml
+from certs import Certs
+from gateway import Client, b64
+from harness import WITH_PARENT, wait_until
+from openapi import Mismatch, Port
+
+SPECIFICATION = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.yaml")
+NDJSON = {"Accept": "application/x-ndjson"}
+BINARY = b"\xff/a"
+LARGEST = bytes(1 << 20)
+WATCHERS = STREAMS = 2
+
+
+@pytest.fixture(name="users")
+def _users(tmp_path):
+    path = tmp_path / "users"
+    path.touch(0o600)
+    path.write_text(f"root sha256:{hashlib.sha256(b'secret').hexdigest()}\n")
+    return path
+
+
+def test_the_documents(make_cluster, users):
+    """A node serves them before it is in a cluster, and to a client without credentials."""
+    node = make_cluster(1, founding=False, api=True, options={"api.users": users})[1].start()
+    api, http = Port(node.api), Port(node.http)
+    for port in (api, http):
+        jsonschema.validate(port.document, yaml.safe_load(SPECIFICATION.read_text()))
+        assert len(port.operations) == sum(map(len, port.document["paths"].values())), "each id is unique"
+        assert port.ask("getOpenApi", headers={"User-Agent": "Mozilla/5.0", "Sec-Fetch-Site": "none"}) == port.document
+        assert Client(port.address).call("/v1/openapi.json", method="HEAD").status == 200
+        assert Client(port.address).call("/v1/openapi.json").status == 405
+    assert api.document["paths"].keys() & http.document["paths"].keys() == {"/v1/openapi.json"}
+    status = http.ask("getStatus")
+    for wrong in ({**status, "new": 1}, {**status, "term": None}, {**status, "term": "1"}, {**status, "node": {}}):
+        with pytest.raises(Mismatch):
+            http.check({"$ref": "#/components/schemas/Status"}, wrong, "status")
+
+
+def least(operation):
+    """The parameters without which a request is invalid."""
+    values = {"key": "k", "name": "n", "id": "7", "lease": "7", "ttl": "1h"}
+    return {p["name"]: values[p["name"]] for p in operation["parameters"]
+            if p.get("required") or p["name"] == "key"}
+
+
+def calls(api):
+    return {name: operation for name, (_, _, operation) in api.operations.items() if "security" not in operation}
+
+
+def refusals_of_each_call(api):
+    for name, operation in calls(api).items():
+        given = least(operation)
+        api.ask(name, 400, **given, misspelt=1)
+        api.ask(name, 401, headers={"Authorization": "Bearer wrong"}, **given)
+        api.ask(name, 403, headers={"Origin": "null"}, **given)
+        for p in operation["parameters"]:
+            if p.get("required") and p["in"] == "query":
+                api.ask(name, 400, **{other: given[other] for other in given if other != p["name"]})
+            if p["name"] in ("key", "name", "prefix"):
+                api.ask(name, 413, **{p["name"]: "k" * 481, **{k: given[k] for k in given.keys() & {"lease"}}})
+            if p["name"] == "id":
+                api.ask(name, 404, id="7")
+
+
+def keys_and_leases(api, node):
+    streams = [api.ask("watchKeys", headers=headers, prefix="") for headers in (NDJSON, {})]
+    assert next(streams[0])["event"] == "hb"
+    lease = api.ask("grantLease", ttl="1h")["lease"]
+    put = api.ask("putKey", body=BINARY, key=BINARY, lease=lease, if_revision=0)
+    api.ask("putKey", body=b"text", key="/a/b", ttl="1h", fence=put["term"], headers={"If-None-Match": "*"})
+    api.ask("putKey", body=b"text", key="/a/b")
+    assert api.ask("getKey", key="/a/b", raw=True, stale=True) == b"text"
+    assert api.ask("getKey", key="/a/b", raw=False)["key"] == "/a/b"
+    api.ask("putKey", key=BINARY + b"2")
+    for given in ({}, {"limit": 1, "keys_only": True}, {"prefix": b"\xff", "limit": 1, "stale": True}):
+        api.ask("listKeys", **given)
+    api.ask("putKey", key="/a/c", lease=lease)
+    assert api.ask("listKeys", limit=1, **{"from": "/a"})["next"] == "/a/c"
+    api.ask("listLeases", after="1")
+    for name in ("getLease", "renewLease", "revokeLease"):
+        api.ask(name, id=lease)
+    api.ask("getKey", 404, key="none")
+    api.ask("putKey", 404, key="k", lease=lease)
+    for name in ("putKey", "deleteKey"):
+        api.ask(name, 409, key="k", if_revision=9)
+        api.ask(name, 409, key="k", lock="none", fence=1)
+        for header in ({"If-Match": '"999"'}, {"If-None-Match": "*"}):
+            api.ask(name, 412, key="/a/b", headers=header)
+    last = api.ask("deleteKey", key="/a/b")["revision"]
+    for stream in streams:
+        assert any(line["event"] == "delete" and line["revision"] == last for line in stream)
+    for name, given in (("watchKeys", {"key": "k"}), ("getLock", {"name": "n", "watch": True}),
+                        ("acquireLock", {"name": "n"})):
+        api.ask(name, 429, **given)
+    end_streams(api, node)
+    api.ask("watchKeys", 410, key="k", headers={"Last-Event-ID": "999"})
+    Client(node.api, api.headers).ok("kv/compaction", {"revision": last})
+    api.ask("watchKeys", 410, key="k", after=1)
+
+
+def end_streams(api, node):
+    api.close()
+    wait_until(lambda: "\nraftd_api_streams 0\n" in node.get("/metrics").text, 10, "the streams have ended")
+
+
+def locks(api, http, node):
+    for headers in (NDJSON, {}):
+        stream = api.ask("getLock", headers=headers, name=BINARY, watch=True)
+        assert next(stream)["lease"] is None
+        won = api.ask("acquireLock", body=BINARY * 50, name=BINARY, ttl="1h")
+        assert any(line.get("lease") == won["lease"] for line in stream)
+        end_streams(api, node)
+        api.ask("acquireLock", 409, name=BINARY, wait="1ms")
+        api.ask("evictHolder", 409, name=BINARY, fence=1)
+        api.ask("evictHolder", name=BINARY)
+        api.ask("renewLease", 404, id=won["lease"])
+        api.ask("getLock", name=BINARY)
+        http.ask("getOverview")
+        api.ask("revokeLease", id=won["lease"])
+    http.ask("getHistory", lock=BINARY)
+    for name in ("getLock", "evictHolder"):
+        api.ask(name, 404, name="none")
+    api.ask("acquireLock", 404, name="n", lease="7")
+    lease = api.ask("grantLease", ttl="1h")["lease"]
+    for _ in range(65):  # it flaps, and its history is cut
+        api.ask("acquireLock", name="a/b", lease=lease)
+        api.ask("releaseLock", name="a/b", lease=lease)
+    api.ask("acquireLock", name="a/b", lease=lease)
+    http.ask("getHistory", lock="a/b")
+    http.ask("checkLock", name="a/b")
+    assert api.ask("deleteKey", key=f"a/b/{lease}")["released"] == "a/b"
+    api.ask("acquireLock", name="kept", lease=lease)
+    api.ask("acquireLock", name="expired", ttl="1h", wait="1m")
+    assert "gap_max_ms" in http.ask("getHistory", lock="expired")["changes"][-1]
+
+
+@contextlib.contextmanager
+def contestant(node, *words):
+    with subprocess.Popen([*WITH_PARENT, *node.command("lock", "moved", "--ttl", "1h", *words)],
+                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            yield
+        finally:
+            process.kill()
+
+
+def a_move(api, http, node, tmp_path):
+    def until(field, value):
+        wait_until(lambda: any(lock["name"] == "moved" and lock.get(field) == value
+                               for lock in http.ask("getOverview")["locks"]), 30, f"{field} is {value}")
+        api.ask("getLock", name="moved")
+
+    runs, may_end = tmp_path / "runs", tmp_path / "may-end"
+    script = f"trap '' TERM; touch {runs}; until test -e {may_end}; do sleep 0.02; done"
+    with contestant(node, "--grace", "30s", "--", "sh", "-c", script):
+        wait_until(runs.exists, 30, "the holder runs")
+        with contestant(node, "--check", "false", "--check-start", "1h", "--", "sleep", "1d"):
+            until("waiting", 1)
+            node.ok("step-down", "--lock", "moved", "--no-wait")
+            until("stopping", True)
+            may_end.touch()
+            until("starting", True)
+
+
+def a_full_quota(api):
+    api.ask("putKey", body=LARGEST, key="large")
+    api.ask("putKey", 507, body=LARGEST, key="larger")
+    api.ask("acquireLock", 507, body=LARGEST, name="larger")
+
+
+def views(http):
+    for name in ("getIndex", "checkLive", "checkReady", "checkLeader", "checkLeaderAlias", "checkPrimary", "getOpenApi",
+                 "getStatus", "getMembers", "getOverview", "getHistory", "getMetrics"):
+        http.ask(name)
+    http.ask("getIndex", headers={"Accept": "text/html"})
+    assert http.ask("checkReady", verbose=False) == b"ok\n" != http.ask("checkReady", verbose=True)
+    etag = http.ask("getLeader")["etag"]
+    http.ask("getLeader", 304, after=etag, wait="1ms")
+    http.ask("getLeader", 304, headers={"If-None-Match": f'"{etag}"'})
+    http.ask("getLeader", 400, wait="1")
+    http.ask("getHistory", 400, lock="")
+    http.ask("checkLock", 400, name="")
+    for headers in (NDJSON, {}):
+        assert "etag" in next(stream := http.ask("watchLeader", headers=headers, overview=False))
+        assert "counts" in next(http.ask("watchLeader", headers=headers, overview=True))
+        assert not headers or {"event": "hb"} in stream
+    http.ask("watchLeader", 503)
+    http.ask("getLeader", 503, after="*", wait="1s")
+    http.close()
+
+
+def a_node_without_a_cluster(api, http):
+    for name, operation in calls(api).items():
+        api.ask(name, 503, **least(operation))
+    for name, (_, _, operation) in http.operations.items():
+        if name.startswith("check") and name != "checkLive" or name == "getLeader":
+            http.ask(name, 503, **least(operation))
+    for name in ("getStatus", "getMembers", "getOverview", "getHistory"):
+        http.ask(name)
+    http.ask("getHistory", 403, lock="n")
+
+
+def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
+    cluster = make_cluster(1, api=True, options={
+        "api.users": users, "api.max_streams": STREAMS, "api.lease_cgroup": "none.slice/none.service",
+        "http.max_watchers": WATCHERS, "storage.state_max_bytes": "2M", "node.uri": "http://example.org"})
+    node, other = cluster[1], cluster.add_node(start=False)
+    node.options["http.show_locks"], other.options["http.show_locks"] = "yes", "no"
+    Certs(tmp_path / "certs", ids="1,2").use(cluster)
+    other.start()
+    api, http = Port(other.api), Port(other.http)
+    api.headers = {"Authorization": "Basic " + b64("root:secret")}
+    a_node_without_a_cluster(api, http)
+
+    node.start()
+    wait_until(lambda: node.status()["is_leader"], 30, "it leads")
+    node.ok("add-server", other.id, other.address, "--learner")
+    wait_until(lambda: other.get("/replica").status == 200, 30, "it follows")
+    for name in ("checkFollower", "checkReplica", "getStatus", "getLeader"):
+        http.ask(name)
+
+    api.address, http.address = node.api, node.http
+    token = Client(node.api).ok("auth/authenticate", {"name": "root", "password": "secret"})["token"]
+    api.headers = {"Authorization": f"Bearer {token}"}
+    api.ask("acquireLock", name="expired", ttl="1s")
+    api.ask("getOpenApi")
+    refusals_of_each_call(api)
+    keys_and_leases(api, node)
+    a_move(api, http, node, tmp_path)
+    locks(api, http, node)
+    views(http)
+    a_full_quota(api)
+
+    node.stop()
+    (node.data / "log/locks").unlink()
+    node.options["storage.state_max_bytes"] = "1M"
+    node.start()
+    assert api.ask("getLock", name="kept")["since_bound"]
+    api.ask("grantLease", 507, ttl="1h")
+    http.ask("getOverview")
+    assert (api.unseen(), http.unseen()) == (set(), set())
