@@ -35,6 +35,9 @@ enum {
 
 struct tls_context;
 
+/* A certificate is refused while raftctl has a file with this name beside it. */
+#define TLS_UNFINISHED "UNFINISHED"
+
 struct tls_files {
     const char *cert, *key, *ca; /* paths of PEM files */
     const char *client_ca; /* HTTP clients need a certificate from it; NULL or "": they need none */

@@ -72,9 +72,25 @@ static int file_digest(const char *path, uint64_t *digest, struct buf *why)
 
 /* ---- The three files ---- */
 
+/* If raftd ran beside the mark, raftctl init could later replace the identity of a member. */
+static int check_finished(const char *cert, struct buf *why)
+{
+    const char *slash = strrchr(cert, '/');
+    struct buf mark = BUF_INIT;
+
+    buf_printf(&mark, "%.*s" TLS_UNFINISHED, slash ? (int)(slash - cert) + 1 : 0, cert);
+    const bool exists = access(buf_str(&mark), F_OK) == 0;
+    if (exists) {
+        buf_printf(why, "%s exists: raftctl init or join was interrupted. Repeat that command",
+                   buf_str(&mark));
+    }
+    buf_done(&mark);
+    return exists ? -RD_ECONFIG : 0;
+}
+
 static int load_cert(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    if (file_digest(files->cert, &x->digests[TLS_CERT], why)) {
+    if (check_finished(files->cert, why) || file_digest(files->cert, &x->digests[TLS_CERT], why)) {
         return -RD_ECONFIG;
     }
     if (SSL_CTX_use_certificate_chain_file(x->ctx, files->cert) != 1) {

@@ -335,9 +335,31 @@ def test_init_is_completed_after_a_kill_at_each_step(make_cluster):
         assert before in (None, key.read_bytes())
         assert f"\nid = {made['id']}\n" in node.conf.read_text() and node.ok("check", "--data-dir", node.data)
     node.start().ok("wait", "--for", "leader")
-    (node.tls / "UNFINISHED").touch()  # as if raftd had started before the last step
+
+
+def test_raftd_does_not_start_before_the_last_step(make_cluster):
+    """Or the mark would stay, and after a lost disk init would found a second cluster."""
+    node = host(make_cluster(0))
     works(node, *init_words(node))
-    assert not (node.tls / "UNFINISHED").exists()
+    (node.tls / "UNFINISHED").touch()
+    done = subprocess.run([RAFTD, "-c", node.conf], capture_output=True, text=True, timeout=10 * SLOWDOWN, check=False)
+    assert done.returncode == 78 and "was interrupted. Repeat that command" in done.stderr
+    works(node, *init_words(node))
+    node.start().ok("wait", "--for", "leader")
+
+
+def test_init_does_not_complete_a_join(first):
+    """The first host has lost its data, and still has the authority's key."""
+    node = host(first.cluster)
+    line = invite(first, node)
+    node.tls.mkdir()
+    for name in ("ca.crt", "ca.key"):
+        shutil.copy(first.tls / name, node.tls)
+    (node.tls / ".node.key.raftctl-new").mkdir()
+    assert "cannot write" in run(node, "join", line=line).stderr
+    (node.tls / ".node.key.raftctl-new").rmdir()
+    unchanged(node, *init_words(node), says="raftctl join was interrupted")
+    works(node, "join", line=line)
 
 
 @pytest.mark.no_sanitizer("runs under strace")

@@ -100,6 +100,12 @@ static int check_identity(const struct site *s, struct ctl_error *e)
     struct buf start = BUF_INIT;
     int code = 0;
 
+    if (site_was_joining(s)) {
+        return ctl_fail(e, -RD_ENOT_EMPTY,
+                        "raftctl join was interrupted on this host: repeat it. To found a new "
+                        "cluster instead, move %s/tls away, and repeat this command",
+                        s->dir);
+    }
     next_step_put_start(s, &start);
     for (size_t f = SITE_KEY; code == 0 && !s->is_unfinished && f <= SITE_CA; f++) {
         if (site_has(s, (enum site_file)f)) {
@@ -167,7 +173,7 @@ static int write_all(struct init *i, struct ctl_error *e)
     const struct place_content ca_key = {
         .bytes = &i->ca_key, .rights = {geteuid(), getegid(), 0600}, .is_new = true};
     struct site *s = i->site;
-    int code = site_begin(s, e);
+    int code = site_begin(s, "init", e);
 
     if (!i->keeps_authority) {
         code = code ? code : site_write(s, SITE_CA, &i->ca, e);
@@ -204,12 +210,7 @@ static int init_site(const struct ctl *ctl, struct init *i, struct ctl_error *e)
 
     choose_node(i);
     const bool is_done = s->data.kind == DATA_FOUNDED && !s->is_unfinished && is_same_node(i);
-    int code = 0;
-    if (s->is_unfinished && s->data.kind == DATA_MEMBER && is_same_node(i)) {
-        code = site_end(s, e); /* only this step was missing, and raftd has started meanwhile */
-    } else if (!is_done) {
-        code = prepare(ctl, i, e);
-    }
+    const int code = is_done ? 0 : prepare(ctl, i, e);
     return code ? code
                 : next_step_print(ctl, s, &(struct next_step){&i->node, !is_done, i->ca_key_path},
                                   e);

@@ -225,7 +225,7 @@ static int set_aside(const struct join *j, struct ctl_error *e)
 static int write_all(const struct join *j, struct ctl_error *e)
 {
     struct site *s = j->site;
-    int code = site_begin(s, e);
+    int code = site_begin(s, "join", e);
 
     code = code || !has_other_authority(j) ? code : set_aside(j, e);
     code = code ? code : site_write(s, SITE_CA, &j->in->ca, e);
@@ -263,13 +263,8 @@ static int join_site(struct join *j, struct ctl_error *e)
     const bool is_empty = s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED;
     const struct next_step next = {&j->node, !is_empty || s->is_unfinished || !is_prepared(j),
                                    NULL};
-    int code;
+    int code = next.is_changed ? prepare(j, e) : ask_cluster(j, false, e);
 
-    if (s->is_unfinished && s->data.kind == DATA_MEMBER && is_prepared(j)) {
-        code = site_end(s, e); /* only this step was missing, and raftd has joined meanwhile */
-    } else {
-        code = next.is_changed ? prepare(j, e) : ask_cluster(j, false, e);
-    }
     code = code ? code : next_step_print(j->ctl, s, &next, e);
     secret_done(&j->cert);
     secret_done(&j->ca);

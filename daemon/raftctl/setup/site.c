@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/typed.h"
+#include "net/tls_x509.h"
 #include "raftctl/client/node_config.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/next_step.h"
@@ -24,7 +25,7 @@ static const char *const file_names[SITE_FILES] = {[SITE_CA_KEY] = "ca.key",
                                                    [SITE_KEY] = "node.key",
                                                    [SITE_CERT] = "node.crt",
                                                    [SITE_CA] = "ca.crt",
-                                                   [SITE_MARK] = "UNFINISHED"};
+                                                   [SITE_MARK] = TLS_UNFINISHED};
 
 bool site_has(const struct site *s, enum site_file file)
 {
@@ -386,15 +387,26 @@ static int lock_new_dir(struct site *s, struct ctl_error *e)
     return code;
 }
 
-int site_begin(struct site *s, struct ctl_error *e)
+int site_begin(struct site *s, const char *command, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
     int code = s->lock < 0 ? lock_new_dir(s, e) : 0;
 
-    buf_put_str(&text, "raftctl init or join was interrupted. Repeat the command.\n");
+    buf_printf(&text, "raftctl %s was interrupted. Repeat the command.\n", command);
     code = code ? code : site_write(s, SITE_MARK, &text, e);
     buf_done(&text);
     return code;
+}
+
+bool site_was_joining(const struct site *s)
+{
+    struct buf text = BUF_INIT;
+    struct ctl_error ignored;
+    const bool was = site_read(s->files[SITE_MARK], &text, NULL, &ignored) == 0 &&
+                     strstr(buf_str(&text), "raftctl join");
+
+    secret_done(&text);
+    return was;
 }
 
 int site_write_settings(struct site *s, struct ctl_error *e)

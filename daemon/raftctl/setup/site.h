@@ -1,7 +1,7 @@
 /* site.h - what `init` and `join` share: the files of one node on this host.
  *
  * A command opens the site, decides, plans, and only then writes. While it writes, tls/UNFINISHED
- * exists. That mark tells the next command that the files beside it are not an identity yet.
+ * exists. That mark tells raftd and the next command that the files are not an identity yet.
  *
  * Threads: one. Errors: 0, or a negative code and the error. */
 #ifndef RAFTD_RAFTCTL_SETUP_SITE_H
@@ -52,6 +52,8 @@ int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out,
 void site_close(struct site *s);
 
 bool site_has(const struct site *s, enum site_file file);
+/* Is the mark that of `join`? */
+bool site_was_joining(const struct site *s);
 /* Is it the configuration, a file of tls/ other than ca.key, or in the data directory? */
 bool site_uses(const struct site *s, const char *path);
 /* Reads a file into an empty buf, for secret_done(). `st` may be NULL. */
@@ -64,7 +66,7 @@ int site_check_data(const struct site *s, struct ctl_error *e);
 int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e);
 
 /* The first write, which sets the mark; and the last one. */
-int site_begin(struct site *s, struct ctl_error *e);
+int site_begin(struct site *s, const char *command, struct ctl_error *e);
 int site_end(const struct site *s, struct ctl_error *e);
 /* In between: one file of tls/; then an empty data directory and the configuration. */
 int site_write(const struct site *s, enum site_file file, const struct buf *bytes,
