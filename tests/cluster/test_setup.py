@@ -269,6 +269,21 @@ def test_a_host_that_ran_raftd_or_was_a_member(first, make_cluster):
     stranger.start().ok("wait", "--for", "caught-up")
 
 
+def test_the_key_of_a_member_is_kept_while_its_disk_is_missing(first):
+    node, other = grow(first, "--learner"), host(first.cluster)
+    node.kill()
+    shutil.rmtree(node.data)
+    unchanged(node, "join", line=invite(first, other), says="is still a member.*--replace")
+
+
+def test_a_damaged_key_of_an_earlier_node_is_replaced(first):
+    node = host(first.cluster)
+    works(node, "join", line=invite(first, node))
+    first.ok("remove-server", node.name)
+    (node.tls / "node.key").write_text("")
+    works(node, "join", line=invite(first, node))
+
+
 # ---- A terminal ----
 
 def test_a_terminal_shows_nothing_and_is_restored(first):

@@ -242,12 +242,16 @@ static void fill_hello(const struct invitation *in, struct peer_hello *hello)
 int inquiry_ask(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e)
 {
     const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
-    struct inquiry *q = mem_zalloc(sizeof *q);
     struct buf why = BUF_INIT;
     struct tls_context *tls = pem_context(&node, &why);
     struct sigaction before;
 
-    rd_assert(tls); /* invitation_decode() has checked it */
+    if (!tls) {
+        (void)ctl_fail(e, -RD_EINVALID, "the certificate cannot be used: %s", buf_str(&why));
+        buf_done(&why);
+        return -RD_EINVALID;
+    }
+    struct inquiry *q = mem_zalloc(sizeof *q);
     q->in = in;
     q->began = mono_now_ms();
     fill_hello(in, &q->hello);

@@ -11,6 +11,7 @@
  *
  * 0: the invitation is open. Otherwise the error says what happened and what to do:
  *   -RD_EALREADY_MEMBER  a host has joined with it
+ *   -RD_EINVALID         its certificate or key cannot be used
  *   -RD_EREMOVED         it was withdrawn
  *   -RD_EUNREACHABLE     no member gave an answer; the message has the reason for each */
 int inquiry_ask(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e);

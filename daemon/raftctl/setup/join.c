@@ -126,7 +126,7 @@ static int check_host(const struct join *j, struct ctl_error *e)
 
 /* ---- What the cluster says ---- */
 
-/* The host may be prepared with another invitation that is still open. */
+/* The host's key may be that of another open invitation, or of a member whose disk is missing. */
 static int check_former_invitation(const struct join *j, struct ctl_error *e)
 {
     const struct site *s = j->site;
@@ -141,9 +141,17 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
     }
     former.cert = j->cert;
     former.key = key;
-    const bool is_open = inquiry_ask(j->ctl, &former, e) == 0;
+    const int answer = inquiry_ask(j->ctl, &former, e);
     secret_done(&key);
-    if (!is_open) {
+    if (answer == -RD_EALREADY_MEMBER) {
+        return ctl_fail(e, answer,
+                        "this host has the key of node %" PRIu32
+                        ", which is still a member, but %s "
+                        "has none of its data. Check that its disk is mounted. If the data is "
+                        "lost, repeat raftctl invite with --replace %" PRIu32,
+                        former.id, s->data_dir, former.id);
+    }
+    if (answer) {
         return 0;
     }
     return ctl_fail(
