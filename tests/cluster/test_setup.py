@@ -284,6 +284,13 @@ def test_a_damaged_key_of_an_earlier_node_is_replaced(first):
     works(node, "join", line=invite(first, node))
 
 
+def test_a_renewal_keeps_an_authority_in_the_file_of_the_certificate(first):
+    line, cert = works(first, "invite", "web1", "--renew"), first.tls / "node.crt"
+    cert.write_text(cert.read_text() + (first.tls / "ca.crt").read_text())
+    first.conf.write_text(first.conf.read_text().replace("ca.crt", "node.crt"))
+    unchanged(first, "join", line=line, says="a file of their own")
+
+
 # ---- A terminal ----
 
 def test_a_terminal_shows_nothing_and_is_restored(first):

@@ -74,6 +74,12 @@ static int read_files(struct renewal *r, struct ctl_error *e)
     if (code) {
         return code;
     }
+    if (place_is_same(c->tls_ca, c->tls_cert) || place_is_same(c->tls_ca, c->tls_key)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "a renewal replaces %s, which also has the authorities. Give them a file "
+                        "of their own, set ca in [tls] to it, and repeat the command",
+                        c->tls_ca);
+    }
     (void)site_read(c->tls_cert, &r->cert, NULL, e);
     (void)site_read(c->tls_key, &r->key, &r->key_status, e);
     return site_read(c->tls_ca, &r->ca, NULL, e);
