@@ -291,6 +291,14 @@ def test_a_renewal_keeps_an_authority_in_the_file_of_the_certificate(first):
     unchanged(first, "join", line=line, says="a file of their own")
 
 
+def test_variables_mean_the_same_as_to_raftd(make_cluster):
+    node = host(make_cluster(0))
+    data = f"{node.dir}/disk # 2"
+    answer = json.loads(works(node, *init_words(node), "--json",
+                              prefix=["env", f"RAFTD_NODE_DATA_DIR={data}", "RAFTD_ADMIN_SOCKET="]))
+    assert (answer["data_dir"], answer["socket"]) == (data, str(node.sock))
+
+
 # ---- A terminal ----
 
 def test_a_terminal_shows_nothing_and_is_restored(first):

@@ -60,15 +60,15 @@ struct setting plan_get(const struct settings_plan *p, const char *section, cons
     for (char *c = s.place; *c; c++) {
         *c = (char)toupper((unsigned char)*c);
     }
-    const char *variable = getenv(s.place); /* NOLINT(concurrency-mt-unsafe): one thread */
-    s.is_given = line || variable;
+    const char *variable = getenv(s.place);       /* NOLINT(concurrency-mt-unsafe): one thread */
+    const char *value = variable ? variable : ""; /* raftd takes it literally, unless it is empty */
+    s.is_given = line || *value;
     if (line) {
         (void)snprintf(s.place, sizeof s.place, "line %u", line);
-    } else if (variable) {
-        buf_put_str(&typed, variable);
+        (void)buf_str(&typed);
+        value = typed_read((char *)typed.data, how, NULL);
     }
-    (void)buf_str(&typed);
-    (void)snprintf(s.value, sizeof s.value, "%s", typed_read((char *)typed.data, how, NULL));
+    (void)snprintf(s.value, sizeof s.value, "%s", value);
     buf_done(&typed);
     return s;
 }
