@@ -19,6 +19,7 @@ from slow_links import Writers
 from test_addresses import addresses, move
 from test_backup import data_of
 from test_recovery import check, needs_strace, recover, write
+from test_setup import found, grow, unchanged
 
 PROTOCOL = 4  # the highest that this raftd speaks
 
@@ -598,3 +599,13 @@ def test_a_data_directory_with_a_comment_in_its_name(make_cluster, old):
     literal.rename(node.data)
     node.start()
     assert node.ok("get", "k")["value"] == "v" and not literal.exists()
+
+
+@later_versions
+def test_invite_replaces_nobody_beside_an_old_member(make_cluster, old):
+    first = found(make_cluster(0))
+    second, third = grow(first, "--learner"), grow(first, "--learner")
+    change_to(second, old)
+    third.kill()
+    unchanged(first, "invite", third.name, third.address, "--replace", third.name, says="earlier version")
+    assert len(first.status()["members"]) == 3

@@ -396,6 +396,21 @@ static int make_line(struct invite *v, struct ctl_error *e)
 
 /* ---- Changes of the cluster ---- */
 
+/* raftd would refuse the invitation only after the removal. */
+static int check_versions(struct invite *v, struct ctl_error *e)
+{
+    for (uint32_t i = 0; v->old && i < v->roster.count; i++) {
+        const struct roster_member *m = &v->roster.members[i];
+        if (m != v->old && m->is_earlier) {
+            return ctl_fail(e, -RD_EINVALID,
+                            "%s runs an earlier version of raftd, which knows no invitations: "
+                            "upgrade it first, or use replace-server",
+                            roster_label(m).text);
+        }
+    }
+    return 0;
+}
+
 static int check_old_is_dead(struct invite *v, struct ctl_error *e)
 {
     if (!v->old || v->old->is_invited) {
@@ -526,10 +541,25 @@ static int explain(struct invite *v, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-static step_fn *const inviting[] = {
-    take_arguments,    load_config, open_authority, ask_node,   ask_cluster,  check_reachable,
-    find_open,         find_old,    check_free,     choose_id,  list_members, make_line,
-    check_old_is_dead, remove_old,  add_invitation, print_line, explain,      NULL};
+static step_fn *const inviting[] = {take_arguments,
+                                    load_config,
+                                    open_authority,
+                                    ask_node,
+                                    ask_cluster,
+                                    check_reachable,
+                                    find_open,
+                                    find_old,
+                                    check_free,
+                                    choose_id,
+                                    list_members,
+                                    make_line,
+                                    check_versions,
+                                    check_old_is_dead,
+                                    remove_old,
+                                    add_invitation,
+                                    print_line,
+                                    explain,
+                                    NULL};
 
 /* It needs no leader, because there may be none while certificates have expired. */
 static step_fn *const renewing[] = {take_renewal_arguments,

@@ -28,6 +28,8 @@ static void take_member(const json_t *json, struct roster_member *m)
     m->is_voter = strcmp(answer_or_dash(json, "role"), "voter") == 0;
     m->is_to_vote = json_is_true(json_object_get(json, "auto_promote"));
     m->is_invited = json_is_true(json_object_get(json, "invited"));
+    /* Both earlier releases report this version. */
+    m->is_earlier = strcmp(answer_or_dash(json, "version"), "0.1.0") == 0;
     m->is_silent = json_is_false(json_object_get(json, "answers"));
 }
 

@@ -13,6 +13,7 @@ struct roster_member {
     char name[INVITATION_NAME_SIZE]; /* "": not known */
     char address[UNITS_ADDRESS_SIZE];
     bool is_voter, is_invited, is_silent;
+    bool is_earlier; /* its raftd knows no invitations */
     bool is_to_vote; /* a learner that becomes a voter when it has caught up */
 };
 
