@@ -343,12 +343,23 @@ static bool all_others_find(const struct node *n, const struct raft_membership *
     return true;
 }
 
-/* A single node is at the address that it has at its start: no other node can check it. */
+static bool is_single(const struct raft_membership *m)
+{
+    uint32_t nodes = 0;
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        nodes += !membership_is_invitation(&m->members[i].store);
+    }
+    return nodes == 1;
+}
+
+/* A single node is at the address that it has at its start: no other node can check it. An
+ * invitation is for its address only. */
 static bool has_moved(const struct node *n, const struct raft_membership *m,
                       const struct raft_member *member, const char *address)
 {
-    return address[0] && (m->members_count == 1 ? m->index <= n->found.last
-                                                : all_others_find(n, m, member, address));
+    return address[0] && !membership_is_invitation(&member->store) &&
+           (is_single(m) ? m->index <= n->found.last : all_others_find(n, m, member, address));
 }
 
 void address_turn(struct node *n)

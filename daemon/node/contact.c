@@ -25,6 +25,14 @@ void contact_told(struct node *n, const struct peer_progress *p, uint32_t row)
     }
 }
 
+/* A member that was added after this process began could not answer before. */
+static mono_ms awaited_since(const struct node *n, raft_id id, const struct node_peer *peer)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+
+    return peer && member && member->session > n->found.last ? peer->met_first : n->started;
+}
+
 uint64_t contact_since_answer(const struct node *n, raft_id id, mono_ms now)
 {
     const struct node_peer *peer = known_find(n, id);
@@ -35,7 +43,7 @@ uint64_t contact_since_answer(const struct node *n, raft_id id, mono_ms now)
     if (peer) {
         last = mono_later(last, mono_later(peer->heard, peer->answered));
     }
-    last = last ? last : n->started;
+    last = last ? last : awaited_since(n, id, peer);
     return now > last ? now - last : 1; /* 0 would mean that it answers */
 }
 

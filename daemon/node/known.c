@@ -50,7 +50,7 @@ struct node_peer *known_add(struct node *n)
     struct node_peer *row = n->known.count < PEERS_MAX ? append(&n->known) : find_unwanted(n);
 
     if (row) {
-        *row = (struct node_peer){0};
+        *row = (struct node_peer){.met_first = n->now};
     }
     return row;
 }

@@ -17,6 +17,7 @@ struct node_peer {
     bool up;                        /* our link to it is up */
     char linked[RAFT_ADDRESS_SIZE]; /* the address of that link, or of the last one */
     mono_ms lost;                   /* when that link last went down */
+    mono_ms met_first;              /* when its first hello came */
     mono_ms met;                    /* when its last hello came */
     mono_ms heard;                  /* when its last Raft message came; 0: never */
     mono_ms answered; /* when it last answered a leader, as that leader reported; 0: not known */

@@ -5,7 +5,7 @@ enum { LAG_MS = 2000, LAG_TIMEOUTS = 4 };
 
 const char node_behind_text[] =
     "this node hears the leader, but cannot apply its changes in time: check the disk of this "
-    "node, and ask another member";
+    "node and that it can connect to the leader, and ask another member";
 
 static raft_index higher(raft_index a, raft_index b)
 {

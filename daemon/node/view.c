@@ -154,6 +154,22 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
     }
 }
 
+static void joining_reason(const struct node *n, const struct raft_view *view, char *text,
+                           size_t size)
+{
+    const struct node_peer *leader = known_find(n, view->leader);
+
+    if (leader && !leader->up) {
+        (void)snprintf(text, size,
+                       "joining: this node hears node %" PRIu32
+                       ", but cannot connect to it at %.100s: "
+                       "check the firewall there",
+                       view->leader, leader->hello.address);
+    } else {
+        (void)snprintf(text, size, "joining: waiting for the leader's log");
+    }
+}
+
 static void reason_text(const struct node *n, const struct raft_view *view,
                         const struct node_public *p, mono_ms now, char *text, size_t size)
 {
@@ -164,7 +180,7 @@ static void reason_text(const struct node *n, const struct raft_view *view,
         break;
     case NODE_JOINING:
         if (!refusals_reason(n, "joining: ", text, size)) {
-            (void)snprintf(text, size, "joining: waiting for the leader's log");
+            joining_reason(n, view, text, size);
         }
         break;
     case NODE_REMOVED:

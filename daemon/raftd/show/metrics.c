@@ -278,6 +278,7 @@ static const struct metric metrics[] = {
     {"raftd_history_bytes", GAUGE, "Memory of the history of changes.", NUMBER(status.history.bytes)},
     {"raftd_history_max_bytes", GAUGE, "storage.history_bytes of this node.", NUMBER(status.history_max_bytes)},
     {"raftd_member_connected", GAUGE, "1 while the link of this node to a member is up.", MEMBERS(connected, 1)},
+    {"raftd_member_invited", GAUGE, "1 while a member is invited and has not joined.", MEMBERS(invited, 1)},
     {"raftd_member_answers", GAUGE, "1 while a member answers the leader; without a leader, while this node can reach it.", BY(put_answers)},
     {"raftd_member_match_index", GAUGE, "Last log entry that a member is known to have.", MEMBERS(match_index, 1)},
     {"raftd_member_lag_entries", GAUGE, "Log entries that a member does not have yet.", MEMBERS(lag, 1)},

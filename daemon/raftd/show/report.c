@@ -5,7 +5,6 @@
 
 #include "base/jw.h"
 #include "base/units.h"
-#include "raft/membership.h"
 
 static void put_known(struct jw *j, const char *key, uint64_t v)
 {
@@ -70,8 +69,8 @@ static void put_member(struct jw *j, const struct report_member *m)
     jw_str_or_null(j, "uri", m->uri);
     jw_str(j, "role", report_role_text(m->role));
     jw_bool(j, "auto_promote", m->auto_promote);
-    jw_bool(j, "invited", membership_is_invitation(&m->store));
-    put_uuid(j, "store_id", membership_is_invitation(&m->store) ? &(struct uuid){{0}} : &m->store);
+    jw_bool(j, "invited", m->invited);
+    put_uuid(j, "store_id", &m->store);
     put_known(j, "match_index", m->match_index);
     put_known(j, "lag", m->lag);
     put_known(j, "contact_ms", m->contact_ms);

@@ -29,6 +29,7 @@ struct report_member {
     raft_id id;
     enum raft_role role;
     bool auto_promote; /* a learner that becomes a voter when it has caught up */
+    bool invited;      /* it has not joined, and has no store */
     const char *name, *address, *uri, *version; /* "": unknown or none */
     uint16_t protocol;                          /* spoken with this member; 0: not known */
     struct uuid store;

@@ -71,6 +71,7 @@ static void view_member(const struct server *s, const struct raft_member *member
 {
     struct words words = words_of(s, member->id);
     bool is_self = member->id == s->config->node_id;
+    bool invited = membership_is_invitation(&member->store);
 
     *out = (struct report_member){.id = member->id,
                                   .role = member->role,
@@ -80,7 +81,8 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .uri = words.uri,
                                   .version = words.version,
                                   .protocol = words.protocol,
-                                  .store = member->store,
+                                  .invited = invited,
+                                  .store = invited ? (struct uuid){{0}} : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
     view_progress(s, out);
     view_health(health, out);

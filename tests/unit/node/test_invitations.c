@@ -199,6 +199,43 @@ static void a_member_that_was_away_finds_it_after_it_has_moved(void **state)
     rig_done(&g);
 }
 
+static void it_does_not_undo_the_address_of_a_single_node(void **state)
+{
+    (void)state;
+    struct rig g;
+    const struct peer_change c = {.kind = PEER_CHANGE_ADDRESS, .id = 1, .address = "h1:7401"};
+
+    rig_grow(&g, 2, 1);
+    rig_kill(&g, 2);
+    assert_code(rig_do(&g, 1, &c), 0);
+    assert_code(invite(&g, 1, 2), 0);
+    rig_run(&g, 1000);
+    assert_string_equal(rig_member(&g, 1, 1)->address, "h1:7401");
+    rig_done(&g);
+}
+
+static bool four_dials_in_vain(raft_id from, const char *address)
+{
+    return from != 4 || address[1] != '1';
+}
+
+static void a_node_that_cannot_connect_back_says_so(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct node_health health;
+
+    begin(&g);
+    rig_run(&g, 10000);
+    g.reaches = four_dials_in_vain;
+    rig_empty(&g, 4);
+    rig_run(&g, 2000);
+    assert_non_null(strstr(rig_public(&g, 4).reason, "cannot connect to it at h1:7400"));
+    node_health_get(g.nodes[1], g.now, &health);
+    assert_in_range(health.members[3].silent_ms, 1, 2000);
+    rig_done(&g);
+}
+
 static void it_is_no_fault_and_no_voter(void **state)
 {
     (void)state;
@@ -250,6 +287,8 @@ int main(void)
         cmocka_unit_test(a_node_with_other_data_does_not_take_it_up),
         cmocka_unit_test(a_node_whose_entry_was_lost_takes_it_up_again),
         cmocka_unit_test(a_member_that_was_away_finds_it_after_it_has_moved),
+        cmocka_unit_test(it_does_not_undo_the_address_of_a_single_node),
+        cmocka_unit_test(a_node_that_cannot_connect_back_says_so),
         cmocka_unit_test(it_is_no_fault_and_no_voter),
         cmocka_unit_test(an_earlier_release_among_the_members_prevents_it),
     };
