@@ -24,9 +24,8 @@ const char import_details[] =
     "permanent, but those of locks are skipped. In the text these are ignored: blanks and one pair "
     "of quotes around keys and values, empty lines, and lines that begin with #.\n\n"
     "Nothing is imported if a part of the file cannot be read. The same holds, unless --force is "
-    "given, if FILE is empty, a key or value is too large, a list was cut by --limit, no key in a "
-    "list of etcd "
-    "has a value, or the keys exceed the quota.";
+    "given, if the input is empty, a key or value is too large, a list was cut by --limit, no key "
+    "in a list of etcd has a value, or the keys exceed the quota.";
 
 enum {
     ROUNDS_MAX = 100, /* of reading and writing, for keys that another client changes */
