@@ -173,7 +173,7 @@ void help_all(const struct command *table, struct buf *out)
                 "  raftctl put app/limit 20 --json      store a value, answer as JSON\n\n");
     help_usage_line(NULL, out);
     buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
-                     "The ID of a member may be its name.\n");
+                     "The ID of a member may be its name, except in recover.\n");
     for (int group = 0; group < GROUP_COUNT; group++) {
         put_group(out, table, group);
     }

@@ -226,6 +226,21 @@ static void put_days(const json_t *tls, const char *key, const char *what, struc
     }
 }
 
+/* A new certificate helps only if the authority lasts longer. */
+static void put_renewal(const json_t *status, const json_t *tls, struct buf *out)
+{
+    enum { SOON_S = 14 * 86400 }; /* raftd warns as early */
+    const json_t *left = json_object_get(tls, "cert_expires_in_s");
+
+    if (json_is_integer(left) && json_integer_value(left) < SOON_S &&
+        json_integer_value(json_object_get(tls, "ca_expires_in_s")) >= SOON_S) {
+        buf_printf(out,
+                   "          renew it: raftctl invite %" PRIu64
+                   " --renew where the authority's key is, and raftctl join here\n",
+                   answer_number(json_object_get(status, "node"), "id", 0));
+    }
+}
+
 static void put_tls(const json_t *status, struct buf *out)
 {
     const json_t *tls = json_object_get(status, "tls");
@@ -236,6 +251,7 @@ static void put_tls(const json_t *status, struct buf *out)
         put_days(tls, "cert_expires_in_s", "certificate", out);
         put_days(tls, "ca_expires_in_s", "authority", out);
         buf_put_u8(out, '\n');
+        put_renewal(status, tls, out);
     }
 }
 
@@ -367,9 +383,12 @@ void status_put_troubles(const json_t *members, struct buf *out)
         uint64_t id = answer_number(m, "id", 0);
         if (json_is_true(json_object_get(m, "invited"))) {
             buf_printf(out,
-                       "node %" PRIu64 " has not joined: run raftctl join there and start raftd, "
-                       "or withdraw the invitation with raftctl remove-server %" PRIu64 "\n",
-                       id, id);
+                       "node %" PRIu64 " has not joined: run raftctl join there, start raftd, and "
+                       "let the firewall pass ",
+                       id);
+            terminal_safe(out, answer_or_dash(m, "address"));
+            buf_printf(out, "; or withdraw the invitation with raftctl remove-server %" PRIu64 "\n",
+                       id);
         }
         if (trouble) {
             buf_printf(out, "node %" PRIu64 ": ", id);

@@ -58,7 +58,7 @@ static int add_member(struct asked *a, char *text, struct ctl_error *e)
     if (units_parse_number(number, 1, UINT32_MAX, &id)) {
         return ctl_fail(e, -RD_EUSAGE,
                         "--members: '%s' is not the id of a node; give ID[,ID]... as in 1 or 1,3, "
-                        "and ID@HOST:PORT for one that has moved",
+                        "and ID@HOST:PORT for one that has moved. raftctl check shows the ids",
                         number);
     }
     for (uint32_t i = 0; i < a->count; i++) {
@@ -374,9 +374,11 @@ static int print(const struct ctl *ctl, const struct numbers *numbers, const str
         look_put_members(&p->after, &out);
         buf_put_str(&out, NUMBERS_EVICTED);
         bool removed = p->after.members_count < p->look.membership.members_count;
-        buf_put_str(&out, removed ? "\nStart raftd on them, then add the others again, with empty "
-                                    "data (raftctl add-server)."
-                                  : "\nStart raftd on them.");
+        buf_put_str(&out,
+                    removed
+                        ? "\nStart raftd on them, then add the others again, with empty "
+                          "data (raftctl invite and join; add-server if they were set up by hand)."
+                        : "\nStart raftd on them.");
     }
     int code = ctl_write_line(&out, e);
     buf_done(&out);

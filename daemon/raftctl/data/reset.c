@@ -82,10 +82,12 @@ static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struc
     if (ctl->json) {
         buf_put_str(&out, "{}");
     } else {
-        buf_printf(&out,
-                   "%s: empty, a new store of node %" PRIu32
-                   "\nStart raftd on it, then add it to a cluster (raftctl add-server).",
-                   a->data_dir, id);
+        buf_printf(
+            &out,
+            "%s: empty, a new store of node %" PRIu32
+            "\nAdd it to a cluster: raftctl invite on a member, and raftctl join here."
+            "\nIf it was set up without init or join: start raftd on it, then raftctl add-server.",
+            a->data_dir, id);
     }
     int code = ctl_write_line(&out, e);
     buf_done(&out);

@@ -167,7 +167,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
                    " at %s is its only voter, and goes on with revision %" PRIu64
                    ", term %" PRIu64 NUMBERS_EVICTED
                    "\nStart raftd with this data_dir, then add the other nodes, with empty ones "
-                   "(raftctl add-server).",
+                   "(raftctl invite and join; add-server if they were set up by hand).",
                    p->data_dir, state_keys(p->backup.state),
                    state_keys(p->backup.state) == 1 ? "" : "s", p->file, b->mark.at.index, cluster,
                    b->id, p->self.address, b->mark.revision, b->mark.at.term);

@@ -68,8 +68,7 @@ int roster_ask_current(struct ctl *ctl, struct roster *out, struct ctl_error *e)
     if (code) {
         const struct ctl_error cause = *e;
         return ctl_fail(e, code,
-                        "%s. Nothing was changed. An invitation needs a majority of the voters: "
-                        "see raftctl status, and raftd-recovery(7) if they are lost",
+                        "%s. An invitation needs a majority of the voters: see raftctl status",
                         cause.message);
     }
     return roster_ask(ctl, out, e);

@@ -83,7 +83,7 @@ static void offline_commands_refuse(void **state)
         "No such file or directory)");
     expect("recover --data-dir d --members 1,x", 2, "",
            "--members: 'x' is not the id of a node; give ID[,ID]... as in 1 or 1,3, and "
-           "ID@HOST:PORT for one that has moved\nUsage: ");
+           "ID@HOST:PORT for one that has moved. raftctl check shows the ids\nUsage: ");
     expect("recover --data-dir d --members 2,2", 2, "", "--members: node 2 is listed twice");
     expect("restore /nonexistent/f --data-dir /nonexistent/d", 1, "",
            "raftctl: restore: invalid: cannot open /nonexistent/f: No such file or directory\n");
