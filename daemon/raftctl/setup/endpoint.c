@@ -123,12 +123,27 @@ static bool is_only_ipv6(const struct host_port *a)
     return is_only;
 }
 
+/* This host may resolve its own name otherwise than the others do, as to 127.0.1.1. */
+static bool may_be_ipv6(const struct host_port *a)
+{
+    struct in_addr number;
+
+    if (inet_pton(AF_INET, a->host, &number) == 1) {
+        return false;
+    }
+    const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return fd >= 0 || is_only_ipv6(a);
+}
+
 struct host_port endpoint_listener(const struct host_port *a)
 {
     struct host_port listen = *a;
 
     if (!endpoint_is_loopback(a)) {
-        (void)snprintf(listen.host, sizeof listen.host, "%s", is_only_ipv6(a) ? "::" : "0.0.0.0");
+        (void)snprintf(listen.host, sizeof listen.host, "%s", may_be_ipv6(a) ? "::" : "0.0.0.0");
     }
     return listen;
 }

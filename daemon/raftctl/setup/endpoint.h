@@ -18,7 +18,7 @@ bool endpoint_same(const char *a, const char *b);
 bool endpoint_is_here(const struct host_port *a);
 
 /* Where a node that advertises `a` listens: on that address if it is a loopback address, else on
- * the wildcard of its family. */
+ * the wildcard of its family. For a name that is [::], which takes IPv4 too, if the host has IPv6. */
 struct host_port endpoint_listener(const struct host_port *a);
 
 /* Can connections to `a` arrive at a node that listens there? The ports are not compared. */

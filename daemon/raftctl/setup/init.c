@@ -1,5 +1,6 @@
 #include "raftctl/setup/init.h"
 
+#include <inttypes.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -83,15 +84,21 @@ static void choose_node(struct init *i)
 
 /* ---- What the host has ---- */
 
-/* Is the data that of the node that this command makes? */
-static bool is_same_node(const struct init *i)
+/* Is the data that of the node that this command makes, apart from its address? */
+static bool is_same_founder(const struct init *i)
 {
     const struct site *s = i->site;
 
     return s->has_tls && s->data.id == s->id &&
            strcmp(plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value, i->node.cluster) == 0 &&
-           endpoint_same(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value, i->address) &&
            access(i->ca_key_path, F_OK) == 0;
+}
+
+static bool is_same_node(const struct init *i)
+{
+    return is_same_founder(i) &&
+           endpoint_same(plan_get(&i->site->plan, "node", "advertise", TYPED_WORD).value,
+                         i->address);
 }
 
 /* After a lost disk, a second cluster with the same certificates must not come into being. */
@@ -187,10 +194,32 @@ static int write_all(struct init *i, struct ctl_error *e)
     return code ? code : site_end(s, e);
 }
 
+#define CORRECT_ADDRESS                                                                            \
+    "correct advertise in [node] of %s, and restart raftd. raftctl invite %" PRIu32                \
+    " --renew then gives a certificate with that address"
+
+/* The command is repeated with another address: the node can keep its data and its identity. */
+static int check_address(const struct init *i, struct ctl_error *e)
+{
+    const struct site *s = i->site;
+    const struct setting old = plan_get(&s->plan, "node", "advertise", TYPED_WORD);
+    const bool has_data = s->data.kind == DATA_FOUNDED || s->data.kind == DATA_MEMBER;
+
+    if (!has_data || s->is_unfinished || !is_same_founder(i) ||
+        endpoint_same(old.value, i->address)) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EALREADY_MEMBER,
+                    "this host is node %" PRIu32 " of the cluster %s already, at %s. To move it to "
+                    "%s, " CORRECT_ADDRESS,
+                    s->id, i->node.cluster, old.value, i->address, s->config, s->id);
+}
+
 static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
-    int code = site_check_data(i->site, e);
+    int code = check_address(i, e);
 
+    code = code ? code : site_check_data(i->site, e);
     code = code ? code : check_identity(i->site, e);
     code = code ? code : site_plan(i->site, &i->node, e);
     code = code ? code : issue(i, e);
@@ -198,8 +227,8 @@ static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
     if (code == 0 && !endpoint_is_here(&i->own)) {
         ctl_note(ctl,
                  "%s is not an address of this host. Unless a router forwards it here, the other "
-                 "members will not reach this node",
-                 i->own.host);
+                 "members will not reach this node. If it is a mistake, " CORRECT_ADDRESS,
+                 i->own.host, i->site->config, i->node.id);
     }
     return code;
 }

@@ -119,9 +119,11 @@ static int check_host(const struct join *j, struct ctl_error *e)
     return ctl_fail(
         e, -RD_EINVALID,
         "the line is for %s at %s, and that is not an address of this host. Run join on "
-        "that host. If a router forwards the address here, or if this host will get it "
+        "that host. If the address is a mistake, withdraw the invitation on a member (raftctl "
+        "remove-server %" PRIu32
+        "), and invite again. If a router forwards the address here, or if this host will get it "
         "later, repeat the command with --force",
-        j->in->name, own.host);
+        j->in->name, own.host, j->in->id);
 }
 
 /* ---- What the cluster says ---- */
@@ -247,10 +249,10 @@ static int write_all(const struct join *j, struct ctl_error *e)
 
 static int prepare(struct join *j, struct ctl_error *e)
 {
-    int code = check_data(j, e);
+    int code = is_prepared(j) ? 0 : check_host(j, e);
 
     j->node.replaces = has_former_node(j);
-    code = code ? code : check_host(j, e);
+    code = code ? code : check_data(j, e);
     code = code ? code : certificate_check_time(&j->in->cert, e);
     code = code ? code : check_files(j, e);
     if (code == 0) {

@@ -73,6 +73,11 @@ struct setting plan_get(const struct settings_plan *p, const char *section, cons
     return s;
 }
 
+static bool is_in_file(const struct setting *s)
+{
+    return strncmp(s->place, "line", strlen("line")) == 0;
+}
+
 void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value)
 {
     struct buf change = BUF_INIT;
@@ -84,14 +89,28 @@ void plan_set(struct settings_plan *p, const char *section, const char *key, con
     buf_done(&change);
 
     const struct setting old = plan_get(p, section, key, TYPED_TEXT);
-    if (strcmp(old.value, value) != 0 || strncmp(old.place, "line", strlen("line")) != 0) {
+    if (strcmp(old.value, value) != 0 || !is_in_file(&old)) {
         conf_text_set(&p->after, section, key, value);
     }
 }
 
+void plan_record(struct settings_plan *p, const char *section, const char *key)
+{
+    const struct setting given = plan_get(p, section, key, TYPED_TEXT);
+    struct buf planned = BUF_INIT;
+
+    if (given.is_given && !is_in_file(&given) &&
+        !conf_text_get(&p->after, section, key, &planned)) {
+        plan_set(p, section, key, given.value);
+    }
+    buf_done(&planned);
+}
+
 void plan_offer(struct settings_plan *p, const char *section, const char *key, const char *value)
 {
-    if (!plan_get(p, section, key, TYPED_TEXT).is_given) {
+    if (plan_get(p, section, key, TYPED_TEXT).is_given) {
+        plan_record(p, section, key);
+    } else {
         plan_set(p, section, key, value);
     }
 }

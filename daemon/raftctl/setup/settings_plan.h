@@ -36,7 +36,10 @@ struct setting plan_get(const struct settings_plan *p, const char *section, cons
 
 /* At most once for each key. */
 void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value);
-/* The same, unless the operator has set it. */
+/* Writes down the value of the key's variable, because a service does not start with the caller's
+ * environment. Does nothing if the file or a change has the key. */
+void plan_record(struct settings_plan *p, const char *section, const char *key);
+/* As plan_set() if the operator has not set it, else as plan_record(). */
 void plan_offer(struct settings_plan *p, const char *section, const char *key, const char *value);
 
 /* Notes that a setting contradicts the command. `why` continues the sentence. */

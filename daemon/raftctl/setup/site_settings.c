@@ -147,6 +147,10 @@ int site_settings_plan(struct site *s, const struct site_node *node, struct ctl_
     plan_identity(s, node);
     plan_listen(s, node, &own);
     plan_tls(s);
+    plan_record(&s->plan, "node", "name");
+    plan_record(&s->plan, "node", "listen");
+    plan_record(&s->plan, "node", "data_dir");
+    plan_record(&s->plan, "admin", "socket");
     int code = s->is_beside ? plan_beside(s, &own, e) : 0;
     return code ? code : plan_check(&s->plan, e);
 }
