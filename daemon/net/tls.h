@@ -37,6 +37,8 @@ struct tls_context;
 
 /* A certificate is refused while raftctl has a file with this name beside it. */
 #define TLS_UNFINISHED "UNFINISHED"
+/* The unit (OU) in the subject of a certificate whose node raftctl init or join has prepared. */
+#define TLS_PREPARED "prepared by raftctl"
 
 struct tls_files {
     const char *cert, *key, *ca; /* paths of PEM files */
@@ -66,6 +68,7 @@ bool tls_context_equals(const struct tls_context *a, const struct tls_context *b
 /* Differs if the content of the file does. 0: `x` is NULL, or has no such file. */
 uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file);
 struct tls_times tls_context_times(const struct tls_context *x);
+bool tls_context_is_prepared(const struct tls_context *x); /* TLS_PREPARED; NULL is allowed */
 /* Would peers with the same authorities refuse the certificate now? Returns the reason, or NULL. */
 const char *tls_context_refused_now(const struct tls_context *x);
 

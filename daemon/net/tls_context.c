@@ -550,6 +550,11 @@ uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file)
     return x ? x->digests[file] : 0;
 }
 
+bool tls_context_is_prepared(const struct tls_context *x)
+{
+    return x && tls_is_prepared(SSL_CTX_get0_certificate(x->ctx));
+}
+
 struct tls_times tls_context_times(const struct tls_context *x)
 {
     return x->times;

@@ -47,6 +47,15 @@ void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE])
     }
 }
 
+bool tls_is_prepared(const X509 *cert)
+{
+    char unit[sizeof TLS_PREPARED + 1] = "";
+
+    (void)X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_organizationalUnitName, unit,
+                                    sizeof unit);
+    return strcmp(unit, TLS_PREPARED) == 0;
+}
+
 static bool is_unreserved(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||

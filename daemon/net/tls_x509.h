@@ -9,6 +9,7 @@
 
 /* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
 void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
+bool tls_is_prepared(const X509 *cert); /* has it TLS_PREPARED? */
 /* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */
 void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE]);
 

@@ -88,6 +88,9 @@ static void waits_for(const struct node *n, char *text, size_t size)
                    n->config.founders_count, n->config.founders[0].id);
 }
 
+#define INIT_OR_JOIN                                                                               \
+    "stop raftd, and run raftctl init for a new cluster, or raftctl join with an invitation"
+
 void formation_reason(const struct node *n, char *text, size_t size)
 {
     bool forms = n->config.founders_count > 0;
@@ -97,6 +100,14 @@ void formation_reason(const struct node *n, char *text, size_t size)
     }
     if (forms) {
         waits_for(n, text, size);
+    } else if (n->config.is_prepared) {
+        (void)snprintf(text, size,
+                       "waits for the leader to connect to %s: open that port in the firewall, and "
+                       "see raftctl status on a member. If the invitation was withdrawn, invite "
+                       "this host again; if it has lost its data, with --replace",
+                       n->config.address);
+    } else if (n->config.address[0] == 0) {
+        (void)snprintf(text, size, "in no cluster: " INIT_OR_JOIN);
     } else {
         (void)snprintf(text, size, "in no cluster: bootstrap it, or add it from a member");
     }
@@ -207,10 +218,15 @@ static bool may_bootstrap(struct node *n, uint64_t token, const struct raft_view
     } else if (n->config.founders_count > 0) {
         output_refuse(n, token, -RD_ENOT_READY,
                       "a cluster forms here from the member list of the configuration");
+    } else if (n->config.is_prepared) {
+        output_refuse(n, token, -RD_EINVALID,
+                      "this host has the certificate of an existing cluster, so it founds no "
+                      "second one: raftctl health says what it waits for. For a new cluster, stop "
+                      "raftd, move its tls directory away, and run raftctl init");
     } else if (n->config.address[0] == 0) {
         output_refuse(n, token, -RD_EINVALID,
                       "node.advertise is needed: other nodes cannot dial the wildcard address in "
-                      "node.listen");
+                      "node.listen. Set it and restart raftd; or " INIT_OR_JOIN);
     } else {
         return true;
     }

@@ -48,8 +48,9 @@ struct node_config {
     char address[RAFT_ADDRESS_SIZE]; /* the advertised address */
     char version[PEER_VERSION_SIZE];
     char cluster_name[PEER_NAME_SIZE];
-    bool founds_at_level_1;  /* as raftd 0.1.0 and 0.2.0 do: for tests of their clusters */
-    bool logs_no_renewals;   /* the same, when it leads (stopwatches.h) */
+    bool is_prepared;       /* by raftctl init or join, for a cluster that exists: it founds none */
+    bool founds_at_level_1; /* as raftd 0.1.0 and 0.2.0 do: for tests of their clusters */
+    bool logs_no_renewals;  /* the same, when it leads (stopwatches.h) */
     uint32_t founders_count; /* the `member` lines by ascending id, this node included; 0: none */
     struct {
         raft_id id;

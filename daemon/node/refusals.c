@@ -76,6 +76,15 @@ const char *refusals_why(const struct node *n, raft_id peer)
     return r ? r->why : NULL;
 }
 
+const char *refusals_advice(const struct node *n, raft_id peer)
+{
+    const struct node_refusal *r = find(n, peer);
+
+    return r && r->code == -RD_EWRONG_CLUSTER ? ". If its own cluster is not needed, stop raftd "
+                                                "there, run raftctl reset --force, and start it"
+                                              : "";
+}
+
 void refusals_forget(struct node *n, raft_id peer)
 {
     struct node_refusal *r = find(n, peer);

@@ -25,8 +25,9 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
 /* If the refusal proves that this node was removed, and no leader says otherwise: remember that,
  * and return true. */
 bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal);
-void refusals_forget(struct node *n, raft_id peer);           /* it accepts this node again */
-const char *refusals_why(const struct node *n, raft_id peer); /* NULL: it does not refuse us */
+void refusals_forget(struct node *n, raft_id peer);              /* it accepts this node again */
+const char *refusals_advice(const struct node *n, raft_id peer); /* follows that text; or "" */
+const char *refusals_why(const struct node *n, raft_id peer);    /* NULL: it does not refuse us */
 /* Writes the oldest refusal as a clause after `before`. False: there is none, and `text` is
  * unchanged. */
 bool refusals_reason(const struct node *n, const char *before, char *text, size_t size);

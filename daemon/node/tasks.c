@@ -403,8 +403,8 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
     }
     if (refusals_why(n, member->id)) { /* its data directory may have been emptied */
         return refuse(n, t, -RD_EALREADY_MEMBER,
-                      "node %" PRIu32 " is a member already, but refused: %s", member->id,
-                      refusals_why(n, member->id));
+                      "node %" PRIu32 " is a member already, but refused: %s%s", member->id,
+                      refusals_why(n, member->id), refusals_advice(n, member->id));
     }
     bool catches_up = member->role == RAFT_LEARNER && !t->change.learner && !t->change.no_wait;
     /* it is down, or about to refuse us */

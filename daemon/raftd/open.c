@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/err.h"
@@ -127,6 +129,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
         .apply_max = APPLY_MAX,
         .batch_bytes_max = BATCH_BYTES,
         .keeps_rows = true,
+        .is_prepared = tls_context_is_prepared(s->certs),
         .log_keep_entries = c->log_keep_entries,
         .log_away_entries = c->log_keep_entries * (AWAY_TIMES - 1),
         .log_keep_bytes = c->log_keep_bytes,
@@ -209,6 +212,22 @@ static int check_founder(const struct server *s)
     return -RD_ECONFIG;
 }
 
+/* The owner could not open the files that root creates. */
+static void warn_of_root(const char *data_dir)
+{
+    struct buf mend = BUF_INIT;
+    struct stat st;
+
+    if (geteuid() != 0 || stat(data_dir, &st) || st.st_uid == 0) {
+        return;
+    }
+    buf_printf(&mend, "before that user starts raftd, run: chown -R %ju:%ju %s/",
+               (uintmax_t)st.st_uid, (uintmax_t)st.st_gid, data_dir);
+    log_warning("raftd", "runs as root in the data directory of another user",
+                LOG_STR("do", buf_str(&mend)));
+    buf_done(&mend);
+}
+
 /* Opens the store and makes the node from it. */
 static int open_data(struct server *s)
 {
@@ -219,6 +238,7 @@ static int open_data(struct server *s)
                                         .version = RAFTD_VERSION};
     struct uuid fresh;
 
+    warn_of_root(config.data_dir);
     store_set_progress(raftd_progress, s);
     int code = store_open(&config, &s->store, &s->info);
     if (code == 0) {

@@ -8,6 +8,8 @@ import pty
 import re
 import shutil
 import signal
+import socket
+import ssl
 import stat
 import subprocess
 import termios
@@ -118,6 +120,7 @@ def test_three_nodes_and_a_renewal(first):
     assert answer["reloaded"] and second.status()["tls"]["cert_expires_in_s"] <= 40 * 86400
     assert (second.pid, tree(second)[second.tls / "ca.crt"]) == (pid, ca)
     assert (second.tls / "node.key").read_text().count("BEGIN") == 1
+    assert b"prepared by raftctl" in ssl.PEM_cert_to_DER_cert((second.tls / "node.crt").read_text())
 
 
 def test_a_missing_file_is_made_with_places_of_its_own(make_cluster):
@@ -155,12 +158,20 @@ def test_the_operators_file_is_kept(make_cluster):
 
 # ---- Wrong steps ----
 
+def founds_nothing(node):
+    done = node.start().run("bootstrap", text=True)
+    assert done.returncode == 1 and "founds no second one" in done.stderr
+    assert f"waits for the leader to connect to {node.address}" in node.run("health", text=True).stdout
+    node.stop()
+
+
 def test_wrong_steps_of_init(first):
     unchanged(first, *init_words(first), says="of a cluster already.*raftctl invite.*stop raftd and run `raftctl reset")
     first.stop()
     unchanged(first, *init_words(first), says="of a cluster already.*instead, run `raftctl reset --force")
     shutil.rmtree(first.data)
     unchanged(first, *init_words(first), says="lost its data, invite it again")
+    founds_nothing(first)
 
     node = host(first.cluster)
     for text, says in [
@@ -186,6 +197,7 @@ def test_wrong_steps_of_init(first):
     works(node, *init_words(node))
     unchanged(node, *init_words(node), says="Nothing was changed.\n\nStart raftd", status=0)
     unchanged(node, *init_words(node, "test"), says="of a cluster already")
+    unchanged(node, "init", "--name", "prod", "--advertise", "127.0.0.9", says="correct advertise.*restart.*--renew")
 
 
 def test_wrong_lines(first):
@@ -206,6 +218,7 @@ def test_wrong_lines(first):
     first.ok("remove-server", other.name)
     unchanged(other, "join", "--force", line=withdrawn, says="was withdrawn.*raftctl invite")
 
+    assert f"let the firewall pass {node.address};" in first.run("status", text=True).stdout
     becomes_voter(node)
     unchanged(node, "join", line=line, says="has joined already")
     unchanged(node, "join", line=withdrawn, says="of the same cluster.*Run join on that host")
@@ -280,6 +293,7 @@ def test_a_damaged_key_of_an_earlier_node_is_replaced(first):
     node = host(first.cluster)
     works(node, "join", line=invite(first, node))
     first.ok("remove-server", node.name)
+    founds_nothing(node)
     (node.tls / "node.key").write_text("")
     works(node, "join", line=invite(first, node))
 
@@ -297,6 +311,13 @@ def test_variables_mean_the_same_as_to_raftd(make_cluster):
     answer = json.loads(works(node, *init_words(node), "--json",
                               prefix=["env", f"RAFTD_NODE_DATA_DIR={data}", "RAFTD_ADMIN_SOCKET="]))
     assert (answer["data_dir"], answer["socket"]) == (data, str(node.sock))
+    assert node.start().ok("wait", "--for", "leader") and os.listdir(data)  # without the variable
+
+
+def test_a_name_gets_both_families(make_cluster):
+    node = host(make_cluster(0))
+    works(node, "init", "--name", "prod", "--advertise", socket.gethostname())
+    assert ("listen = [::]:7400" in node.conf.read_text()) == os.path.exists("/proc/net/if_inet6")
 
 
 # ---- A terminal ----
@@ -433,6 +454,8 @@ grep listen /etc/raftd/raftd.conf
 setpriv --reuid=raftd --regid=raftd --clear-groups raftd &
 raftctl wait --for leader --timeout 60s
 raftctl invite web2 192.0.2.2:7402 > /run/line
+fails raftctl join < /run/line | grep -q 'not an address of this host.*remove-server'
+fails raftd -o node.listen=127.0.0.1:1
 install -d -o nobody /run/own
 fails $nobody raftctl join -c /run/own/raftd.conf < /run/line
 test -z "$(ls -A /run/own)"
@@ -463,7 +486,8 @@ def test_owners_and_modes_on_a_host_with_the_user_raftd(tmp_path):
     for expected in ("may not write /etc/raftd/raftd.conf: run the command as root", "runuser -u raftd -- raftd\n",
                      "/etc/raftd root:root 755", "raftd.conf root:root 644", "tls root:root 755",
                      "ca.key root:root 600", "ca.crt root:root 644", "node.key root:raftd 640",
-                     "/var/lib/raftd raftd:raftd 700", "/run/raftd raftd:raftd 755", "listen = 0.0.0.0:7400",
-                     "not an address of this host",
+                     "/var/lib/raftd raftd:raftd 700", "/run/raftd raftd:raftd 755",
+                     "listen = [::]:7400" if os.path.exists("/proc/net/if_inet6") else "listen = 0.0.0.0:7400",
+                     "not an address of this host", "chown -R 7400:7401 /var/lib/raftd/",
                      "own/tls/node.key nobody 600", "own/data nobody 700", "root does not follow it"):
         assert expected in done.stdout

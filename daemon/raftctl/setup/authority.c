@@ -392,7 +392,9 @@ static bool fill_node(const struct authority *a, const struct authority_request 
                   X509_set1_notAfter(cert, X509_get0_notAfter(a->chain[i])) == 1;
     }
     (void)snprintf(name, sizeof name, "raftd node %" PRIu32, r->id);
-    return is_done && add_to_subject(cert, NID_commonName, name);
+    return is_done &&
+           (r->is_by_hand || add_to_subject(cert, NID_organizationalUnitName, TLS_PREPARED)) &&
+           add_to_subject(cert, NID_commonName, name);
 }
 
 static int make_node(const struct authority *a, const struct authority_request *r,

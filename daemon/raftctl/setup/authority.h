@@ -41,6 +41,7 @@ struct authority_request {
     const char *name;    /* of the node; left out if it is NULL or no host name */
     const char *address; /* HOST:PORT */
     const char *hosts;   /* of --host: names and IP addresses, with commas between them; or NULL */
+    bool is_by_hand;     /* the node was set up without init or join: no TLS_PREPARED */
     uint32_t days;       /* 0: AUTHORITY_NODE_DAYS. A certificate never outlives its authority */
 };
 

@@ -30,6 +30,15 @@ uint32_t certificate_node(const struct buf *cert, const char *cluster)
     return (uint32_t)id;
 }
 
+bool certificate_is_prepared(const struct buf *cert)
+{
+    STACK_OF(X509) *all = pem_certificates(cert);
+    const bool is_prepared = sk_X509_num(all) > 0 && tls_is_prepared(sk_X509_value(all, 0));
+
+    pem_free_certificates(all);
+    return is_prepared;
+}
+
 bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca)
 {
     STACK_OF(X509) *chain = pem_certificates(cert), *trusted = pem_certificates(ca);

@@ -12,6 +12,9 @@
 /* The id of the node of this cluster that it names. 0: it names none, or is no certificate. */
 uint32_t certificate_node(const struct buf *cert, const char *cluster);
 
+/* Has raftctl init or join prepared its node? */
+bool certificate_is_prepared(const struct buf *cert);
+
 /* Is it signed by an authority in `ca`? Expiry does not count. */
 bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca);
 

@@ -376,6 +376,17 @@ static void take_setting(void *arg, const struct config_option_info *info)
     }
 }
 
+/* A renewal takes no bootstrap away from a cluster that was set up without init. */
+static bool is_set_up_by_hand(const struct invite *v)
+{
+    struct buf own = BUF_INIT;
+    const bool is_by_hand =
+        secret_read_file(v->config.tls_cert, &own) == 0 && !certificate_is_prepared(&own);
+
+    secret_done(&own);
+    return is_by_hand;
+}
+
 static int make_line(struct invite *v, struct ctl_error *e)
 {
     const struct buf *trusted = authority_trusted(v->authority);
@@ -385,6 +396,7 @@ static int make_line(struct invite *v, struct ctl_error *e)
         .name = v->in.name,
         .address = v->in.address,
         .hosts = v->inv->set[OPT_HOST] ? v->inv->text[OPT_HOST] : NULL,
+        .is_by_hand = v->inv->set[OPT_RENEW] && is_set_up_by_hand(v),
         .days = v->inv->set[OPT_DAYS] ? (uint32_t)v->inv->number[OPT_DAYS] : 0};
     int code = authority_issue(v->authority, &request, &v->in.cert, &v->in.key, e);
 

@@ -29,8 +29,8 @@ static struct ctl_error error;
 
 static int issue(const char *hosts, struct buf *cert, struct buf *key)
 {
-    const struct authority_request request = {sample.cluster, sample.id, sample.name,
-                                              sample.address, hosts,     0};
+    const struct authority_request request = {
+        sample.cluster, sample.id, sample.name, sample.address, hosts, false, 0};
 
     return authority_issue(authority, &request, cert, key, &error);
 }
