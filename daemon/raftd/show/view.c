@@ -71,6 +71,7 @@ static void view_member(const struct server *s, const struct raft_member *member
 {
     struct words words = words_of(s, member->id);
     bool is_self = member->id == s->config->node_id;
+    static const struct uuid no_store;
     bool invited = membership_is_invitation(&member->store);
 
     *out = (struct report_member){.id = member->id,
@@ -82,7 +83,7 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .version = words.version,
                                   .protocol = words.protocol,
                                   .invited = invited,
-                                  .store = invited ? (struct uuid){{0}} : member->store,
+                                  .store = invited ? no_store : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
     view_progress(s, out);
     view_health(health, out);
