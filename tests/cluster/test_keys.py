@@ -75,7 +75,7 @@ def test_import_of_our_own_json(single):
     assert node.ok("import", "-", stdin=file.read_bytes())["imported"] == 3
     assert "cannot read /nonexistent: No such file" in node.ctl("import", "/nonexistent").message
     assert "/dev/null is empty" in node.ctl("import", "/dev/null").message
-    assert b"standard input is empty" in node.run("import", stdin=b"").stderr
+    assert node.ok("import", stdin=b"")["imported"] == 0  # a script may have no lines to give
     assert "--keys-only" in node.ctl("import", stdin=node.run("--json", "list", "--keys-only").stdout).message
 
 

@@ -24,8 +24,9 @@ const char import_details[] =
     "permanent, but those of locks are skipped. In the text these are ignored: blanks and one pair "
     "of quotes around keys and values, empty lines, and lines that begin with #.\n\n"
     "Nothing is imported if a part of the file cannot be read. The same holds, unless --force is "
-    "given, if the input is empty, a key or value is too large, a list was cut by --limit, no key "
-    "in a list of etcd has a value, or the keys exceed the quota.";
+    "given, if FILE is empty, a key or value is too large, a list was cut by --limit, no key in a "
+    "list of etcd "
+    "has a value, or the keys exceed the quota.";
 
 enum {
     ROUNDS_MAX = 100, /* of reading and writing, for keys that another client changes */
@@ -222,7 +223,8 @@ static int print_result(struct import *i, struct ctl_error *e)
                  "lease writes such a key, or put --lease does",
                  leased, leased == 1 ? "" : "s", buf_str(&i->list.leased_names));
     } else if (i->imported + skipped == 0) {
-        ctl_note(i->ctl, "the input has no keys");
+        ctl_note(i->ctl, "the input has no keys; if it came through a pipe, check that the command "
+                         "before it has succeeded");
     }
     return ctl_printf(e, "imported %" PRIu64 ", revision %" PRIu64 "\n", i->imported, i->revision);
 }

@@ -93,9 +93,9 @@ int key_file_read(const char *path, struct key_list *out, struct ctl_error *e)
                         "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
                         "needs raftctl restore, and a snapshot of etcd cannot be read",
                         name);
-    } else if (in.size == 0 && !out->force) {
+    } else if (path && in.size == 0 && !out->force) {
         code = ctl_fail(e, -RD_EINVALID,
-                        "%s is empty: check that the command that wrote it has succeeded", name);
+                        "%s is empty: check that the command that wrote it has succeeded", path);
     } else {
         code = (key_json_is(text, in.size) ? key_json_read : read_lines)(text, in.size, out, e);
     }
