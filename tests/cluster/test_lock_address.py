@@ -1,5 +1,6 @@
 """raftctl lock --address. Two hosts and a client are network namespaces on one bridge, and share one raftd."""
 import contextlib
+import ctypes
 import os
 import re
 import resource
@@ -11,6 +12,7 @@ import cgroups
 import pytest
 from exec_jobs import FAILED, LOST, Exec
 from harness import new_network, wait_until
+from inject import strace_works
 from shaped import can_make_namespaces
 from test_lock import LONG, holding, waiting
 
@@ -170,11 +172,26 @@ def test_a_failed_removal_delays_the_release(lan):
     assert lan.stays(V4) == [lan.a, lan.b] and "could not remove" in first.err
 
 
+@contextlib.contextmanager
+def cannot_end(pid):
+    """The parent of a traced process learns of its end only after the tracer has waited for it."""
+    ptrace_seize = 0x4206
+    assert ctypes.CDLL(None).ptrace(ptrace_seize, pid, None, None) == 0
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGKILL)
+        while os.WIFSTOPPED(os.waitpid(pid, 0)[1]):
+            pass
+
+
+@pytest.mark.skipif(not strace_works(), reason="no process can be traced here (ptrace)")
 def test_a_removed_lease_takes_it_before_the_program_ends(lan):
-    job = holding(lan.lock(lan.a, V4, command=("sh", "-c", "trap '' TERM; exec sleep 1d")))
-    lan.node.ok("remove-lease", lan.node.ok("holder", "m")["lease"])
-    wait_until(lambda: not lan.a.has(V4), 30, "the address is gone")
-    assert job.commands()
+    job = holding(lan.lock(lan.a, V4))
+    with cannot_end(job.commands()[0].pid):
+        lan.node.ok("remove-lease", lan.node.ok("holder", "m")["lease"])
+        wait_until(lambda: not lan.a.has(V4), 30, "the address is gone")
+        assert job.process.poll() is None and "was killed" not in job.err
 
 
 def test_it_outlasts_raftd_and_comes_back_but_needs_a_carrier(lan):
