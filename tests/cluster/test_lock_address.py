@@ -190,8 +190,8 @@ def test_a_removed_lease_takes_it_before_the_program_ends(lan):
     job = holding(lan.lock(lan.a, V4))
     with cannot_end(job.commands()[0].pid):
         lan.node.ok("remove-lease", lan.node.ok("holder", "m")["lease"])
-        wait_until(lambda: not lan.a.has(V4), 30, "the address is gone")
-        assert job.process.poll() is None and "was killed" not in job.err
+        wait_until(lambda: not job.commands(), 30, "the program is killed")
+        assert not lan.a.has(V4) and job.process.poll() is None
 
 
 def test_it_outlasts_raftd_and_comes_back_but_needs_a_carrier(lan):
