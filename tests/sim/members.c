@@ -137,6 +137,20 @@ static uint32_t voters_that_differ(const struct sim_members *a, const struct sim
     return n;
 }
 
+/* An invitation may have the address to which a member moves. Then it gets the member's old one. */
+static bool gives_way(const struct sim_members *a, const struct sim_members *b, uint32_t i)
+{
+    bool stays_open = a->of[i].store == &members_invited && b->of[i].store == &members_invited;
+
+    for (uint32_t k = 0; stays_open && k < SIM_HOSTS_MAX; k++) {
+        if (k != i && a->of[k].role && a->of[k].place == b->of[i].place &&
+            b->of[k].place == a->of[i].place) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_neighbours(struct sim *s, const struct sim_host *h, const struct sim_members *a,
                              const struct sim_members *b)
 {
@@ -154,7 +168,7 @@ static void check_neighbours(struct sim *s, const struct sim_host *h, const stru
         changed += a->of[i].role != b->of[i].role || a->of[i].store != b->of[i].store ||
                    a->of[i].session != b->of[i].session ||
                    a->of[i].auto_promote != b->of[i].auto_promote ||
-                   a->of[i].place != b->of[i].place;
+                   (a->of[i].place != b->of[i].place && !gives_way(a, b, i));
     }
     if (changed != 1 || b->voters == 0) {
         sim_breaks(s, h, 12, "the membership at %llu changes %u members, %u voters", (ull)b->index,
