@@ -461,6 +461,10 @@ fails $nobody raftctl join -c /run/own/raftd.conf < /run/line
 test -z "$(ls -A /run/own)"
 $nobody raftctl join -c /run/own/raftd.conf --force < /run/line
 stat -c '%n %U %a' /run/own/tls/node.key /run/own/data
+install -d -m 755 /run/shared
+install -d -o nobody -g users /run/shared/data
+raftctl join -c /run/shared/raftd.conf --force < /run/line
+stat -c '%n %U %a' /run/shared/tls/node.key
 chown raftd /etc/raftd/tls
 rm /etc/raftd/tls/node.key
 setpriv --reuid=raftd ln -s ca.key /etc/raftd/tls/node.key
@@ -476,7 +480,7 @@ def test_owners_and_modes_on_a_host_with_the_user_raftd(tmp_path):
     etc = tmp_path / "etc"
     etc.mkdir()
     for name, text in {"passwd": "root:x:0:0:::\nraftd:x:7400:7401:::\nnobody:x:65534:65534:::\n",
-                       "group": "root:x:0:\nraftd:x:7401:\n", "hosts": "127.0.1.1 web1\n",
+                       "group": "root:x:0:\nraftd:x:7401:\nusers:x:65534:\n", "hosts": "127.0.1.1 web1\n",
                        "nsswitch.conf": "hosts: files\n"}.items():
         (etc / name).write_text(text)
     subprocess.run(["chmod", "-R", "a+rX", etc], check=True)
@@ -489,5 +493,6 @@ def test_owners_and_modes_on_a_host_with_the_user_raftd(tmp_path):
                      "/var/lib/raftd raftd:raftd 700", "/run/raftd raftd:raftd 755",
                      "listen = [::]:7400" if os.path.exists("/proc/net/if_inet6") else "listen = 0.0.0.0:7400",
                      "not an address of this host", "chown -R 7400:7401 /var/lib/raftd/",
-                     "own/tls/node.key nobody 600", "own/data nobody 700", "root does not follow it"):
+                     "own/tls/node.key nobody 600", "own/data nobody 700", "shared/tls/node.key nobody 600",
+                     "root does not follow it"):
         assert expected in done.stdout

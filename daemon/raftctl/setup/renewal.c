@@ -120,9 +120,7 @@ static int write_files(const struct renewal *r, struct ctl_error *e)
     const struct place_content cert = {
         .bytes = &r->in->cert, .rights = {geteuid(), getegid(), 0644}, .keeps_rights = true};
     const struct place_content key = {
-        .bytes = &r->in->key,
-        .rights = {geteuid(), owner.group, owner.name[0] ? 0640 : 0600},
-        .keeps_rights = true};
+        .bytes = &r->in->key, .rights = site_key_rights(&owner), .keeps_rights = true};
     struct place_content both = key;
     struct buf bytes = BUF_INIT;
 

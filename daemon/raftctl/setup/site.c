@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -360,14 +361,25 @@ int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e)
 
 /* ---- Writing ---- */
 
+/* Other users may be in a group such as "users", so only a group with the owner's name will do. */
+struct rights site_key_rights(const struct owner *o)
+{
+    struct group entry, *found = NULL;
+    char space[4096];
+
+    (void)getgrgid_r(o->group, &entry, space, sizeof space, &found);
+    return found && strcmp(found->gr_name, o->name) == 0
+               ? (struct rights){geteuid(), o->group, 0640}
+               : (struct rights){o->user, o->group, 0600};
+}
+
 int site_write(const struct site *s, enum site_file file, const struct buf *bytes,
                struct ctl_error *e)
 {
     struct place_content content = {.bytes = bytes, .rights = {geteuid(), getegid(), 0644}};
 
     if (file == SITE_KEY) {
-        content.rights.group = s->owner.group;
-        content.rights.mode = s->owner.name[0] ? 0640 : 0600;
+        content.rights = site_key_rights(&s->owner);
     }
     return place_write(s->files[file], &content, e);
 }

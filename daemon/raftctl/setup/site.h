@@ -12,6 +12,7 @@
 
 #include "raftctl/client/options.h"
 #include "raftctl/data/owner.h"
+#include "raftctl/data/place.h"
 #include "raftctl/setup/node_data.h"
 #include "raftctl/setup/settings_plan.h"
 
@@ -75,5 +76,7 @@ int site_write_settings(struct site *s, struct ctl_error *e);
 
 /* Keeps other commands away from the directory of this file. Returns a descriptor. */
 int site_lock(const char *file, struct ctl_error *e);
+
+struct rights site_key_rights(const struct owner *o); /* of a node's key */
 
 #endif
