@@ -11,8 +11,8 @@ random moment around the change, the leader is killed by SIGKILL and started aga
   - the command's answer is true: a change reported as done is done, and a refused one is not
   - the next change works: the same command, repeated through another node, has the wanted result
   - a removed node knows that it was removed, and can be added again with empty data
-As in kill_rounds.py, no acknowledged write is missing, no revision is given twice, no term has two
-leaders, and digests are equal. Exit status: 0 if all checks passed, 1 if one failed (with the seed).
+No acknowledged write is missing, no revision is given twice, no term has two leaders, and digests
+are equal. Exit status: 0 if all checks passed, 1 if one failed (with the seed).
 The build under test is RAFTD_BUILD (default: build/).
 """
 import argparse
@@ -28,7 +28,7 @@ import time
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
-from kill_rounds import Rounds, Violation
+from writers import Rounds, Violation
 
 NODES = 5
 UNSURE = {"unknown_outcome", "unreachable", "timeout"}  # the command may have worked
@@ -56,7 +56,7 @@ class Asked(threading.Thread):
 
 
 class ChangeKills(Rounds):
-    """The rounds of kill_rounds.py, each with a change in progress."""
+    """In each round the leader is killed while a change is in progress."""
 
     def __init__(self, cluster, seed, writers, say):
         super().__init__(cluster, seed, writers, say)

@@ -33,7 +33,7 @@ import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from exec_jobs import FAILED, LOST, Exec, Scanner
 from harness import SLOWDOWN, Cluster, wait_until
-from kill_rounds import Violation, distribution
+from writers import Violation, distribution
 
 SCAN_S = 0.004
 COMMAND = ("sh", "-c", "sleep 1d & sleep 1d")

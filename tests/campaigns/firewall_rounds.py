@@ -36,13 +36,15 @@ from admin_socket import AdminSocket
 from campaign import run_campaign, say
 from contestant import WORK, Contestant
 from harness import ELECTION_TIMEOUT_S, SLOWDOWN, Cluster, wait_until
-from leader_claims import PACE_S, Claims, Poller
 from load import percentiles
 from shaped import Wires, can_make_namespaces
+from whole import checks, clients
+from whole.history import History
 
 REFUSALS = {"reset": "reject with tcp reset", "ICMP": "reject with icmp port-unreachable"}
 DIRECTIONS = {"to": ["input"], "from": ["output"], "to and from": ["input", "output"]}  # the leader; its hooks
 PEER_FIELD = {"input": "saddr", "output": "daddr"}
+PACE_S = 0.002  # between two requests for a claim
 LINK_AGE_S = 0.07  # the end of a younger link gives no hint
 REQUEST_TIMEOUT_MS = 20  # so that a node that cannot answer is soon asked again
 TTL_S = 2 * SLOWDOWN
@@ -160,9 +162,8 @@ class FirewallRounds:
         self.cluster, self.wires, self.tell = cluster, wires, tell
         self.random = random.Random(seed)
         self.stopping = threading.Event()
-        self.claims = Claims()
+        self.history = History()
         self.register = Register(self.stopping)
-        self.pollers = [Poller(node, "/v1/leader", self.claims, self.stopping) for node in cluster]
         self.waiting = []  # contestants that may never get their lock
         self.landed = collections.Counter()
         self.early = collections.defaultdict(list)  # Fault -> ms until the new leader's first write
@@ -170,9 +171,9 @@ class FirewallRounds:
         self.kept = []  # ms from the start of a holder until its successor ran
 
     def check(self):
-        found = [*self.claims.violations[:3], *self.register.violations[:3], *filter(None, (
-            poller.error for poller in self.pollers))]
-        assert not found, "\n".join(found)
+        checks.claims(self.history)
+        checks.fences(self.history)
+        assert not self.register.violations, "\n".join(self.register.violations[:3])
         assert not any(each.works() for each in self.waiting), "a living holder lost its lock before its TTL"
 
     def until(self, predicate, what):
@@ -197,7 +198,7 @@ class FirewallRounds:
             if fault.to_all:
                 took = self.until(lambda: self.register.written_after(term), f"{fault}: a write") - firewall.began
                 landed = firewall.has_landed()
-                self.until(lambda: self.claims.current().fence > term, f"{fault}: a new claim")
+                self.until(lambda: self.history.claims[-1].fence > term, f"{fault}: a new claim")
             else:
                 end = time.monotonic() + self.random.uniform(0.5, 2) * ELECTION_TIMEOUT_S
                 time.sleep(ELECTION_TIMEOUT_S / 4)
@@ -243,8 +244,10 @@ class FirewallRounds:
 
     def start_clients(self, stack):
         self.cluster[1].ok("put", "k", "v")
-        threads = [*self.pollers, *(threading.Thread(target=self.register.repeat, args=(request, node), daemon=True)
-                                    for node in self.cluster for request in (self.register.read, self.register.write))]
+        setting = clients.Setting(self.history, lambda _: self.cluster.nodes, patience_s=30, pace_s=PACE_S)
+        stack.enter_context(clients.running([clients.Claimant(setting, slot) for slot, _ in enumerate(self.cluster)]))
+        threads = [threading.Thread(target=self.register.repeat, args=(request, node), daemon=True)
+                   for node in self.cluster for request in (self.register.read, self.register.write)]
         for thread in threads:
             thread.start()
             stack.callback(thread.join, 60)
@@ -258,7 +261,7 @@ class FirewallRounds:
     def run(self, rounds, faults):
         with contextlib.ExitStack() as stack:
             self.start_clients(stack)
-            self.until(self.claims.current, "a first claim")
+            self.until(lambda: self.history.claims, "a first claim")
             for number, fault in zip(range(rounds), itertools.cycle(faults)):
                 assert any(self.one_round(fault) for _ in range(5)), f"{fault}: the fault did not land in 5 attempts"
                 if (number + 1) % HOLDER_EVERY == 0:
@@ -273,12 +276,13 @@ class FirewallRounds:
         rows = [f"{str(fault):48}{count:4} rounds, " +
                 (f"{len(self.early[fault])} early elections" if fault.to_all else "no election")
                 for fault, count in self.landed.items()]
+        gaps = [b.began - a.ended for a, b in checks.successions(self.history.claims, lambda claim: claim.ended)]
         return "\n".join([
             *rows,
             f"{self.landed.total()} rounds, and {self.missed} more whose fault did not land",
             f"{len(early)} elected a new leader early; its first write after: {percentiles(early)}",
-            f"{sum(poller.polls for poller in self.pollers)} requests for a claim, {len(self.claims.runs)} leaderships,"
-            f" 0 overlaps; shortest time between two claims: {min(self.claims.moves()[0]):.0f} ms",
+            f"{self.history.counts['claims', 'valid']} claims of {len(gaps) + 1} leaders in turn, 0 overlaps; "
+            f"shortest time between two claims: {1000 * min(gaps):.0f} ms",
             f"{self.register.writes} writes, {self.register.reads} reads, 0 stale; {self.register.asked_outdated} reads"
             " were sent to an old leader after its successor's first write",
             f"{len(self.waiting)} holders, half of them frozen, kept their locks through all rounds",

@@ -35,8 +35,8 @@ from campaign import run_campaign, say
 from exec_jobs import FAILED, Scanner
 from exec_rounds import COMMAND, PROCESSES, Loop, Run, Witness
 from harness import ELECTION_TIMEOUT_S, SLOWDOWN, Answer, Cluster, Node, wait_until
-from kill_rounds import Violation, distribution
 from proxy import behind_proxies, isolated
+from writers import Violation, distribution
 
 TTL_S = 4 * ELECTION_TIMEOUT_S
 LENGTHS = {"short": (0.05, 0.3), "long": (0.6, 2)}  # in TTLs

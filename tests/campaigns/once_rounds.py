@@ -29,8 +29,8 @@ from typing import NamedTuple, Self
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import ELECTION_TIMEOUT_S, Cluster, Node
-from kill_rounds import Violation
 from timers import DAY, MONDAY, Timer
+from writers import Violation
 
 FAILED = 3
 # $1 is the file of the period, $2 the host, and $3 the status. flock fails if another run has the file open.

@@ -11,7 +11,7 @@ and the copies do not contain what was written and not synced. The nodes continu
     The control is written without a sync, before the round's writes are acknowledged. A cut that does not lose
     its control could not show a loss, and is repeated: another process has called sync(), for example
   - `raftctl check` finds each directory sound.
-As in kill_rounds.py, no acknowledged write is missing, no revision is given twice, no term has two leaders,
+No acknowledged write is missing, no revision is given twice, no term has two leaders,
 and digests are equal. Exit status: 0 if all checks passed, 1 if one failed. With --preload raftd runs with
 this library. The checks have to notice an fdatasync() that does nothing. The build under test is RAFTD_BUILD
 (default: build/). With --small the disks have 32 MiB. So a journal has 1 MiB, and its pages are reused often.
@@ -33,7 +33,7 @@ from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
 from inject import Attached
 from journal_file import JOURNAL, LOG, STATE
-from kill_rounds import Rounds, Violation
+from writers import Rounds, Violation
 
 IMAGE_SIZE = 1 << 30  # sparse
 SMALL_IMAGE_SIZE = 32 << 20

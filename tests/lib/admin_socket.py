@@ -26,9 +26,9 @@ def frame(number: int, command: str, fields: dict[str, Any]) -> bytes:
 
 
 class AdminSocket:
-    def __init__(self, path: pathlib.Path) -> None:
+    def __init__(self, path: pathlib.Path, seconds: float = 30) -> None:
         self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(30 * SLOWDOWN)
+        self.socket.settimeout(seconds * SLOWDOWN)
         self.socket.connect(str(path))
         self.input = self.socket.makefile("rb")
         self.count = 0
@@ -39,9 +39,14 @@ class AdminSocket:
         self.socket.sendall(b"".join(frame(number, *each) for number, each in enumerate(requests, self.count + 1)))
         self.count += len(requests)
 
+    def read(self, size: int) -> bytes:
+        if len(data := self.input.read(size)) < size:
+            raise ConnectionError("raftd has closed the connection")
+        return data
+
     def reply(self) -> Reply:
-        length, _, _, header = struct.unpack("<IBBH", self.input.read(8))
-        data = self.input.read(length - 4)
+        length, _, _, header = struct.unpack("<IBBH", self.read(8))
+        data = self.read(length - 4)
         fields = parse(data[:header])
         self.answered = fields.get(1, [0])[0]
         return fields.get(2, [0])[0], fields.get(5, [b""])[0].decode(), json.loads(data[header:] or "null")

@@ -78,13 +78,13 @@ class Status(NamedTuple):
 class Connection:
     """One connection. It does not look at the server's windows, so a stream must not be 1 MiB ahead."""
 
-    def __init__(self, to: str | socket.socket, window: int = WIDEST) -> None:
+    def __init__(self, to: str | socket.socket, window: int = WIDEST, seconds: float = 30) -> None:
         if isinstance(to, str):
             host, port = to.rsplit(":", 1)
             to = socket.create_connection((host, int(port)))
             to.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket, self.reader, self.decoder = to, to.makefile("rb"), hpack.Decoder()
-        self.socket.settimeout(30 * SLOWDOWN)
+        self.socket.settimeout(seconds * SLOWDOWN)
         self.last = -1
         self.received: dict[int, bytearray] = collections.defaultdict(bytearray)
         self.ends: dict[int, Status] = {}
@@ -106,13 +106,15 @@ class Connection:
         self.last += 2
         return self.last
 
+    def read(self, size: int) -> bytes:
+        if len(piece := self.reader.read(size)) < size:
+            raise ConnectionError("the server has closed the connection")
+        return piece
+
     def read_frame(self) -> int:
         """Returns its type."""
-        head = self.reader.read(9)
-        if len(head) < 9:
-            raise ConnectionError("the server has closed the connection")
-        first, flags, stream = struct.unpack(">IBI", head)
-        kind, body = first & 255, self.reader.read(first >> 8)
+        first, flags, stream = struct.unpack(">IBI", self.read(9))
+        kind, body = first & 255, self.read(first >> 8)
         if kind == DATA:
             self.received[stream] += body
         elif kind == HEADERS and "grpc-status" in (lines := dict(self.decoder.decode(body))):

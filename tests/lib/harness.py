@@ -131,7 +131,7 @@ def as_nobody():
 _libc = ctypes.CDLL(None)
 
 
-def _die_with_parent():
+def die_with_parent():
     _libc.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG: raftd ends with the tests
 
 
@@ -201,6 +201,7 @@ class Node:
         self.options = {}        # "section.key" -> value, or a list of values
         self.extra = []          # more arguments of raftd
         self.build = BUILD       # of raftd and of the raftctl that asks it
+        self.program = None      # a raftd in place of that of the build
         self.wrapper = []  # the words before raftd, which runs it (strace ...)
         self.env = {}
         self.network = None  # a process in the network namespace of raftd; None: the namespace of the tests
@@ -258,7 +259,7 @@ class Node:
         self.write_conf()
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                [*self.wrapper, self.build / RAFTD.relative_to(BUILD), "-c", self.conf, *self.extra],
+                [*self.wrapper, self.program or self.build / RAFTD.relative_to(BUILD), "-c", self.conf, *self.extra],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log if self.stderr is None else self.stderr,
                 env={**os.environ, **self.env},
                 preexec_fn=self.prepare)
@@ -270,7 +271,7 @@ class Node:
 
     def prepare(self):
         """Runs in the new process before it executes raftd."""
-        _die_with_parent()
+        die_with_parent()
         if self.network:
             enter_network(self.network)
 

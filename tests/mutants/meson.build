@@ -1,4 +1,4 @@
-# The simulator, the golden program and some unit tests with all mutants. Only run.py needs them.
+# The simulator, the golden program, some unit tests and raftd with all mutants, for run.py and campaigns/attack.py.
 weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
@@ -8,7 +8,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
-        'early.toml', 'ties.toml', 'history.toml', 'streams.toml'),
+        'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -20,6 +20,8 @@ mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
 executable('sim-mutants', sim_sources, link_whole: [mutated, mutated_calls],
   objects: native_lib.extract_all_objects(recursive: false),
   dependencies: [base, libbsd_headers, proto, wire], include_directories: sim_inc, c_args: ['-DSIM_WIRE'],
+  build_by_default: false)
+executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, mutated_calls], dependencies: raftd_parts,
   build_by_default: false)
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)

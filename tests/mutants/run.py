@@ -75,7 +75,7 @@ def main():
             print(f"FAILED: without a mutant {name} fails: {by}: {story}")
             return 1
     for row in mutants():
-        if options.only not in row["name"]:
+        if options.only not in row["name"] or row.get("by") == "attack":
             continue
         name = row.get("by", "sim")
         by, story = SEEKERS[name](options.build, row["number"], options)

@@ -1,31 +1,17 @@
-#!/usr/bin/python3
-"""kill_rounds.py - kill the leader again and again under load, and check that no acknowledged write is lost.
-
-usage: kill_rounds.py [--rounds N] [--nodes N] [--writers N] [--seed S]
-
-Clients write through all nodes all the time, each over one `raftctl batch`. In each round the leader is
-killed by SIGKILL at a random moment and started again at another. Checks in each round and at the end:
+"""Rounds of a failure, while clients write through all nodes, each over one `raftctl batch`. The checks:
   - no acknowledged write is missing, through whichever node it is read
   - no two writes have the same revision
   - no term has two leaders, by the nodes' answers and by their logs
   - nodes have equal digests at the same index.
-Reports the time from each SIGKILL to the first write that the next leader acknowledged.
-Exit status: 0 if all checks passed, 1 if one failed (the last lines say which, and the seed).
-The build under test is RAFTD_BUILD (default: build/).
 """
-import argparse
 import random
 import statistics
-import sys
 import threading
 import time
 
-import lib_path  # noqa: F401
-from campaign import run_campaign, say
-from harness import SLOWDOWN, Cluster, wait_until
+from harness import SLOWDOWN, wait_until
 
 KEYS_PER_WRITER = 16
-FAILOVER_LIMIT_S = 10
 
 
 class Violation(AssertionError):
@@ -159,28 +145,8 @@ class Rounds:
     # ---- The run ----
 
     def one_round(self, number):
-        cluster = self.cluster
-        time.sleep(self.random.uniform(0, 0.4))
-        leader = cluster.leader()
-        term = leader.status()["term"]
-        time.sleep(self.random.uniform(0, 0.05))
-        killed = time.monotonic()
-        leader.kill()
-        at = self.history.wait_for_term_above(term, FAILOVER_LIMIT_S * SLOWDOWN)
-        if at is None:
-            raise Violation(f"no write was acknowledged for {FAILOVER_LIMIT_S * SLOWDOWN:g} s after "
-                            f"the leader of term {term}, node {leader.id}, was killed")
-        # The leader may have lost its leadership between the query and the kill. Then no write was
-        # interrupted.
-        gap = max(0.0, at - killed)
-        self.gaps.append(gap)
-        time.sleep(self.random.uniform(0, 0.6))
-        leader.start()
-        self.check_states(n.status() for n in cluster)
-        self.check_data(self.random.choice(cluster.running()))
-        self.check_writers()
-        self.say(f"round {number}: killed node {leader.id} of term {term}, next write after "
-                 f"{gap * 1000:.0f} ms; {self.history.count} writes acknowledged")
+        """Ends a leadership, and adds the time until the next write to `gaps`."""
+        raise NotImplementedError
 
     def run(self, rounds):
         for writer in self.writers:
@@ -223,37 +189,3 @@ def distribution(seconds):
         return ordered[min(len(ordered) - 1, int(share * len(ordered)))]
     return (f"min {ordered[0]:.0f} ms, median {statistics.median(ordered):.0f} ms, "
             f"p90 {at(0.9):.0f} ms, p99 {at(0.99):.0f} ms, max {ordered[-1]:.0f} ms")
-
-
-def run_rounds(cluster, rounds, seed, writers, say):
-    """Form the cluster and run the rounds. Returns the Rounds. Raises Violation (an
-    AssertionError)."""
-    cluster.formed()
-    run = Rounds(cluster, seed, writers, say)
-    try:
-        run.run(rounds)
-    finally:
-        for writer in run.writers:
-            writer.batch.__exit__()
-    return run
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--rounds", type=int, default=20)
-    parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--writers", type=int, default=6)
-    parser.add_argument("--seed", type=int, default=None, help="of the moments (default: random)")
-    options = parser.parse_args()
-    seed = random.randrange(1 << 32) if options.seed is None else options.seed
-    print(f"kill_rounds: {options.rounds} rounds, {options.nodes} nodes, {options.writers} writers, "
-          f"seed {seed}", flush=True)
-    cluster = Cluster(options.nodes, name="kill-rounds")
-    return run_campaign(
-        "kill_rounds", cluster,
-        lambda: run_rounds(cluster, options.rounds, seed, options.writers, say),
-        f"--rounds {options.rounds} --nodes {options.nodes} --writers {options.writers} --seed {seed}")
-
-
-if __name__ == "__main__":
-    sys.exit(main())

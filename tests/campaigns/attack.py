@@ -1,0 +1,178 @@
+#!/usr/bin/python3
+"""attack.py - attack a whole cluster with two faults at a time, and check all that its clients were told.
+
+usage: attack.py [--runs N] [--seed S] [--jobs N]
+       attack.py --removed-rules [--seed S] [--jobs N]
+       attack.py --minutes N [--seed S]
+
+A run starts three or five nodes in network namespaces, in a quarter of the runs with some of the previous release.
+Four rounds of two faults follow: partitions, resets, kills, freezes, slow, hung and full disks, changes of members,
+hand-overs and restarts. The seed decides the faults, but not the timing of the processes. Clients on the socket, /v1/,
+etcd's JSON and gRPC read, write, hold locks and watch. Others ask each node whether it leads. The checks:
+  linearizable  one order of all reads and writes explains each answer, and agrees with the clock
+  holders       two clients are never entitled to one lock
+  claims        two nodes are never entitled to act as leader
+  fences        each later holder and leader has a higher fence
+  watches       each watch gets each change once and in order, however often it resumes
+  states        nodes have equal digests at the same index
+  recovery      after the faults, each member takes writes and catches up without help
+  processes     no raftd ends unless it is asked to, and no term has two leaders
+A run does not count if a fault has no proof that it landed, or if an entrance has too few operations. The next seed
+then takes its place. A run that fails keeps its history and logs, and prints its evidence.
+
+--removed-rules  builds a raftd whose rules can be removed one at a time. Without its rule, each check has to fail
+--minutes N      one cluster with the same clients and checks, under kills and hand-overs. Memory, descriptors and
+                 disk have to level off. That takes about two minutes, so give at least 10
+
+Needs root, nftables and strace. Exit status: 0 if all checks passed, 1 if one failed or if most runs did not count,
+77 if it cannot run here. The build under test is RAFTD_BUILD (default: build/).
+"""
+import argparse
+import collections
+import concurrent.futures
+import itertools
+import multiprocessing
+import pathlib
+import random
+import subprocess
+import sys
+import time
+
+import lib_path  # noqa: F401
+from campaign import say
+from harness import ROOT, die_with_parent
+from whole import clients, rules
+from whole.endurance import endure
+from whole.entrances import ENTRANCES
+from whole.faults import FAULTS
+from whole.hosts import Programs
+from whole.plan import draw
+from whole.run import Counts, Result, attack, why_unavailable
+
+PREVIOUS_RELEASE = "0.2.0"
+COLUMNS = (clients.READS, clients.WRITES, clients.UNSURE, clients.HOLDS, clients.EVENTS, clients.RESUMED,
+           clients.RESTARTED)
+
+
+def previous_release() -> pathlib.Path | None:
+    say(f"building {PREVIOUS_RELEASE}, unless it exists")
+    done = subprocess.run([ROOT / "tests/upgrade/build", PREVIOUS_RELEASE], stdout=subprocess.PIPE, text=True,
+                          check=False)
+    if done.returncode == 77:
+        say(f"no run has mixed versions: {done.stdout.strip()}")
+        return None
+    done.check_returncode()
+    return pathlib.Path(done.stdout.strip())
+
+
+def processes(jobs: int) -> concurrent.futures.Executor:
+    return concurrent.futures.ProcessPoolExecutor(jobs, multiprocessing.get_context("fork"), die_with_parent)
+
+
+def tell_failure(result: Result, options: str) -> None:
+    for check, evidence in result.found.items():
+        say(f"  {check}: {evidence}")
+    say(f"  the history and the logs: {result.kept}\n  repeat: tests/campaigns/attack.py {options}")
+
+
+def tell_totals(counts: Counts) -> None:
+    say(f"{counts['rounds', 'all']:,} rounds, {counts['rounds', 'together']:,} of them with both faults at one moment. "
+        "Faults that landed:")
+    say("\n".join(f"  {name:16}{counts['faults', name]:7,}" for name in FAULTS if counts["faults", name]))
+    say(f"{'':8}" + "".join(f"{column:>12}" for column in COLUMNS))
+    for kind in ENTRANCES:
+        say(f"{kind.name:8}" + "".join(f"{counts[kind.name, column]:12,}" for column in COLUMNS))
+    say(f"{counts['claims', 'valid']:,} claims to lead, {counts['cluster', 'leaderships']:,} leaderships, "
+        f"{counts['cluster', 'snapshots']:,} snapshots installed")
+    errors = [f"{code} {count:,}" for (group, code), count in counts.most_common() if group == "errors"]
+    say(f"errors: {', '.join(errors)}")
+
+
+def many_runs(runs: int, first_seed: int, jobs: int) -> bool:
+    programs, seeds = Programs(old=previous_release()), itertools.count(first_seed)
+    began, passed, failed, void = time.monotonic(), 0, [], 0
+    counts: Counts = collections.Counter()
+    pending = {}
+    with processes(jobs) as pool:
+        while True:
+            while len(pending) < min(jobs, runs - passed - len(failed)) and void < passed + 5:
+                plan = draw(seed := next(seeds), programs.old is not None)
+                pending[pool.submit(attack, plan, programs)] = seed, plan
+            if not pending:
+                break
+            future = next(concurrent.futures.as_completed(pending))
+            (seed, plan), result = pending.pop(future), future.result()
+            verdict = f"does not count ({', '.join(result.lacks)})" if result.lacks else "ok"
+            say(f"seed {seed}: {'FAILED' if result.found else verdict}, {result.seconds:.0f} s; {plan}")
+            if result.found:
+                failed.append(seed)
+                tell_failure(result, f"--seed {seed} --runs 1")
+            elif result.lacks:
+                void += 1
+            else:
+                passed += 1
+                counts += result.counts
+    say("The totals of the runs that passed:")
+    tell_totals(counts)
+    say(f"{passed} runs passed, {len(failed)} failed{f' (seeds {failed})' if failed else ''}, {void} did not count; "
+        f"{(time.monotonic() - began) / 60:.1f} min")
+    return passed == runs
+
+
+def removed_rules(seed: int, jobs: int) -> bool:
+    say("building a raftd with all mutants")
+    program, began = rules.build(), time.monotonic()
+    with processes(jobs) as pool:
+        control = pool.submit(attack, draw(seed, False), Programs(mutants=program))
+        futures = [pool.submit(rules.refute, rule, program, seed) for rule in rules.RULES]
+        say(f"with all rules: {'FAILED' if control.result().found else 'each check passes'}")
+        if control.result().found:
+            tell_failure(control.result(), f"--removed-rules --seed {seed}")
+        for future in futures:
+            say(future.result()[1])
+    found = sum(future.result()[0] for future in futures)
+    say(f"{found} of {len(futures)} removed rules made their check fail; {(time.monotonic() - began) / 60:.1f} min")
+    return found == len(futures) and not control.result().found
+
+
+def one_long_run(minutes: float, seed: int) -> bool:
+    result = endure(seed, minutes, say)
+    tell_totals(result.counts)
+    if result.found:
+        tell_failure(result, f"--minutes {minutes:g} --seed {seed}")
+    for lack, count in collections.Counter(result.lacks).items():
+        say(f"{count} times: {lack}")
+    say(f"{result.seconds / 60:.1f} min")
+    return not result.found and len(result.lacks) <= result.counts["rounds", "all"] // 20
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, usage=argparse.SUPPRESS,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--runs", type=int, default=20, metavar="N", help="that count (default: 20)")
+    mode.add_argument("--removed-rules", action="store_true")
+    mode.add_argument("--minutes", type=float, metavar="N")
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30), metavar="S",
+                        help="of the first run (default: random)")
+    parser.add_argument("--jobs", type=int, default=2, metavar="N", help="runs at the same time (default: 2)")
+    options = parser.parse_args()
+    if reason := why_unavailable():
+        say(f"attack: {reason}")
+        return 77
+    say(f"attack: seed {options.seed}")
+    try:
+        if options.removed_rules:
+            is_ok = removed_rules(options.seed, options.jobs)
+        elif options.minutes is not None:
+            is_ok = one_long_run(options.minutes, options.seed)
+        else:
+            is_ok = many_runs(options.runs, options.seed, options.jobs)
+    except KeyboardInterrupt:
+        return 130
+    say(f"attack: {'ok' if is_ok else 'FAILED'}")
+    return 0 if is_ok else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,55 @@
+"""The cluster and the faults of one run. They follow from its seed; the timing of processes and clients does not."""
+import random
+from typing import NamedTuple
+
+from .faults import FAULTS
+from .hosts import Layout
+
+ROUNDS = 4
+MIXED_SHARE = 0.25
+VOTERS = range(3, 7)
+# A round has at most one of these. The number is what it adds to the voters.
+CHANGES = {"add": 1, "invite": 1, "remove": -1, "replace": 0, "other version": 0}
+
+
+class Fault(NamedTuple):
+    name: str
+    seed: int
+    delay_s: float
+    seconds: float
+
+
+Round = tuple[Fault, Fault]
+
+
+class Plan(NamedTuple):
+    layout: Layout
+    rounds: list[Round]
+
+    def __str__(self) -> str:
+        old = f", {len(self.layout.old_nodes)} of the previous release" if self.layout.old_nodes else ""
+        return f"{self.layout.nodes} nodes{old}: " + ", ".join(f"{a.name} + {b.name}" for a, b in self.rounds)
+
+
+def round_of(chance: random.Random, first: str, second: str) -> Round:
+    """The second fault comes almost with the first, or while the cluster deals with it. A change is brief."""
+    delay_s = chance.random() * chance.choice([0.02] if first in CHANGES else [0.02, 0.2, 0.5])
+    return (Fault(first, chance.randrange(1 << 30), 0, chance.uniform(0.6, 1.3)),
+            Fault(second, chance.randrange(1 << 30), delay_s, chance.uniform(0.4, 1.0)))
+
+
+def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS)) -> Plan:
+    chance = random.Random(seed)
+    nodes = voters = chance.choice([3, 3, 5])
+    is_mixed = chance.random() < MIXED_SHARE and may_mix
+    old_nodes = tuple(chance.sample(range(1, nodes + 1), chance.randrange(1, nodes))) if is_mixed else ()
+    impossible = "invite" if is_mixed else "other version"  # 0.2.0 has no invitations
+    rounds = []
+    for number in range(ROUNDS):
+        possible = [name for name in names if name != impossible and voters + CHANGES.get(name, 0) in VOTERS]
+        first = "other version" if is_mixed and number == 1 else chance.choice(possible)
+        second = chance.choice([name for name in possible if name not in CHANGES or first not in CHANGES])
+        voters += CHANGES.get(first, 0) + CHANGES.get(second, 0)
+        rounds.append(round_of(chance, first, second))
+    fills = any(fault.name == "full disk" for pair in rounds for fault in pair)
+    return Plan(Layout(nodes, old_nodes=old_nodes, small_disks=fills), rounds)
