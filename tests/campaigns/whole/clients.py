@@ -17,7 +17,7 @@ from .entrances import COMPACTED, ENTRANCES, FAILURES, LEASE_GONE, Entrance, Ref
 from .history import CHANGED, FOUND, PADDING, REFUSED, UNKNOWN, Answer, History, Op, Tenure, Watch, now
 
 KEYS = 5
-PACE_S = 0.015   # the mean time between two requests of a client
+PACE_S = 0.008   # the mean time between two requests of a client
 MOVE_SHARE = 0.03
 COMPACTIONS = 8  # in a row, after which a watch begins again
 READS, WRITES, UNSURE, HOLDS, EVENTS = "reads", "writes", "unknown", "locks held", "events"

@@ -90,6 +90,8 @@ class Hosts:
 
     def close(self) -> None:
         """Only the logs and configurations remain."""
+        self.cluster.complaints += [f"n{node.id} has ended unasked" for node in self.cluster
+                                    if node.process and not node.is_running()]
         self.cluster.shut_down()
         self.stack.close()
         for node in self.cluster:

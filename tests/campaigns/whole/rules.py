@@ -14,7 +14,7 @@ from .run import attack
 sys.path.append(str(ROOT / "tests/mutants"))
 import weave  # noqa: E402
 
-ATTEMPTS = 8
+ATTEMPTS = 20  # most checks fail in the first run, but some need a rare moment
 
 
 class Rule(NamedTuple):
@@ -24,12 +24,12 @@ class Rule(NamedTuple):
 
 
 RULES = [
-    Rule("linearizable", "answer a read before its index is applied", ("slow disk", "resets")),
+    Rule("linearizable", "answer a read before its index is applied", ("kill", "freeze", "halves")),
     Rule("linearizable", "answer a read without a lease or a majority", ("refused port", "freeze")),
     Rule("linearizable", "apply a repeated request again", ("resets", "one-way", "slow disk")),
     Rule("holders", "answer a keepalive and do not renew", ("slow disk",)),
     Rule("claims", "claim at once after a hand-over", ("hand-over",)),
-    Rule("claims", "a vote carries no time", ("refused port", "kill")),
+    Rule("claims", "a lease outlasts the loyalty of the voters", ("refused port", "kill")),
     Rule("fences", "take the leader's id for the fence of a claim", ("hand-over",)),
     Rule("fences", "take the lease for the fence of a campaign", ("resets",)),
     Rule("watches", "start a watch without the history", ("resets",)),
