@@ -25,7 +25,7 @@ static void put_args(struct buf *out, const char *args)
     }
 }
 
-static void put_option(struct buf *out, const struct option *o, bool required)
+static void put_option(struct buf *out, const struct option *o, const char *help, bool required)
 {
     buf_put_str(out, ".It ");
     if (o->letter) {
@@ -37,8 +37,8 @@ static void put_option(struct buf *out, const struct option *o, bool required)
         roff_put_word(out, o->value);
     }
     buf_put_u8(out, '\n');
-    roff_put_text(out, required ? "Has to be given:" : "");
-    roff_put_text(out, o->help);
+    roff_put_text(out, required ? "Required:" : "");
+    roff_put_text(out, help);
 }
 
 static void put_command(struct buf *out, const struct command *c)
@@ -57,7 +57,7 @@ static void put_command(struct buf *out, const struct command *c)
         buf_put_str(out, ".Bl -tag -width Ds\n");
     }
     for (const enum option_id *o = c->options; *o != OPT_END; o++) {
-        put_option(out, &ctl_options[*o], command_requires(c, *o));
+        put_option(out, &ctl_options[*o], options_help(c, *o), command_requires(c, *o));
     }
     if (c->options[0] != OPT_END) {
         buf_put_str(out, ".El\n");
@@ -95,7 +95,7 @@ static int put_globals(const char *word, struct buf *out)
 {
     buf_put_str(out, ".Bl -tag -width Ds\n");
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
-        put_option(out, &ctl_options[i], false);
+        put_option(out, &ctl_options[i], ctl_options[i].help, false);
     }
     buf_put_str(out, ".El\n");
     return *word ? -1 : 0;

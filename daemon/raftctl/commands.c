@@ -382,8 +382,8 @@ const struct command command_table[] = {
      .help = "create a lease for keys, and print its id",
      .details =
          "When a lease expires or is removed, its keys are deleted. It expires one TTL after its "
-         "last renewal. A change of the leader extends it, and never ends it early. raftd raises "
-         "the TTL to whole seconds, and to at least 2s and four election timeouts.",
+         "last renewal. A change of the leader can extend it, and never ends it early. raftd "
+         "raises the TTL to whole seconds, and to at least 2s and four election timeouts.",
      .examples = "  lease=$(raftctl add-lease --ttl 10s)\n"
                  "  raftctl put workers/a up --lease $lease\n"
                  "  while sleep 3; do raftctl renew-lease $lease; [ $? != 7 ] || break; done\n",
@@ -400,7 +400,7 @@ const struct command command_table[] = {
      .help = "give a lease its full TTL again; exit 7 if it has ended",
      .details =
          "If the command succeeds, the lease does not expire within one TTL from the start of the "
-         "command. Renew it after a third of the TTL. A renewal writes nothing to disk.",
+         "command. Renew it after a third of the TTL. A renewal usually writes nothing to disk.",
      .fill = fill_lease,
      .render = render_renew_lease},
     {.name = "remove-lease",
@@ -515,7 +515,8 @@ const struct command command_table[] = {
      .in_batch = true,
      .help = "form a cluster of this node alone",
      .details = "Use this only on the first node of a new cluster, if its raftd.conf has no member "
-                "list. Add the other nodes with add-server; they must not be bootstrapped.",
+                "list. Add the other nodes with add-server; they must not be bootstrapped. For a "
+                "cluster with TLS, use init instead.",
      .render = render_bootstrap},
     {.name = "init",
      .group = GROUP_MEMBERS,
@@ -563,7 +564,8 @@ const struct command command_table[] = {
          "connect to. The node has to run, with empty data and without a member list. The leader "
          "connects to it first, and changes nothing if the node does not fit. The node joins as "
          "a learner and becomes a voter when it has caught up. This may take longer than the "
-         "usual --timeout; it continues after the command has ended.",
+         "usual --timeout; it continues after the command has ended. With TLS, invite and join "
+         "also prepare the host.",
      .fill = fill_add_server,
      .render = render_member,
      .advise = advise_if_silent},

@@ -52,33 +52,6 @@ static void option_words(const struct option *o, struct buf *out)
     buf_printf(out, "--%s%s%s", o->name, o->value ? " " : "", o->value ? o->value : "");
 }
 
-/* Options that mean something else for one command. */
-static const struct {
-    const char *command;
-    enum option_id option;
-    const char *help;
-} own_helps[] = {
-    {"lock", OPT_FORCE, "take --address even if another host answers for it"},
-    {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
-    {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
-    {"join", OPT_FORCE,
-     "go on if this host lacks the line's address, if no member answers, or if a renewed "
-     "certificate has fewer names"},
-    {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
-    {"once", OPT_WAIT_TIMEOUT,
-     "the longest wait for another run or holder (default and limit: one period, at least 30s)"},
-};
-
-static const char *help_of(const struct command *command, enum option_id id)
-{
-    for (size_t i = 0; i < sizeof own_helps / sizeof own_helps[0]; i++) {
-        if (own_helps[i].option == id && strcmp(own_helps[i].command, command->name) == 0) {
-            return own_helps[i].help;
-        }
-    }
-    return ctl_options[id].help;
-}
-
 static void put_option(struct buf *out, const struct option *o, const char *help)
 {
     struct buf left = BUF_INIT;
@@ -203,7 +176,7 @@ void help_command(const struct command *command, struct buf *out)
         buf_put_str(out, "\nOptions:\n");
     }
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
-        put_option(out, &ctl_options[*o], help_of(command, *o));
+        put_option(out, &ctl_options[*o], options_help(command, *o));
     }
     put_globals(out);
 }

@@ -146,6 +146,33 @@ const struct option ctl_options[OPT_COUNT] = {
                   "more names or IP addresses for the certificate, which HTTPS clients use"},
 };
 
+/* Options that mean something else for one command. */
+static const struct {
+    const char *command;
+    enum option_id option;
+    const char *help;
+} own_helps[] = {
+    {"lock", OPT_FORCE, "take --address even if another host answers for it"},
+    {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
+    {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
+    {"join", OPT_FORCE,
+     "go on if this host lacks the line's address, if no member answers, or if a renewed "
+     "certificate has fewer names"},
+    {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
+    {"once", OPT_WAIT_TIMEOUT,
+     "the longest wait for another run or holder (default and limit: one period, at least 30s)"},
+};
+
+const char *options_help(const struct command *command, enum option_id id)
+{
+    for (size_t i = 0; i < sizeof own_helps / sizeof own_helps[0]; i++) {
+        if (own_helps[i].option == id && strcmp(own_helps[i].command, command->name) == 0) {
+            return own_helps[i].help;
+        }
+    }
+    return ctl_options[id].help;
+}
+
 struct parser {
     const struct command *commands;
     uint32_t count, at;

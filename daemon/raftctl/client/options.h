@@ -118,4 +118,7 @@ struct invocation {
 int options_parse(const struct command *commands, uint32_t count, char *const *words,
                   struct invocation *out, struct ctl_error *e);
 
+/* The help of an option, as this command means it. */
+const char *options_help(const struct command *command, enum option_id id);
+
 #endif

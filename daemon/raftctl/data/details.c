@@ -19,8 +19,8 @@ const char restore_details[] =
     "If FILE is -, the backup is read from standard input. The data directory must be empty or not "
     "exist. The new cluster has a new id, and this node as its only voter. The node has the id and "
     "address of its configuration. With --data-dir alone, it has those of the node that made the "
-    "backup. Start raftd, then add the other nodes with add-server, with empty "
-    "data.\n\n" NEW_NUMBERS;
+    "backup. Start raftd, then add the other nodes with empty data, by invite or "
+    "add-server.\n\n" NEW_NUMBERS;
 
 const char check_details[] =
     "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
@@ -42,6 +42,7 @@ const char recover_details[] =
 
 const char reset_details[] =
     "Makes a new, empty store in the data directory, so that the node can join a cluster with "
-    "add-server. No raftd may use the directory. The exit status is 6 unless the node was removed "
+    "invite or add-server. No raftd may use the directory. The exit status is 6 unless the node "
+    "was removed "
     "from its cluster, or --force is given. If the command was interrupted, raftd refuses the "
     "directory until the command is run again.";
