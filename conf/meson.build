@@ -50,6 +50,6 @@ install_data('prometheus/raftd.rules.yml', install_dir: docdir / 'prometheus')
 install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
 install_data('../docs/api.md', '../docs/containers.md',
   '../docs/etcd.md', '../docs/keys.md', '../docs/leader-discovery.md',
-  '../docs/locks.md', '../docs/monitoring.md', '../docs/performance.md',
+  '../docs/lock-discovery.md', '../docs/locks.md', '../docs/monitoring.md', '../docs/performance.md',
   '../docs/recovery.md', '../docs/tls.md', '../docs/upgrading.md',
   install_dir: docdir)

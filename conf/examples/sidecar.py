@@ -16,7 +16,8 @@ thread watches the deadline, so on_lose is not late if raftd hangs or a request 
 on_gain(fence) and on_lose() are called alternately, never both at once, from a thread of the sidecar. They
 should be short, because the deadline does not wait for them. on_lose is called MARGIN_S before the claim
 expires, or earlier if raftd reports that this node no longer leads. If raftd cannot be reached, the logger
-"sidecar" gets one warning for each reason. Run as a program, it prints each gain and loss.
+"sidecar" gets one warning for each reason. Run as a program, it takes the address from RAFTD_HTTP, and
+prints each gain and loss.
 
 With [http] https the address is https://HOST:7480, and SSL_CERT_FILE has to name a copy of [tls] ca.
 """

@@ -94,7 +94,8 @@ def test_hook_of_the_target(calm, tmp_path):
             follow.terminate()
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/api.md", "docs/leader-discovery.md", "docs/locks.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/api.md", "docs/leader-discovery.md", "docs/lock-discovery.md",
+                                  "docs/locks.md"])
 def test_page_names_files_that_exist(page):
     for path in re.findall(r"\b(?:conf|docs)/[\w./-]*\w", (ROOT / page).read_text()):
         assert (ROOT / path).exists(), path

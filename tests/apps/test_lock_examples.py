@@ -1,4 +1,4 @@
-"""The commands of docs/locks.md, and the locks over HTTP of docs/api.md. Only the addresses of ports are replaced."""
+"""The commands of docs/locks.md, and the locks over HTTP of docs/api.md. Only addresses and names are replaced."""
 import contextlib
 import http.server
 import json
@@ -23,7 +23,8 @@ def blocks(page):
 
 
 LOCK, HOLDER, HEALTH, DIG, ADDRESS, MOVE, EMPTY, PREFER, EVICT, CHECK, WATCH, ONCE, FENCED_PUT = blocks("docs/locks.md")
-CURL, EXAMPLES = blocks("docs/api.md")[-2:]
+MOVE, PREFER = (text.replace("transfer web", "transfer n") for text in (MOVE, PREFER))  # the names of the tests' nodes
+CURL, EXAMPLES = blocks("docs/api.md")[-3:-1]
 
 
 @pytest.fixture(name="shell")

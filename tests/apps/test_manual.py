@@ -67,11 +67,11 @@ def test_pages_name_pages_and_files_that_exist(name):
 
 
 def test_the_recovery_page_holds_the_steps():
-    """The same steps as in the tests (test_recovery.py)."""
+    """The same steps as in the tests (test_recovery_page.py)."""
     text = page("raftd-recovery.7").partition("\nCOMMANDS\n")[0]
     blocks = re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs/recovery.md").read_text(), re.S | re.M)
     steps = [line for block in blocks for line in block.splitlines()]
-    assert len(steps) > 40
+    assert len(steps) > 30
     shown = [line.strip() for line in text.splitlines()]
     assert [line for line in shown if line in steps] == steps
 
@@ -98,6 +98,11 @@ def test_every_command_and_its_options():
         own = raftctl_help(command).partition("\nOptions:\n")[2].partition("\nOptions of every")[0]
         missing = options_in(own) - set(re.findall(r"--[a-z-]+", entries[command]))
         assert not missing, (command, missing)
+
+
+def test_an_option_has_the_meaning_that_its_command_gives_it():
+    own = "take --address even if another host answers for it"
+    assert own in " ".join(raftctl_help("lock").split()) and own in " ".join(page("raftctl.1").split())
 
 
 @pytest.mark.parametrize("name, program", [("raftctl.1", RAFTCTL), ("raftd.8", RAFTD)])

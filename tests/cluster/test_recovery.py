@@ -1,5 +1,4 @@
-"""raftctl check, recover and reset, offline, and the commands of docs/recovery.md as they are on
-the page."""
+"""raftctl check, recover and reset, offline."""
 import os
 import re
 import shutil
@@ -7,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import EXIT_CONFIG, EXIT_DATA, RAFTCTL, ROOT, wait_until
+from harness import EXIT_CONFIG, EXIT_DATA, RAFTCTL, wait_until
 from key_watches import KeyWatch
 from test_backup import assert_from_the_clock, data_of, leads, numbers_now
 from test_disk import strace_works
@@ -569,105 +568,3 @@ def test_root_restores_for_the_user_raftd(single):
         directory.chmod(0o755)
     node.ok("restore", single.dir / "b", "-c", node.conf, prefix=private)
     assert {path.stat().st_uid for path in (node.data, *node.data.rglob("*"))} == {4321}
-
-
-# ---- docs/recovery.md ----
-
-class Page:
-    """The code blocks of a section. The first line of each names its nodes. The commands run as
-    written, but with the directories and addresses of the test, and without systemctl."""
-
-    def __init__(self, cluster, title):
-        text = (ROOT / "docs" / "recovery.md").read_text()
-        section = re.search(rf"^## {title}\n(.*?)(?=^## |\Z)", text, re.S | re.M)
-        assert section, f"docs/recovery.md has no section {title}"
-        self.cluster = cluster
-        self.blocks = []
-        for block in re.findall(r"^```sh\n(.*?)^```", section.group(1), re.S | re.M):
-            first, *commands = block.splitlines()
-            assert first.startswith("# on node"), first
-            self.blocks.append(([int(i) for i in re.findall(r"\d+", first)], commands))
-        assert self.blocks
-
-    def words(self, node, command):
-        command = command.replace("/var/lib/raftd", str(node.data))
-        command = command.replace("/var/backups", str(self.cluster.dir))
-        return re.sub(r"10\.0\.0\.(\d):7400", lambda m: self.cluster[int(m.group(1))].address, command)
-
-    def run_command(self, node, command):
-        if command == "systemctl stop raftd":
-            if node.is_running():
-                node.stop(seconds=20)
-            return
-        if command == "systemctl start raftd":
-            node.start()
-            return
-        command = re.sub(r"raftctl (check$|restore|recover|reset)", rf"\g<0> --config {node.conf}", command)
-        command = self.words(node, command).replace("raftctl ", f"{RAFTCTL} ", 1)
-        done = subprocess.run(["bash", "-o", "pipefail", "-c", command],
-                              env={**os.environ, "RAFTCTL_SOCKET": str(node.sock)},
-                              check=False, capture_output=True, text=True, timeout=300)
-        unforced = " recover " in command and "--force" not in command
-        assert done.returncode == (6 if unforced else 0), f"{command}: {done.stdout}{done.stderr}"
-
-    def run(self, blocks=None):
-        for nodes, commands in self.blocks[blocks or slice(None)]:
-            for number in nodes:
-                for command in commands:
-                    self.run_command(self.cluster[number], command)
-
-
-def test_page_quorum_lost(make_cluster):
-    cluster = make_cluster(5).formed()
-    done = write(cluster[1], 50, "a")
-    cluster.settled()
-    for number in (3, 4, 5):
-        cluster[number].kill()
-    Page(cluster, "Quorum lost for good").run()
-    cluster.agree_on({i: "voter" for i in range(1, 6)})
-    assert data_of(cluster[4]) == done
-
-
-def test_page_backups(single):
-    Page(single, "Making backups").run(slice(1, None))
-
-
-def test_page_restore(trio):
-    done = write(trio[1], 50, "a")
-    trio.settled()
-    page = Page(trio, "Restore from a backup")
-    page.run(slice(0, 1))
-    trio[1].ok("put", "later", "lost")
-    page.run(slice(1, None))
-    trio.agree_on({1: "voter", 2: "voter", 3: "voter"})
-    assert data_of(trio[3]) == done and trio[3].status()["revision"] > 1_000_000_000
-
-
-def test_page_full_disk(trio):
-    Page(trio, "A full disk").run()
-
-
-def test_page_damaged_disk(trio):
-    done = write(trio[1], 50, "a")
-    trio.settled()
-    trio[3].stop()
-    blank(trio[3].data / "log" / "data.mdb")
-    mark = trio[3].log_mark()
-    trio[3].start(wait=False)
-    assert not trio[3].wait_ready_or_ended()
-    trio[3].may_exit_with.add(trio[3].wait_exit(expect=EXIT_DATA))
-    answer = trio[3].ctl("check", "--data-dir", trio[3].data)
-    assert answer.code == 1
-    for said in (trio[3].logged_since(mark), answer.obj["problem"]):
-        assert REBUILD_NODE in said, "raftd and check give the same advice as the page"
-    Page(trio, "A damaged disk").run()
-    trio.agree_on({1: "voter", 2: "voter", 3: "voter"})
-    assert data_of(trio[3]) == done
-
-
-def test_the_page_names_what_exists():
-    """Each raftctl command on the page exists."""
-    text = (ROOT / "docs" / "recovery.md").read_text()
-    known = subprocess.run([RAFTCTL, "help"], capture_output=True, text=True, check=True).stdout
-    for name in set(re.findall(r"raftctl ([a-z][a-z-]+)", text)):
-        assert re.search(rf"^  {name}\b", known, re.M), name
