@@ -105,7 +105,6 @@ static void take(struct server *s, struct config *fresh, bool tls_switched)
     node_set_uri(s->node, s->config->uri);
     server_groups_take(s);
     log_set_level(fresh->log_level);
-    store_set_stall_timeout(s->store, fresh->stall_timeout_ms);
     node_set_stall_timeout(s->node, (uint32_t)fresh->stall_timeout_ms);
 }
 

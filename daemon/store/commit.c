@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "store/stats.h"
 
 static bool has_journal(const struct store_committer *r)
 {
@@ -126,7 +125,6 @@ void store_committer_submit(struct store_committer *r, const struct store_batch 
     r->batch = *batch;
     r->pages = store_ring_pages(batch);
     r->need = need.bytes + need.pages_bytes;
-    r->submitted = mono_now_ms();
     if (is_direct || !fits_journal(r) || !fits_lmdb(r)) {
         r->way = STORE_DIRECT_WAITS;
         commit_if_due(r);
@@ -188,14 +186,6 @@ int store_committer_take(struct store_committer *r, struct store_result *out)
     take_committed(r, out);
     commit_if_due(r);
     return r->failure;
-}
-
-uint64_t store_committer_outstanding_ms(struct store_committer *r)
-{
-    struct store_worker *worker = r->way == STORE_BY_JOURNAL ? &r->syncer : &r->writer.worker;
-
-    return store_outstanding_ms(r->way != STORE_NO_BATCH && store_worker_is_busy(worker),
-                                r->submitted, mono_now_ms());
 }
 
 /* ---- Reading ---- */

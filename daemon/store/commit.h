@@ -40,7 +40,6 @@ struct store_committer {
     enum store_way way;
     struct store_batch batch;
     uint64_t pages, need; /* of the batch */
-    mono_ms submitted;
 };
 
 struct store_result {
@@ -62,7 +61,6 @@ void store_committer_done(struct store_committer *r); /* LMDB gets everything, i
 void store_committer_submit(struct store_committer *r, const struct store_batch *batch);
 int store_committer_take(struct store_committer *r,
                          struct store_result *out); /* as store_completed() */
-uint64_t store_committer_outstanding_ms(struct store_committer *r);
 
 /* LMDB's entries are outdated from this index on; UINT64_MAX: none is. */
 raft_index store_committer_first(const struct store_committer *r);

@@ -36,13 +36,3 @@ uint32_t store_latency_percentile(const struct store_latency *l, uint32_t percen
     qsort(sorted, l->count, sizeof sorted[0], compare_u32);
     return sorted[(l->count * percent + 99) / 100 - 1];
 }
-
-uint64_t store_outstanding_ms(bool in_flight, mono_ms submitted, mono_ms now)
-{
-    return in_flight && now > submitted ? now - submitted : 0;
-}
-
-bool store_is_stalled(uint64_t outstanding_ms, uint64_t timeout_ms)
-{
-    return outstanding_ms > timeout_ms;
-}

@@ -2,10 +2,7 @@
 #ifndef RAFTD_STORE_STATS_H
 #define RAFTD_STORE_STATS_H
 
-#include <stdbool.h>
 #include <stdint.h>
-
-#include "base/mono.h"
 
 enum { STORE_LATENCY_KEPT = 1000 };
 
@@ -20,9 +17,5 @@ void store_latency_add(struct store_latency *l, uint64_t us);
 /* By nearest rank: the smallest kept value that is not below `percent` (1..100) of the values.
  * 0: there are none. */
 uint32_t store_latency_percentile(const struct store_latency *l, uint32_t percent);
-
-/* The time since the batch in flight was submitted. 0: there is none. */
-uint64_t store_outstanding_ms(bool in_flight, mono_ms submitted, mono_ms now);
-bool store_is_stalled(uint64_t outstanding_ms, uint64_t timeout_ms);
 
 #endif

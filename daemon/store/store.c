@@ -17,7 +17,6 @@
 
 struct store {
     struct store_files files;
-    uint64_t stall_timeout_ms;
     struct raft_point base; /* where the log begins: as opened, or as repaired by store_verify() */
     struct store_committer committer;
     struct store_rows rows;
@@ -98,7 +97,6 @@ int store_open(const struct store_config *config, struct store **out, struct sto
         mem_free(s);
         return code;
     }
-    s->stall_timeout_ms = config->stall_timeout_ms;
     log_opened(s, &c, config->version);
     *info = (struct store_info){.store = c.identity.store,
                                 .incarnation = c.incarnation,
@@ -312,11 +310,6 @@ void store_space_get(const struct store *s, struct store_space *out)
                                 .wanted_bytes = log.wanted_bytes};
 }
 
-void store_set_stall_timeout(struct store *s, uint64_t ms)
-{
-    s->stall_timeout_ms = ms;
-}
-
 uint64_t store_disk_free(const struct store *s)
 {
     return store_free_bytes(s->files.log.path);
@@ -324,11 +317,7 @@ uint64_t store_disk_free(const struct store *s)
 
 void store_stats_get(struct store *s, struct store_stats *out)
 {
-    uint64_t outstanding_ms = store_committer_outstanding_ms(&s->committer);
-
     *out = (struct store_stats){
-        .outstanding_ms = outstanding_ms,
-        .stalled = store_is_stalled(outstanding_ms, s->stall_timeout_ms),
         .commit_p50_us = store_latency_percentile(&s->latency, 50),
         .commit_p99_us = store_latency_percentile(&s->latency, 99),
         .log_bytes = store_log_bytes(s),

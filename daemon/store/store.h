@@ -22,9 +22,8 @@ struct store;
 
 struct store_config {
     const char *data_dir;
-    raft_id id;        /* must match the directory's, unless the directory has no data yet */
-    uint64_t map_size; /* bytes of address space per environment */
-    uint64_t stall_timeout_ms;
+    raft_id id;          /* must match the directory's, unless the directory has no data yet */
+    uint64_t map_size;   /* bytes of address space per environment */
     const char *version; /* of this raftd: the directory keeps it */
 };
 
@@ -197,8 +196,6 @@ struct store_space {
 void store_space_get(const struct store *s, struct store_space *out);
 
 struct store_stats {
-    uint64_t outstanding_ms; /* since the batch in flight was submitted; 0: there is none */
-    bool stalled;            /* longer than stall_timeout */
     uint32_t commit_p50_us, commit_p99_us; /* of the last 1,000 commits */
     uint64_t log_bytes, state_bytes;       /* of pages in use, and of the tails */
     uint64_t free_bytes;                   /* of the file system; UINT64_MAX: unknown */
@@ -206,7 +203,6 @@ struct store_stats {
 };
 void store_stats_get(struct store *s, struct store_stats *out); /* sorts the commit times */
 uint64_t store_disk_free(const struct store *s);                /* only its free_bytes */
-void store_set_stall_timeout(struct store *s, uint64_t ms);     /* used for `stalled` from now on */
 uint64_t store_log_bytes(struct store *s); /* as in the stats; cheap enough for every commit */
 
 #endif

@@ -264,20 +264,10 @@ bool store_worker_take(struct store_worker *w, int *code, uint64_t *took_us)
     return taken;
 }
 
-static enum store_phase phase_of(struct store_worker *w)
-{
-    (void)pthread_mutex_lock(&w->mutex);
-    enum store_phase phase = w->phase;
-    (void)pthread_mutex_unlock(&w->mutex);
-    return phase;
-}
-
 bool store_worker_is_idle(struct store_worker *w)
 {
-    return phase_of(w) == STORE_IDLE;
-}
-
-bool store_worker_is_busy(struct store_worker *w)
-{
-    return phase_of(w) == STORE_BUSY;
+    (void)pthread_mutex_lock(&w->mutex);
+    bool is_idle = w->phase == STORE_IDLE;
+    (void)pthread_mutex_unlock(&w->mutex);
+    return is_idle;
 }

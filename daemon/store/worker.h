@@ -72,6 +72,5 @@ bool store_worker_pause(struct store_worker *w, uint32_t ms, bool news);
 /* false: there is no result yet. Clears the eventfd and frees the slot. */
 bool store_worker_take(struct store_worker *w, int *code, uint64_t *took_us);
 bool store_worker_is_idle(struct store_worker *w);
-bool store_worker_is_busy(struct store_worker *w);
 
 #endif

@@ -261,11 +261,8 @@ uint64_t fixture_seed(void)
 
 struct store_config fixture_config(const char *dir)
 {
-    return (struct store_config){.data_dir = dir,
-                                 .id = FIXTURE_NODE,
-                                 .map_size = FIXTURE_MAP_SIZE,
-                                 .stall_timeout_ms = 2000,
-                                 .version = "0.0.1"};
+    return (struct store_config){
+        .data_dir = dir, .id = FIXTURE_NODE, .map_size = FIXTURE_MAP_SIZE, .version = "0.0.1"};
 }
 
 struct store *fixture_open(const char *dir, struct store_info *info)

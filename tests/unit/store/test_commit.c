@@ -138,24 +138,18 @@ static void loads_cross_lmdb_and_both_tails(void **state)
     assert_survives_a_crash();
 }
 
-static void assert_stalls(void)
+static void assert_waits_for_the_disk(void)
 {
-    struct store_stats stats;
-
-    rig_pass(rig.config.stall_timeout_ms + 1);
-    store_stats_get(rig.store, &stats);
-    assert_true(stats.stalled);
+    rig_pass(2000); /* asserts that nothing completes */
     (void)rig_complete();
-    store_stats_get(rig.store, &stats);
-    assert_int_equal(stats.outstanding_ms, 0);
 }
 
-static void a_hanging_sync_is_a_stall(void **state)
+static void a_batch_waits_for_a_hanging_sync(void **state)
 {
     (void)state;
     rig_start();
     rig_submit(rig_entry(10));
-    assert_stalls();
+    assert_waits_for_the_disk();
 }
 
 /* ---- Direct ---- */
@@ -182,7 +176,7 @@ static void pages_are_free_only_after_their_commit(void **state)
     rig_start();
     write_by_journal(4, QUARTER);
     rig_submit(rig_entry(10));
-    assert_stalls();
+    assert_waits_for_the_disk();
     write_by_journal(1, QUARTER);
     assert_survives_a_crash();
 }
@@ -348,7 +342,7 @@ int main(void)
         WITH_RIG(a_batch_wraps_around_the_end_of_the_file),
         WITH_RIG(a_trim_that_empties_the_tail_keeps_its_cut),
         WITH_RIG(loads_cross_lmdb_and_both_tails),
-        WITH_RIG(a_hanging_sync_is_a_stall),
+        WITH_RIG(a_batch_waits_for_a_hanging_sync),
         WITH_RIG(a_batch_above_a_quarter_is_direct),
         WITH_RIG(pages_are_free_only_after_their_commit),
         WITH_RIG(a_snapshot_is_direct),

@@ -60,23 +60,6 @@ static void huge_values_are_capped(void **state)
     assert_int_equal(store_latency_percentile(&l, 50), UINT32_MAX);
 }
 
-static void outstanding_counts_only_in_flight(void **state)
-{
-    (void)state;
-    assert_int_equal(store_outstanding_ms(false, 100, 5000), 0);
-    assert_int_equal(store_outstanding_ms(true, 100, 5000), 4900);
-    assert_int_equal(store_outstanding_ms(true, 100, 100), 0);
-    assert_int_equal(store_outstanding_ms(true, 101, 100), 0); /* not negative */
-}
-
-static void stalled_is_longer_than_the_timeout(void **state)
-{
-    (void)state;
-    assert_false(store_is_stalled(0, 2000));
-    assert_false(store_is_stalled(2000, 2000));
-    assert_true(store_is_stalled(2001, 2000));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,8 +67,6 @@ int main(void)
         cmocka_unit_test(percentiles_by_nearest_rank),
         cmocka_unit_test(old_values_are_replaced),
         cmocka_unit_test(huge_values_are_capped),
-        cmocka_unit_test(outstanding_counts_only_in_flight),
-        cmocka_unit_test(stalled_is_longer_than_the_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,6 +30,20 @@ static bool is_readable(int fd)
     return poll(&wait, 1, 0) == 1;
 }
 
+/* Does a batch complete within this time? */
+static bool completes(struct store *s, int within_ms, uint64_t *seq)
+{
+    mono_ms end = mono_now_ms() + (uint64_t)within_ms;
+
+    *seq = 0;
+    while (*seq == 0 && mono_now_ms() < end) {
+        struct pollfd wait = {.fd = store_event_fd(s), .events = POLLIN};
+        (void)poll(&wait, 1, (int)(end - mono_now_ms()));
+        assert_int_equal(store_completed(s, seq), 0);
+    }
+    return *seq != 0;
+}
+
 enum { DIRECT_ENTRIES = 5 };
 
 /* It is too large for the journal, so the log thread writes it. */
@@ -65,8 +79,6 @@ static void a_batch_completes_once(void **state)
     store_stats_get(s, &stats);
     assert_int_equal(stats.commits, 1);
     assert_int_equal(stats.entries, DIRECT_ENTRIES);
-    assert_int_equal(stats.outstanding_ms, 0);
-    assert_false(stats.stalled);
     assert_true(stats.commit_p50_us > 0 && stats.commit_p50_us == stats.commit_p99_us);
     assert_true(stats.log_bytes >= 4096 && stats.log_bytes % 4096 == 0);
     assert_true(stats.state_bytes >= 4096);
@@ -228,7 +240,7 @@ static void hold_writer(MDB_txn *txn, MDB_dbi named, void *arg)
     (void)!read(h->wait, &byte, 1);
 }
 
-static void a_hanging_commit_is_a_stall(void **state)
+static void a_batch_waits_for_a_hanging_commit(void **state)
 {
     struct store_config config = fixture_config(*state);
     struct fixture_log log = {0};
@@ -253,7 +265,6 @@ static void a_hanging_commit_is_a_stall(void **state)
         fixture_edit(*state, "log", hold_writer, &h);
         _exit(0);
     }
-    config.stall_timeout_ms = 30;
     assert_int_equal(store_open(&config, &s, &info), 0);
     assert_int_equal(store_start(s), 0);
     assert_int_equal(write(go[1], &byte, 1), 1);
@@ -261,20 +272,12 @@ static void a_hanging_commit_is_a_stall(void **state)
 
     struct store_batch batch = direct_batch(&log, 1);
     store_submit(s, &batch);
-    store_stats_get(s, &stats);
-    assert_true(stats.stalled == (stats.outstanding_ms > 30));
-    for (mono_ms end = mono_now_ms() + 20000; !stats.stalled && mono_now_ms() < end;) {
-        store_stats_get(s, &stats);
-    }
-    assert_true(stats.stalled && stats.outstanding_ms > 30);
-    assert_int_equal(store_completed(s, &seq), 0);
-    assert_int_equal(seq, 0);
+    store_stats_get(s, &stats); /* does not wait for the disk */
+    assert_false(completes(s, 30, &seq));
 
     assert_int_equal(write(wait[1], &byte, 1), 1);
     assert_int_equal(fixture_wait(s, &seq), 0);
     assert_int_equal(seq, 1);
-    store_stats_get(s, &stats);
-    assert_false(stats.stalled);
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
     store_close(s);
@@ -440,20 +443,6 @@ static void a_failed_commit_ends_the_process(void **state)
     fail_a_write(*state, DIRECT_ENTRIES);
 }
 
-/* Does a batch complete within this time? */
-static bool completes(struct store *s, int within_ms, uint64_t *seq)
-{
-    mono_ms end = mono_now_ms() + (uint64_t)within_ms;
-
-    *seq = 0;
-    while (*seq == 0 && mono_now_ms() < end) {
-        struct pollfd wait = {.fd = store_event_fd(s), .events = POLLIN};
-        (void)poll(&wait, 1, (int)(end - mono_now_ms()));
-        assert_int_equal(store_completed(s, seq), 0);
-    }
-    return *seq != 0;
-}
-
 /* Writes entries of 20,000 bytes one by one until one waits. Returns its number. */
 static uint64_t write_until_one_waits(struct store *s, struct fixture_log *log)
 {
@@ -503,7 +492,8 @@ static void run_into_the_end_of_the_disk(void *arg)
     assert_true(room.low && room.wanted_bytes == 256 * 1024 && room.free_bytes < 256 * 1024);
     assert_non_null(strstr(room.path, "/log"));
     store_stats_get(s, &stats);
-    assert_true(stats.outstanding_ms > 0 && stats.free_bytes < 256 * 1024);
+    assert_true(stats.free_bytes < 256 * 1024);
+    assert_false(completes(s, 30, &seq));
     assert_int_equal(unlink(filler), 0);
     assert_true(completes(s, 20000, &seq));
     assert_int_equal(seq, waits);
@@ -544,7 +534,6 @@ static void stop_without_room(void *arg)
     const char *dir = arg;
     struct fixture_log log = {0};
     struct store_info info;
-    struct store_stats stats;
     uint64_t seq = 0;
 
     fixture_small_disk(dir, "size=4m");
@@ -562,8 +551,6 @@ static void stop_without_room(void *arg)
         .seq = 1, .hard_set = true, .cluster = {.bytes = {0xc1}}, .term = 2, .vote = 1};
     store_submit(s, &vote); /* this needs no space */
     assert_true(completes(s, 20000, &seq));
-    store_stats_get(s, &stats);
-    assert_int_equal(stats.outstanding_ms, 0);
     store_close(s);
     fixture_log_done(&log);
 }
@@ -609,7 +596,7 @@ int main(void)
         WITH_DIR(close_finishes_the_batch_in_flight),
         WITH_DIR(a_second_batch_in_flight_is_a_bug),
         WITH_DIR(the_log_thread_takes_no_signals),
-        WITH_DIR(a_hanging_commit_is_a_stall),
+        WITH_DIR(a_batch_waits_for_a_hanging_commit),
         WITH_DIR(closing_gives_up_on_a_hanging_disk),
         WITH_DIR(a_full_map_is_reported_and_damages_nothing),
         WITH_DIR(a_failed_write_to_the_journal_ends_the_process),
