@@ -136,7 +136,7 @@ void store_committer_submit(struct store_committer *r, const struct store_batch 
 
 static void complete(struct store_committer *r, uint64_t took_us, struct store_result *out)
 {
-    *out = (struct store_result){r->batch.seq, r->batch.entries_count, took_us};
+    *out = (struct store_result){r->batch.seq, took_us};
     r->way = STORE_NO_BATCH;
 }
 

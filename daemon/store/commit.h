@@ -44,7 +44,6 @@ struct store_committer {
 
 struct store_result {
     uint64_t seq; /* 0: no batch has completed */
-    uint32_t entries_count;
     uint64_t commit_us;
 };
 

@@ -22,8 +22,6 @@ struct store {
     struct store_rows rows;
     struct store_reader reader;
     struct store_latency latency;
-    uint64_t commits;
-    uint64_t entries;
     struct buf history; /* for store_close() */
 };
 
@@ -212,8 +210,6 @@ int store_completed(struct store *s, uint64_t *seq)
     }
     if (result.seq != 0) {
         store_latency_add(&s->latency, result.commit_us);
-        s->commits++;
-        s->entries += result.entries_count;
     }
     *seq = result.seq;
     return 0;
@@ -323,7 +319,5 @@ void store_stats_get(struct store *s, struct store_stats *out)
         .log_bytes = store_log_bytes(s),
         .state_bytes = store_rows_bytes(&s->rows),
         .free_bytes = store_disk_free(s),
-        .commits = s->commits,
-        .entries = s->entries,
     };
 }

@@ -199,7 +199,6 @@ struct store_stats {
     uint32_t commit_p50_us, commit_p99_us; /* of the last 1,000 commits */
     uint64_t log_bytes, state_bytes;       /* of pages in use, and of the tails */
     uint64_t free_bytes;                   /* of the file system; UINT64_MAX: unknown */
-    uint64_t commits, entries;
 };
 void store_stats_get(struct store *s, struct store_stats *out); /* sorts the commit times */
 uint64_t store_disk_free(const struct store *s);                /* only its free_bytes */
