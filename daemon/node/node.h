@@ -446,12 +446,7 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
 /* The number of voters that answer, by the same view. */
 uint32_t node_voters_reachable(const struct node *n, mono_ms now);
 
-/* For status and tests. */
-struct node_stats {
-    uint32_t writes_open, reads_open;
-    uint64_t applied;
-    bool batch_in_flight;
-};
-void node_stats_get(const struct node *n, struct node_stats *out);
+/* For the simulator, which checks that no request is left behind. */
+uint32_t node_requests_open(const struct node *n); /* writes and reads */
 
 #endif

@@ -305,12 +305,7 @@ void node_claims_released(struct node *n)
     core_step(n, &(struct raft_event){.type = RAFT_EV_CLAIMS_RELEASED});
 }
 
-void node_stats_get(const struct node *n, struct node_stats *out)
+uint32_t node_requests_open(const struct node *n)
 {
-    *out = (struct node_stats){
-        .writes_open = n->writes.open,
-        .reads_open = n->reads.count,
-        .applied = state_index(n->state),
-        .batch_in_flight = n->saving.under_way,
-    };
+    return n->writes.open + n->reads.count;
 }

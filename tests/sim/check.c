@@ -249,7 +249,6 @@ static void check_state(struct sim *s, struct sim_host *h, const struct raft_vie
 static void check_public(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
     struct node_public p;
-    struct node_stats stats;
 
     node_public_get(h->node, host_clock(s, h), &p);
     uint32_t claim = raft_claim_remaining(node_raft(h->node), host_clock(s, h));
@@ -261,10 +260,9 @@ static void check_public(struct sim *s, struct sim_host *h, const struct raft_vi
         sim_violation(s, h, "says that node %u leads with fence %llu in term %llu of node %u",
                       p.leader, (ull)p.fence, (ull)v->term, v->leader);
     }
-    node_stats_get(h->node, &stats);
-    if (stats.writes_open + stats.reads_open > SIM_OPEN_MAX * s->knobs.hosts) {
-        sim_breaks(s, h, 17, "%u writes and %u reads open, %u were asked for", stats.writes_open,
-                   stats.reads_open, s->open_count);
+    uint32_t open = node_requests_open(h->node);
+    if (open > SIM_OPEN_MAX * s->knobs.hosts) {
+        sim_breaks(s, h, 17, "%u writes and reads open, %u were asked for", open, s->open_count);
     }
 }
 
