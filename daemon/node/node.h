@@ -179,10 +179,6 @@ struct node_source {
 /* The head of its stream; borrows the membership. */
 void node_mark_head(const struct node_mark *mark, struct stream_head *out);
 
-/* The number of snapshots that are being read. Meanwhile a checkpoint needs twice the space for
- * what it changes, because the old pages stay in use. */
-uint32_t node_snapshots_read(const struct node *n);
-
 /* ---- Life ---- */
 
 struct node *node_new(const struct node_config *config, raft_load_cb *load, void *load_arg);

@@ -207,12 +207,22 @@ static void fill_window(struct node *n, struct node_outgoing *o)
     }
 }
 
+static uint32_t snapshots_read(const struct node *n)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < n->outgoing.count; i++) {
+        count += n->outgoing.items[i].snapshot != NULL;
+    }
+    return count;
+}
+
 static void begin(struct node *n, struct node_outgoing *o)
 {
     if (n->now < o->again_at) {
         return;
     }
-    if (node_snapshots_read(n) < READERS_MAX) {
+    if (snapshots_read(n) < READERS_MAX) {
         o->snapshot = n->outgoing.source.open(n->outgoing.source.arg, o->to, &o->mark);
     }
     if (!o->snapshot) {
@@ -379,16 +389,6 @@ raft_index outgoing_needed(const struct node *n)
         }
     }
     return needed;
-}
-
-uint32_t node_snapshots_read(const struct node *n)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < n->outgoing.count; i++) {
-        count += n->outgoing.items[i].snapshot != NULL;
-    }
-    return count;
 }
 
 mono_ms outgoing_deadline(const struct node *n)
