@@ -116,11 +116,6 @@ uint32_t peers_live_voters(const struct raft *r, const struct raft_membership *m
     return live;
 }
 
-uint32_t raft_voters_reachable(const struct raft *r, mono_ms now)
-{
-    return r->state == RAFT_LEADER ? peers_live_voters(r, raft_in_force(r), now) : 0;
-}
-
 bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out)
 {
     if (r->state != RAFT_LEADER) {

@@ -347,9 +347,6 @@ void raft_claim_held(struct raft *r, mono_ms until);
 /* Leader: the age of the newest message that a majority has answered. */
 mono_ms raft_quorum_age(const struct raft *r, mono_ms now);
 
-/* Voters heard within T, this node included if it is a voter. 0 if this node is not the leader. */
-uint32_t raft_voters_reachable(const struct raft *r, mono_ms now);
-
 struct raft_peer_view {
     raft_index match;
     mono_ms contact; /* last reply; 0: never in this term */

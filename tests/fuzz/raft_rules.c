@@ -66,7 +66,6 @@ static void check_lease(const struct core *c, const struct raft_view *v)
 
     rd_assert(lease <= TIMEOUT_MS * 8 / 10 && claim <= lease);
     rd_assert(lease == 0 || v->state == RAFT_LEADER);
-    rd_assert(raft_voters_reachable(c->r, c->now) <= RAFT_VOTERS_MAX);
 }
 
 /* ---- Messages ---- */
