@@ -401,8 +401,3 @@ bool listener_is_local(const struct listener *l)
     }
     return is_local;
 }
-
-uint16_t listener_port(const struct listener *l)
-{
-    return port_of(l->fds[0]);
-}

@@ -41,7 +41,6 @@ void listener_start(struct listener *l);
 void listener_hold(struct listener *l, bool is_held);
 void listener_free(struct listener *l); /* NULL is allowed */
 
-uint16_t listener_port(const struct listener *l);
 /* The addresses in numbers: "127.0.0.1:7400, [::1]:7400". */
 void listener_address(const struct listener *l, char *text, size_t size);
 /* Is it reachable from this host only? */

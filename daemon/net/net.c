@@ -335,8 +335,3 @@ bool net_is_local(const struct net *n)
 {
     return listener_is_local(n->listener);
 }
-
-uint16_t net_port(const struct net *n)
-{
-    return listener_port(n->listener);
-}

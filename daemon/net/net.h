@@ -74,7 +74,7 @@ struct net_ops {
 
 struct net_config {
     struct host_port listen;
-    bool only_dials; /* there is no listener: do not call net_port(), net_bound(), net_is_local() */
+    bool only_dials; /* there is no listener: do not call net_bound() or net_is_local() */
     /* The longest time between two dials. It starts small and doubles until a hello is accepted. */
     uint32_t backoff_max_ms;
     /* TCP_USER_TIMEOUT: a link with unacknowledged bytes for this long is dead. */
@@ -130,8 +130,6 @@ struct net_stats {
     uint32_t inbound, outbound;
 };
 void net_stats_get(const struct net *n, struct net_stats *out);
-/* The port that we listen on. With port 0 in the configuration the system has chosen it. */
-uint16_t net_port(const struct net *n);
 void net_bound(const struct net *n, char *text, size_t size); /* as listener_address() */
 bool net_is_local(const struct net *n);                       /* as listener_is_local() */
 

@@ -231,7 +231,7 @@ struct member *world_open_silent(struct world *w, raft_id id)
     hello_make(id, m->hello.incarnation + 1, &m->hello);
     assert_int_equal(net_open(w->base, &config, &ops, &m->net), 0);
     tls_context_unref(tls);
-    m->port = net_port(m->net);
+    m->port = port_of(m->net->listener);
     return m;
 }
 
@@ -287,6 +287,14 @@ void world_link(struct world *w, raft_id a, raft_id b)
 bool world_is_up(const struct world *w, raft_id from, raft_id to)
 {
     return net_is_connected(w->members[from - 1].net, to);
+}
+
+uint16_t port_of(const struct listener *l)
+{
+    char text[UNITS_ADDRESS_SIZE];
+
+    listener_address(l, text, sizeof text);
+    return (uint16_t)strtoul(strrchr(text, ':') + 1, NULL, 10);
 }
 
 struct net_stats world_stats(const struct world *w, raft_id id)

@@ -92,6 +92,7 @@ void world_target_port(struct world *w, raft_id from, raft_id to, uint16_t port)
 /* Both links are up. */
 void world_link(struct world *w, raft_id a, raft_id b);
 bool world_is_up(const struct world *w, raft_id from, raft_id to);
+uint16_t port_of(const struct listener *l);
 struct net_stats world_stats(const struct world *w, raft_id id);
 
 /* A valid hello. Another incarnation is another process. */

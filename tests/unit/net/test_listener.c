@@ -56,7 +56,7 @@ static void accepts_once_started(void **state)
     (void)state;
     world_init(&w);
     struct listener *l = open_on(&w, "127.0.0.1", &count);
-    int fd = raw_connect(listener_port(l));
+    int fd = raw_connect(port_of(l));
     still_ms(&w, 30, count == 0);
     listener_start(l);
     until(&w, count == 1);
@@ -82,7 +82,7 @@ static void accepts_only_as_many_as_allowed(void **state)
     struct listener *l = open_on(&w, "127.0.0.1", &count);
     listener_start(l);
     for (int i = 0; i < 3; i++) {
-        fds[i] = raw_connect(listener_port(l));
+        fds[i] = raw_connect(port_of(l));
     }
     takes_more = false;
     for (uint32_t pass = 1; pass <= 2; pass++) {
@@ -112,7 +112,7 @@ static void any_address_takes_both_families(void **state)
     world_init(&w);
     struct listener *l = open_on(&w, "::", &count);
     listener_start(l);
-    int fd = raw_connect(listener_port(l)); /* IPv4 */
+    int fd = raw_connect(port_of(l)); /* IPv4 */
     until(&w, count == 1);
     accepted_close();
     assert_int_equal(close(fd), 0);
@@ -133,7 +133,7 @@ static void listens_on_each_address_of_a_name(void **state)
     world_init(&w);
     struct listener *l = open_on(&w, "localhost", &count);
     listener_start(l);
-    (void)snprintf(port, sizeof port, "%u", listener_port(l));
+    (void)snprintf(port, sizeof port, "%u", port_of(l));
     assert_int_equal(evutil_getaddrinfo("localhost", port, &hints, &list), 0);
     for (struct evutil_addrinfo *ai = list; ai; ai = ai->ai_next) {
         int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -171,7 +171,7 @@ static void reports_why_it_cannot_listen(void **state)
     (void)state;
     world_init(&w);
     struct listener *l = open_on(&w, "127.0.0.1", &count);
-    refused(&w, "127.0.0.1", listener_port(l), -RD_ECONFIG, "another process has this address");
+    refused(&w, "127.0.0.1", port_of(l), -RD_ECONFIG, "another process has this address");
     refused(&w, "192.0.2.1", 7400, -RD_ENO_ADDRESS, "does not have that address (yet)");
     refused(&w, "fe80::1%nosuchif", 7400, -RD_ENO_ADDRESS, "cannot be resolved (yet)");
     refused(&w, "fe80::1", 7400, -RD_ECONFIG,
@@ -191,7 +191,7 @@ static void rests_without_descriptors(void **state)
     world_init(&w);
     struct listener *l = open_on(&w, "127.0.0.1", &count);
     listener_start(l);
-    int fd = raw_connect(listener_port(l));
+    int fd = raw_connect(port_of(l));
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
     log_catch();
     /* No descriptor at or above the limit can be opened, and all below it are in use. */
