@@ -33,8 +33,6 @@ enum row_kind {
     ROW_DELETED = 'd',
 };
 
-enum { ROW_KEY_MAX = 1 + STATE_KEY_MAX };
-
 void rows_put_key(struct state_rows *rows, const struct kv_item *item);
 void rows_delete_key(struct state_rows *rows, const void *key, uint16_t key_size);
 void rows_put_level(struct state_rows *rows, unsigned level);

@@ -139,6 +139,7 @@ static int parse_key(const void *key, size_t key_size, const void *value, size_t
 
 static void invalid_key_rows_are_refused(void **unused)
 {
+    enum { ROW_KEY_MAX = 1 + STATE_KEY_MAX };
     uint8_t key[ROW_KEY_MAX + 1] = {ROW_KEY};
     uint8_t *value = mem_zalloc(25 + STATE_VALUE_MAX + 1);
 
