@@ -3,11 +3,11 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/entropy.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "openapi/documents.h"
@@ -94,11 +94,6 @@ static void check_cb(void *arg, char *text, unsigned text_size)
                    (unsigned long long)s->seen_view.commit);
 }
 
-static void random_bytes(void *out, size_t size)
-{
-    rd_assert(getrandom(out, size, 0) == (ssize_t)size);
-}
-
 static void founders_from(const struct config *c, struct node_config *out)
 {
     out->founders_count = c->members_count;
@@ -138,8 +133,8 @@ static void node_config_from(const struct server *s, struct node_config *out)
                               : HOLD_BYTES,
         .piece_bytes_max = SERVER_PIECE_BYTES,
     };
-    random_bytes(&out->raft.seed, sizeof out->raft.seed);
-    random_bytes(&out->process, sizeof out->process);
+    entropy_fill(&out->raft.seed, sizeof out->raft.seed);
+    entropy_fill(&out->process, sizeof out->process);
     out->process |= 1; /* 0 would mean that it is not reported */
     (void)snprintf(out->name, sizeof out->name, "%s", c->node_name);
     (void)snprintf(out->uri, sizeof out->uri, "%s", c->uri);
@@ -254,7 +249,7 @@ static int open_data(struct server *s)
         return code;
     }
     raftd_key_history_load(s);
-    random_bytes(&fresh, sizeof fresh);
+    entropy_fill(&fresh, sizeof fresh);
     s->now = mono_now_ms();
     node_set_log_use(s->node, store_log_bytes(s->store), s->config->map_size);
     node_start(s->node, s->now, &fresh);
@@ -276,7 +271,7 @@ static int open_calls(struct server *s)
                                         .draw_lease = draw_lease,
                                         .arg = &s->lease_ids};
 
-    random_bytes(&s->lease_ids, sizeof s->lease_ids);
+    entropy_fill(&s->lease_ids, sizeof s->lease_ids);
     calls_init(&s->calls, &config);
     s->socket = admin_add_entrance(&s->calls);
     certainty_init(&s->certainty, s->socket, s);

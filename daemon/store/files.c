@@ -2,11 +2,10 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/entropy.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "store/fault.h"
@@ -223,9 +222,8 @@ static struct store_identity new_identity(raft_id id)
 {
     struct store_identity identity = {
         .format = STORE_FORMAT_MIN, .id = id, .created_ms = mono_wall_ms()};
-    ssize_t size = getrandom(identity.store.bytes, sizeof identity.store.bytes, 0);
 
-    rd_assert(size == (ssize_t)sizeof identity.store.bytes);
+    entropy_fill(&identity.store, sizeof identity.store);
     return identity;
 }
 

@@ -3,11 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/entropy.h"
 #include "base/mem.h"
 #include "node/eviction.h"
 #include "raft/membership.h"
@@ -85,13 +84,6 @@ static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_
 
 /* ---- What it begins with ---- */
 
-static void random_uuid(struct uuid *out)
-{
-    ssize_t size = getrandom(out->bytes, sizeof out->bytes, 0);
-
-    rd_assert(size == (ssize_t)sizeof out->bytes);
-}
-
 static struct blob *membership_of(const void *arg, const struct uuid *store)
 {
     const struct plan *p = arg;
@@ -131,7 +123,7 @@ static int fill_beginning(struct plan *p, struct numbers numbers, struct ctl_err
                                   .format = state_level(p->backup.state),
                                   .rows = p->store_rows,
                                   .rows_count = p->rows.count};
-    random_uuid(&b->cluster);
+    entropy_fill(&b->cluster, sizeof b->cluster);
     return 0;
 }
 

@@ -2,10 +2,10 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/entropy.h"
 #include "base/typed.h"
 #include "raftctl/client/changes.h"
 #include "raftctl/client/output.h"
@@ -76,7 +76,7 @@ static void choose_node(struct init *i)
                                  .replaces = s->is_unfinished && s->has_tls};
     if (i->node.id == 0) {
         uint32_t number = 0;
-        rd_assert(getrandom(&number, sizeof number, 0) == sizeof number);
+        entropy_fill(&number, sizeof number);
         i->node.id = 100000 + number % 900000; /* six digits, as for an invitation */
     }
     i->ca_key_path = i->inv->set[OPT_CA_KEY] ? i->inv->text[OPT_CA_KEY] : s->files[SITE_CA_KEY];

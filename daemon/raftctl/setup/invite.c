@@ -8,11 +8,10 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/entropy.h"
 #include "base/jw.h"
 #include "base/mem.h"
 #include "raftctl/client/call.h"
@@ -323,7 +322,7 @@ static int choose_id(struct invite *v, struct ctl_error *e)
     }
     do {
         uint32_t number = 0;
-        rd_assert(getrandom(&number, sizeof number, 0) == sizeof number);
+        entropy_fill(&number, sizeof number);
         v->in.id = ID_LOW + number % ID_COUNT;
     } while (roster_by_id(&v->roster, v->in.id));
     return 0;

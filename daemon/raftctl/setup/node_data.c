@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "base/check.h"
+#include "base/entropy.h"
 #include "base/mem.h"
 #include "raftctl/client/call.h"
 #include "raftctl/data/child.h"
@@ -197,7 +197,7 @@ static int found_job(const void *arg, void *answer)
         .format = state_level(state),
         .rows = store_rows,
         .rows_count = rows.count};
-    rd_assert(getrandom(&b.cluster, sizeof b.cluster, 0) == (ssize_t)sizeof b.cluster);
+    entropy_fill(&b.cluster, sizeof b.cluster);
     memcpy(&b.mark.at.chain, b.cluster.bytes, sizeof b.mark.at.chain);
     int code = store_offline_make(f->data_dir, &b);
     mem_free(store_rows);

@@ -5,10 +5,9 @@
 
 #include <poll.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/entropy.h"
 #include "base/human.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
@@ -258,7 +257,7 @@ int once_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
                      .fired_at = mono_now_ms()};
     const char *given = ctl->socket;
 
-    rd_assert(getrandom(&o.run.id, sizeof o.run.id, 0) == sizeof o.run.id);
+    entropy_fill(&o.run.id, sizeof o.run.id);
     o.run.id |= 1U;
     char *socket = mem_strdup(given); /* spawn_rename() overwrites the command line */
     ctl->socket = socket;
