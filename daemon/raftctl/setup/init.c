@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/entropy.h"
 #include "base/typed.h"
 #include "raftctl/client/changes.h"
 #include "raftctl/client/output.h"
@@ -75,9 +74,7 @@ static void choose_node(struct init *i)
                                  .source = "the command has",
                                  .replaces = s->is_unfinished && s->has_tls};
     if (i->node.id == 0) {
-        uint32_t number = 0;
-        entropy_fill(&number, sizeof number);
-        i->node.id = 100000 + number % 900000; /* six digits, as for an invitation */
+        i->node.id = invitation_draw_id();
     }
     i->ca_key_path = i->inv->set[OPT_CA_KEY] ? i->inv->text[OPT_CA_KEY] : s->files[SITE_CA_KEY];
 }

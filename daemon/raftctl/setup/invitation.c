@@ -17,6 +17,7 @@
 #include "base/base64.h"
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/entropy.h"
 #include "base/typed.h"
 #include "base/utf8.h"
 #include "raftctl/setup/pem.h"
@@ -47,6 +48,14 @@ bool invitation_is_plain(const char *name)
         }
     }
     return !typed_blank(name) && !typed_blank(name + last) && !typed_same(name, "");
+}
+
+uint32_t invitation_draw_id(void)
+{
+    uint32_t number;
+
+    entropy_fill(&number, sizeof number);
+    return 100000 + number % 900000;
 }
 
 void invitation_done(struct invitation *in)

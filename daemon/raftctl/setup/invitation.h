@@ -36,6 +36,9 @@ struct invitation {
  * unchanged? */
 bool invitation_is_plain(const char *name);
 
+/* A random id is not that of a withdrawn line. It has six digits, which are still easy to type. */
+uint32_t invitation_draw_id(void);
+
 /* Appends the line, without a line end. 0; or -RD_EINVALID, if invitation_decode() would refuse
  * it. */
 int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_error *e);

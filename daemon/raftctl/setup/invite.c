@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/entropy.h"
 #include "base/jw.h"
 #include "base/mem.h"
 #include "raftctl/client/call.h"
@@ -23,9 +22,6 @@
 #include "raftctl/setup/invitation.h"
 #include "raftctl/setup/roster.h"
 #include "raftctl/setup/secret.h"
-
-/* A random id is not that of a withdrawn line. Six digits are still easy to type. */
-enum { ID_LOW = 100000, ID_COUNT = 900000 };
 
 struct invite {
     struct ctl *ctl;
@@ -321,9 +317,7 @@ static int choose_id(struct invite *v, struct ctl_error *e)
         return 0;
     }
     do {
-        uint32_t number = 0;
-        entropy_fill(&number, sizeof number);
-        v->in.id = ID_LOW + number % ID_COUNT;
+        v->in.id = invitation_draw_id();
     } while (roster_by_id(&v->roster, v->in.id));
     return 0;
 }
