@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "store/files.h"
@@ -78,13 +79,7 @@ static int publish(struct paths *p)
     if (rename(buf_str(&p->temporary), buf_str(&p->file)) != 0) {
         return -errno;
     }
-    int fd = open(buf_str(&p->dir), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) {
-        return -errno;
-    }
-    int code = fsync(fd) == 0 ? 0 : -errno;
-    (void)close(fd);
-    return code;
+    return fd_sync_dir(AT_FDCWD, buf_str(&p->dir));
 }
 
 static int write_file(void *parting, const void *job)

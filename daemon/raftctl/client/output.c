@@ -1,4 +1,5 @@
 #include "raftctl/client/output.h"
+#include "base/fd.h"
 #include "base/utf8.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
@@ -106,21 +107,11 @@ void ctl_warn(const char *command, const char *format, ...)
 
 static int write_all(const struct buf *out, struct ctl_error *e)
 {
-    size_t done = 0;
+    int code = fd_write_all(STDOUT_FILENO, out->data, out->size);
 
-    while (done < out->size) {
-        ssize_t n = write(STDOUT_FILENO, out->data + done, out->size - done);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n < 0) {
-            int code = -errno;
-            return ctl_fail(e, code, "cannot write the result to standard output: %s",
-                            err_text(code));
-        }
-        done += (size_t)n;
-    }
-    return 0;
+    return code
+               ? ctl_fail(e, code, "cannot write the result to standard output: %s", err_text(code))
+               : 0;
 }
 
 /* JSON has escaped only the control characters of ASCII. */

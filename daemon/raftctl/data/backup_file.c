@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/crc.h"
+#include "base/fd.h"
 #include "base/mem.h"
 #include "raftctl/client/error.h"
 
@@ -362,17 +363,10 @@ static int cannot_write(const struct backup_writer *w, int error, struct ctl_err
 
 static int write_all(struct backup_writer *w, const void *data, size_t size, struct ctl_error *e)
 {
-    size_t done = 0;
+    int code = fd_write_all(w->fd, data, size);
 
-    while (done < size) {
-        ssize_t n = write(w->fd, (const uint8_t *)data + done, size - done);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n < 0) {
-            return cannot_write(w, errno, e);
-        }
-        done += (size_t)n;
+    if (code) {
+        return cannot_write(w, -code, e);
     }
     w->bytes += size;
     return 0;
@@ -473,17 +467,13 @@ static int sync_directory(const struct backup_writer *w, struct ctl_error *e)
 
     memcpy(directory, w->path, size);
     memcpy(directory + size, ".", 2);
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int code = fd_sync_dir(AT_FDCWD, directory);
     mem_free(directory);
-    int error = fd >= 0 && fsync(fd) == 0 ? 0 : errno;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return error
+    return code
                ? ctl_fail(e, -RD_EINVALID,
                           "%s is written and whole, but its directory cannot be synced: %s. It may "
                           "be gone after a power cut",
-                          w->path, err_text(-error))
+                          w->path, err_text(code))
                : 0;
 }
 

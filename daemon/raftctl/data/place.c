@@ -7,6 +7,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/fd.h"
+
 #define DRAFT_SUFFIX ".raftctl-new"
 #define ACL_NAME "system.posix_acl_access"
 
@@ -28,13 +30,7 @@ static int fail(struct ctl_error *e, int error, const char *verb, const char *pa
 /* Returns 0 or an errno, as do the other functions here that have no ctl_error. */
 static int sync_dir(int dir)
 {
-    int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 || fsync(fd) ? errno : 0;
-
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return error;
+    return -fd_sync_dir(dir, ".");
 }
 
 /* The mode does not depend on the umask. */
@@ -267,11 +263,7 @@ static int write_draft(const struct place *p, const char *draft, const struct pl
         return errno;
     }
     int error = set_rights(p, c, fd);
-    for (size_t done = 0; !error && done < c->bytes->size;) {
-        const ssize_t size = write(fd, c->bytes->data + done, c->bytes->size - done);
-        error = size < 0 ? errno : 0;
-        done += (size_t)size;
-    }
+    error = error ? error : -fd_write_all(fd, c->bytes->data, c->bytes->size);
     error = error || fsync(fd) == 0 ? error : errno;
     return close(fd) == 0 || error ? error : errno;
 }

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/mono.h"
 
 #define STEM "raftd-unfinished"
@@ -45,18 +46,6 @@ static int cannot_use(const char *path, int error, struct ctl_error *e)
                     err_text(-error));
 }
 
-/* Makes the name of a new directory durable. False: see errno. */
-static bool sync_parent(int fd)
-{
-    const int parent = openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool is_synced = parent >= 0 && fsync(parent) == 0;
-
-    if (parent >= 0) {
-        (void)close(parent);
-    }
-    return is_synced;
-}
-
 int series_open(struct series *s, const char *path, struct ctl_error *e)
 {
     const bool is_new = mkdir(path, 0700) == 0;
@@ -68,10 +57,12 @@ int series_open(struct series *s, const char *path, struct ctl_error *e)
     if (s->fd < 0) {
         return cannot_use(path, errno, e);
     }
+    int error = is_new ? -fd_sync_dir(s->fd, "..") : 0;
     /* NFS cannot lock a directory. Then one of two backups at the same time may fail. */
-    if ((is_new && !sync_parent(s->fd)) ||
-        (flock(s->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)) {
-        const int error = errno;
+    if (!error && flock(s->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        error = EWOULDBLOCK;
+    }
+    if (error) {
         (void)close(s->fd);
         return cannot_use(path, error, e);
     }
