@@ -37,6 +37,18 @@ struct store_row *look_store_rows(const struct state_rows *rows)
     return out;
 }
 
+struct blob *look_lone_membership(const void *self, const struct uuid *store)
+{
+    struct raft_member member = *(const struct raft_member *)self;
+    struct raft_membership *m = mem_zalloc(sizeof *m);
+
+    member.store = *store;
+    membership_insert(m, &member);
+    struct blob *data = membership_encode(m);
+    mem_free(m);
+    return data;
+}
+
 static void look_at_rows(struct store_offline *o, struct look *out)
 {
     const struct store_mark *mark = &store_offline_found(o)->mark;

@@ -24,6 +24,8 @@ int look_at(struct store_offline *o, struct look *out);
 int look_load(struct store_offline *o, struct state *state);
 /* The rows as the store takes them. They point into `rows`; the caller frees the array. */
 struct store_row *look_store_rows(const struct state_rows *rows);
+/* For store_beginning: a membership with only `self`, a struct raft_member, in the new store. */
+struct blob *look_lone_membership(const void *self, const struct uuid *store);
 
 /* This node in the membership. NULL: it is not a member with this store. Borrowed. */
 const struct raft_member *look_member(const struct look *l);

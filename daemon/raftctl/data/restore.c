@@ -84,20 +84,6 @@ static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_
 
 /* ---- What it begins with ---- */
 
-static struct blob *membership_of(const void *arg, const struct uuid *store)
-{
-    const struct plan *p = arg;
-    struct raft_membership *m = mem_zalloc(sizeof *m);
-    struct raft_member self = p->self;
-
-    self.store = *store;
-    self.session = p->backup.head.index;
-    membership_insert(m, &self);
-    struct blob *data = membership_encode(m);
-    mem_free(m);
-    return data;
-}
-
 static int fill_beginning(struct plan *p, struct numbers numbers, struct ctl_error *e)
 {
     const struct stream_head *head = &p->backup.head;
@@ -111,6 +97,7 @@ static int fill_beginning(struct plan *p, struct numbers numbers, struct ctl_err
     eviction_after_loss(p->backup.state, numbers.revision, NULL);
     state_data_rows(p->backup.state, &p->rows);
     p->store_rows = look_store_rows(&p->rows);
+    p->self.session = head->index;
     *b = (struct store_beginning){.id = p->self.id,
                                   .mark = {.at = {.index = head->index,
                                                   .term = numbers.term,
@@ -118,8 +105,8 @@ static int fill_beginning(struct plan *p, struct numbers numbers, struct ctl_err
                                                   .membership_index = head->index},
                                            .revision = state_revision(p->backup.state),
                                            .digest = state_digest(p->backup.state)},
-                                  .membership = membership_of,
-                                  .arg = p,
+                                  .membership = look_lone_membership,
+                                  .arg = &p->self,
                                   .format = state_level(p->backup.state),
                                   .rows = p->store_rows,
                                   .rows_count = p->rows.count};

@@ -149,18 +149,6 @@ struct founding {
     struct raft_member self;
 };
 
-static struct blob *membership_of(const void *arg, const struct uuid *store)
-{
-    struct raft_member self = ((const struct founding *)arg)->self;
-    struct raft_membership *m = mem_zalloc(sizeof *m);
-
-    self.store = *store;
-    membership_insert(m, &self);
-    struct blob *data = membership_encode(m);
-    mem_free(m);
-    return data;
-}
-
 static struct state *first_state(void)
 {
     struct state *state = state_new();
@@ -192,8 +180,8 @@ static int found_job(const void *arg, void *answer)
         .mark = {.at = {.index = FOUNDED_INDEX, .term = FOUNDED_TERM, .membership_index = 1},
                  .revision = state_revision(state),
                  .digest = state_digest(state)},
-        .membership = membership_of,
-        .arg = f,
+        .membership = look_lone_membership,
+        .arg = &f->self,
         .format = state_level(state),
         .rows = store_rows,
         .rows_count = rows.count};
