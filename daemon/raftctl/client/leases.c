@@ -9,6 +9,7 @@
 #include "raftctl/client/call.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
+#include "state/state.h"
 
 /* ---- Requests ---- */
 
@@ -148,9 +149,8 @@ void render_leases(const struct result *r, struct buf *out)
 
 bool lease_is_contestant(const void *key, size_t key_size, const char *lease)
 {
-    const char *text = key;
-    size_t size = strlen(lease);
+    struct state_kv kv = {.key = key, .key_size = (uint16_t)key_size};
 
-    return size > 0 && key_size > size && text[key_size - size - 1] == '/' &&
-           memcmp(text + key_size - size, lease, size) == 0;
+    return kv.key_size == key_size && units_parse_hex_id(lease, &kv.lease) == 0 &&
+           state_contestant_prefix(&kv) > 0;
 }
