@@ -149,14 +149,20 @@ const uint8_t *cursor_bytes(struct cursor *c, size_t size)
     return at;
 }
 
-static uint64_t cursor_number(struct cursor *c, size_t size)
+void cursor_copy(struct cursor *c, void *out, size_t size)
 {
-    uint64_t v = 0;
     const uint8_t *p = cursor_bytes(c, size);
 
     if (p) {
-        memcpy(&v, p, size);
+        memcpy(out, p, size);
     }
+}
+
+static uint64_t cursor_number(struct cursor *c, size_t size)
+{
+    uint64_t v = 0;
+
+    cursor_copy(c, &v, size);
     return le64toh(v);
 }
 

@@ -46,6 +46,7 @@ uint16_t cursor_u16(struct cursor *c);
 uint32_t cursor_u32(struct cursor *c);
 uint64_t cursor_u64(struct cursor *c);
 const uint8_t *cursor_bytes(struct cursor *c, size_t size); /* borrowed; NULL when bad */
+void cursor_copy(struct cursor *c, void *out, size_t size); /* copies nothing when bad */
 
 /* Append a text, with \uXXXX for the control characters beyond ASCII. JSON keeps its meaning. */
 void buf_put_visible(struct buf *out, const uint8_t *p, size_t size);

@@ -252,7 +252,7 @@ void node_save_names(const struct node *n, struct buf *out)
 static bool read_row(struct cursor *c, struct member_name *row)
 {
     *row = (struct member_name){.id = cursor_u32(c)};
-    const uint8_t *store = cursor_bytes(c, sizeof row->store.bytes);
+    cursor_copy(c, &row->store, sizeof row->store);
     row->name.session = cursor_u64(c);
     row->name.incarnation = cursor_u64(c);
     size_t size = cursor_u8(c);
@@ -261,7 +261,6 @@ static bool read_row(struct cursor *c, struct member_name *row)
     if (c->bad || size >= sizeof row->name.text || row->name.incarnation > INT64_MAX) {
         return false;
     }
-    memcpy(row->store.bytes, store, sizeof row->store.bytes);
     memcpy(row->name.text, text, size);
     return true;
 }

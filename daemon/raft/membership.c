@@ -275,21 +275,12 @@ struct blob *membership_encode(const struct raft_membership *m)
     return blob;
 }
 
-static void decode_uuid(struct cursor *c, struct uuid *out)
-{
-    const uint8_t *bytes = cursor_bytes(c, sizeof out->bytes);
-
-    if (bytes) {
-        memcpy(out->bytes, bytes, sizeof out->bytes);
-    }
-}
-
 static bool decode_member(struct cursor *c, raft_id above, struct raft_member *out)
 {
     *out = (struct raft_member){.id = cursor_u32(c)};
     uint8_t role = cursor_u8(c);
     uint8_t flags = cursor_u8(c);
-    decode_uuid(c, &out->store);
+    cursor_copy(c, &out->store, sizeof out->store);
     out->session = cursor_u64(c);
     size_t address_size = cursor_u16(c);
     const uint8_t *address =
@@ -317,7 +308,7 @@ static bool decode_body(struct cursor *c, struct raft_membership *m)
     }
     for (uint32_t i = 0; i < m->tombstones_count; i++) {
         m->tombstones[i].id = cursor_u32(c);
-        decode_uuid(c, &m->tombstones[i].store);
+        cursor_copy(c, &m->tombstones[i].store, sizeof m->tombstones[i].store);
         m->tombstones[i].index = cursor_u64(c);
     }
     return !c->bad && c->left == 0 && membership_voters(m) <= RAFT_VOTERS_MAX;

@@ -24,7 +24,7 @@ int stream_get_origin(const void *data, size_t size, struct stream_origin *out)
     uint8_t format = cursor_u8(&c);
 
     origin.node = cursor_u32(&c);
-    const uint8_t *cluster = cursor_bytes(&c, sizeof origin.cluster.bytes);
+    cursor_copy(&c, &origin.cluster, sizeof origin.cluster);
     origin.created_ms = cursor_u64(&c);
     size_t version_size = c.left;
     const uint8_t *version = cursor_bytes(&c, version_size);
@@ -32,7 +32,6 @@ int stream_get_origin(const void *data, size_t size, struct stream_origin *out)
         version_size >= sizeof origin.version || memchr(version, 0, version_size)) {
         return -RD_ECORRUPT;
     }
-    memcpy(origin.cluster.bytes, cluster, sizeof origin.cluster.bytes);
     memcpy(origin.version, version, version_size);
     *out = origin;
     return 0;

@@ -33,15 +33,6 @@ static uint8_t *put_uuid(uint8_t *p, const struct uuid *u)
     return p + sizeof u->bytes;
 }
 
-static void get_uuid(struct cursor *c, struct uuid *u)
-{
-    const uint8_t *bytes = cursor_bytes(c, sizeof u->bytes);
-
-    if (bytes) {
-        memcpy(u->bytes, bytes, sizeof u->bytes);
-    }
-}
-
 /* ---- Named records ---- */
 
 /* The name is part of the checksum, so one record cannot pass for another. */
@@ -102,7 +93,7 @@ const char *store_record_get_identity(const void *data, size_t size, struct stor
     }
     found.id = cursor_u32(&c);
     found.created_ms = cursor_u64(&c);
-    get_uuid(&c, &found.store);
+    cursor_copy(&c, &found.store, sizeof found.store);
     *out = found;
     return NULL;
 }
@@ -143,7 +134,7 @@ const char *store_record_get_hard(const void *data, size_t size, struct store_ha
     }
     found.vote = cursor_u32(&c);
     found.term = cursor_u64(&c);
-    get_uuid(&c, &found.cluster);
+    cursor_copy(&c, &found.cluster, sizeof found.cluster);
     found.loyal_ms = cursor_u32(&c);
     *out = found;
     return NULL;
