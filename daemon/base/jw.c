@@ -106,6 +106,15 @@ void jw_u64(struct jw *j, const char *key, uint64_t v)
     buf_put(j->out, digits, number_format(v, digits));
 }
 
+void jw_u64_or_null(struct jw *j, const char *key, bool is_known, uint64_t v)
+{
+    if (is_known) {
+        jw_u64(j, key, v);
+    } else {
+        jw_null(j, key);
+    }
+}
+
 void jw_i64(struct jw *j, const char *key, int64_t v)
 {
     put_key(j, key, "");
@@ -116,6 +125,13 @@ void jw_bool(struct jw *j, const char *key, bool v)
 {
     put_key(j, key, "");
     buf_put_str(j->out, v ? "true" : "false");
+}
+
+void jw_flag(struct jw *j, const char *key, bool v)
+{
+    if (v) {
+        jw_bool(j, key, true);
+    }
 }
 
 void jw_null(struct jw *j, const char *key)

@@ -24,8 +24,10 @@ void jw_object_end(struct jw *j);
 void jw_array(struct jw *j, const char *key);
 void jw_array_end(struct jw *j);
 void jw_u64(struct jw *j, const char *key, uint64_t v);
+void jw_u64_or_null(struct jw *j, const char *key, bool is_known, uint64_t v);
 void jw_i64(struct jw *j, const char *key, int64_t v);
 void jw_bool(struct jw *j, const char *key, bool v);
+void jw_flag(struct jw *j, const char *key, bool v); /* false writes nothing */
 void jw_null(struct jw *j, const char *key);
 void jw_str(struct jw *j, const char *key, const char *v);         /* NULL writes null */
 void jw_str_or_null(struct jw *j, const char *key, const char *v); /* NULL or "" writes null */

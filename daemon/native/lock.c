@@ -47,24 +47,14 @@ void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease)
 {
     const struct own_contestant c = own_contestant(node_state(node), lease);
     const char *name = c.member ? node_member_name(node, c.member) : "";
-    const struct {
-        const char *field;
-        bool is_set;
-    } flags[] = {{"evicted", c.is_evicted}, {"stopping", c.is_asked}, {"starting", c.is_starting}};
 
-    if (c.member) {
-        jw_u64(j, "member", c.member);
-    } else {
-        jw_null(j, "member");
-    }
+    jw_u64_or_null(j, "member", c.member != 0, c.member);
     if (name[0]) {
         jw_str(j, "member_name", name);
     }
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
-        if (flags[i].is_set) {
-            jw_bool(j, flags[i].field, true);
-        }
-    }
+    jw_flag(j, "evicted", c.is_evicted);
+    jw_flag(j, "stopping", c.is_asked);
+    jw_flag(j, "starting", c.is_starting);
 }
 
 void lock_put_since(struct jw *j, const struct lock_history *history, const struct state_kv *holder)
@@ -76,9 +66,7 @@ void lock_put_since(struct jw *j, const struct lock_history *history, const stru
         return;
     }
     jw_u64(j, "since_ms", record->since_ms);
-    if (record->cause == LOCK_CAUSE_UNSEEN) {
-        jw_bool(j, "since_bound", true);
-    }
+    jw_flag(j, "since_bound", record->cause == LOCK_CAUSE_UNSEEN);
 }
 
 void lock_put_fields(struct jw *j, const struct node *node, const struct blob *name,

@@ -190,9 +190,7 @@ static void put_parameter(struct jw *j, const struct http_parameter *p)
     jw_str(j, "name", p->name);
     jw_str(j, "in", places[p->place]);
     jw_str(j, "description", p->help);
-    if (p->is_required) {
-        jw_bool(j, "required", true);
-    }
+    jw_flag(j, "required", p->is_required);
     jw_object(j, "schema");
     jw_str(j, "type", types[p->type]);
     if (p->type == HTTP_INTEGER) {

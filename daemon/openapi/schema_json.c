@@ -79,9 +79,7 @@ static void put_items(struct jw *j, const struct fields *all, const struct flat_
     }
     jw_object(j, "items");
     put_type(j, all, f);
-    if (f->type & F_NULL_ITEMS) {
-        jw_bool(j, "nullable", true);
-    }
+    jw_flag(j, "nullable", f->type & F_NULL_ITEMS);
     jw_object_end(j);
 }
 
@@ -113,9 +111,7 @@ static void put_object(struct jw *j, const struct fields *all, const char *paren
             jw_object(j, name_in(parent, f));
             jw_str(j, "description", f->help);
             (f->type & F_LIST ? put_items : put_type)(j, all, f);
-            if (f->type & F_NULL) {
-                jw_bool(j, "nullable", true);
-            }
+            jw_flag(j, "nullable", f->type & F_NULL);
             jw_object_end(j);
         }
     }
@@ -130,8 +126,6 @@ void schema_put(struct jw *j, const struct schema *schema)
     jw_object(j, schema->name);
     jw_str(j, "description", schema->help);
     put_object(j, &all, "");
-    if (all.count == 0) {
-        jw_bool(j, "additionalProperties", true);
-    }
+    jw_flag(j, "additionalProperties", all.count == 0);
     jw_object_end(j);
 }

@@ -5,25 +5,9 @@
 
 #include "node/lock_verdict.h"
 
-static void put_known(struct jw *j, const char *key, bool is_known, uint64_t value)
-{
-    if (is_known) {
-        jw_u64(j, key, value);
-    } else {
-        jw_null(j, key);
-    }
-}
-
-static void put_if(struct jw *j, const char *key, bool is_true)
-{
-    if (is_true) {
-        jw_bool(j, key, true);
-    }
-}
-
 void lock_changes_put_member(struct jw *j, const char *key, raft_id member)
 {
-    put_known(j, key, member != 0, member);
+    jw_u64_or_null(j, key, member != 0, member);
 }
 
 void lock_changes_put_names(struct jw *j, const struct node *node)
@@ -91,7 +75,7 @@ void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t
         jw_object_end(j);
     }
     jw_array_end(j);
-    put_if(j, "changes_cut", log.is_cut || first > 0);
+    jw_flag(j, "changes_cut", log.is_cut || first > 0);
 }
 
 static void put_change(struct jw *j, const struct node *node, const struct lock_change *c,
@@ -106,12 +90,12 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     } else {
         jw_null(j, "value");
     }
-    put_if(j, "value_cut", c->is_value_cut);
-    put_known(j, "fence", c->fence != 0, c->fence);
+    jw_flag(j, "value_cut", c->is_value_cut);
+    jw_u64_or_null(j, "fence", c->fence != 0, c->fence);
     lock_changes_put_member(j, "previous", c->previous);
     lock_verdict_put_reason(c, node_member_name(node, c->previous), &reason);
     jw_str(j, "reason", buf_str(&reason));
-    put_known(j, "gap_ms", has_gap, c->gap_ms);
+    jw_u64_or_null(j, "gap_ms", has_gap, c->gap_ms);
     if (has_gap && gap_max_ms > c->gap_ms) {
         jw_u64(j, "gap_max_ms", gap_max_ms);
     }
@@ -144,6 +128,6 @@ void lock_changes_report(struct buf *out, const struct node *node,
         put_change(&j, node, &log.changes[i], lock_verdict_gap_max(&log, &log.changes[i], leaders));
     }
     jw_array_end(&j);
-    put_if(&j, "changes_cut", log.is_cut);
+    jw_flag(&j, "changes_cut", log.is_cut);
     jw_object_end(&j);
 }

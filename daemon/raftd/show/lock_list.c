@@ -59,9 +59,7 @@ static void put_lock(struct jw *j, const struct lock_view *v, const struct state
     jw_u64(j, "fence", holder->create_revision);
     put_lease(j, node_state(v->node), holder->lease, v->access == LOCK_LIST_ALL);
     jw_u64(j, "waiting", line->length - 1);
-    if (lock_history_cut(holder) < holder->value_size) {
-        jw_bool(j, "value_cut", true);
-    }
+    jw_flag(j, "value_cut", lock_history_cut(holder) < holder->value_size);
     lock_put_marks(j, v->node, holder->lease);
     lock_put_since(j, node_lock_history(v->node), holder);
     put_waiting(j, node_state(v->node), line);
@@ -76,9 +74,7 @@ static void put_free_lock(struct jw *j, const struct lock_view *v, const struct 
 
     put_name(j, r->name, r->name_size);
     jw_u64(j, "since_ms", r->since_ms);
-    if (r->cause == LOCK_CAUSE_UNSEEN) {
-        jw_bool(j, "since_bound", true);
-    }
+    jw_flag(j, "since_bound", r->cause == LOCK_CAUSE_UNSEEN);
     jw_str(j, "cause", lock_verdict_word(last));
     lock_changes_put_member(j, "previous", last->previous);
     jw_bool(j, "abandoned", lock_verdict_is_abandoned(r, v->now_ms));
@@ -282,11 +278,7 @@ static uint32_t put_leases(struct jw *j, const struct state *state)
         steps += 1 + (steps < LOCK_LIST_STEPS_MAX ? keys : 0);
         jw_object(j, NULL);
         put_lease(j, state, lease->id, true);
-        if (keys <= LOCK_LIST_KEYS_MAX) {
-            jw_u64(j, "keys", keys);
-        } else {
-            jw_null(j, "keys");
-        }
+        jw_u64_or_null(j, "keys", keys <= LOCK_LIST_KEYS_MAX, keys);
         jw_object_end(j);
     }
     jw_array_end(j);

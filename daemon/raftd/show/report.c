@@ -8,11 +8,7 @@
 
 static void put_known(struct jw *j, const char *key, uint64_t v)
 {
-    if (v == REPORT_UNKNOWN) {
-        jw_null(j, key);
-    } else {
-        jw_u64(j, key, v);
-    }
+    jw_u64_or_null(j, key, v != REPORT_UNKNOWN, v);
 }
 
 static void put_uuid(struct jw *j, const char *key, const struct uuid *u)

@@ -74,11 +74,7 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
     } else {
         jw_null(&j, "value");
     }
-    if (now.holder.lease) {
-        jw_u64(&j, "fence", now.holder.create_revision);
-    } else {
-        jw_null(&j, "fence");
-    }
+    jw_u64_or_null(&j, "fence", now.holder.lease != 0, now.holder.create_revision);
     lock_put_marks(&j, s->node, now.holder.lease);
     jw_str_or_null(&j, "reason", buf_str(&now.why));
     jw_object_end(&j);
