@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <netinet/icmp6.h>
-#include <netinet/if_ether.h>
 #include <netpacket/packet.h>
 #include <string.h>
 
@@ -30,11 +29,7 @@ int announce_open(const struct cidr *c)
 
 static int send_arp(int fd, const struct cidr *c, const struct link *link, uint64_t by)
 {
-    struct ether_arp arp = {.ea_hdr = {.ar_hrd = htons(ARPHRD_ETHER),
-                                       .ar_pro = htons(ETH_P_IP),
-                                       .ar_hln = ETH_ALEN,
-                                       .ar_pln = sizeof arp.arp_spa,
-                                       .ar_op = htons(ARPOP_REQUEST)}};
+    struct ether_arp arp = probe_arp(c, link);
     struct sockaddr_ll all = {.sll_family = AF_PACKET,
                               .sll_protocol = htons(ETH_P_ARP),
                               .sll_ifindex = (int)link->index,
@@ -44,9 +39,7 @@ static int send_arp(int fd, const struct cidr *c, const struct link *link, uint6
         .msg_name = &all, .msg_namelen = sizeof all, .msg_iov = &body, .msg_iovlen = 1};
 
     memset(all.sll_addr, 0xff, ETH_ALEN);
-    memcpy(arp.arp_sha, link->mac, ETH_ALEN);
     memcpy(arp.arp_spa, c->bytes, sizeof arp.arp_spa);
-    memcpy(arp.arp_tpa, c->bytes, sizeof arp.arp_tpa);
     return timely_send(fd, &message, by);
 }
 

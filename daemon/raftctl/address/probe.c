@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <ifaddrs.h>
 #include <netinet/icmp6.h>
-#include <netinet/if_ether.h>
 #include <netinet/ip6.h>
 #include <netpacket/packet.h>
 #include <stddef.h>
@@ -78,7 +77,7 @@ int probe_open(const struct cidr *c)
 
 /* ---- Probes ---- */
 
-static void send_arp(int fd, const struct cidr *c, const struct link *link, struct sockaddr_ll *to)
+struct ether_arp probe_arp(const struct cidr *c, const struct link *link)
 {
     struct ether_arp arp = {.ea_hdr = {.ar_hrd = htons(ARPHRD_ETHER),
                                        .ar_pro = htons(ETH_P_IP),
@@ -86,9 +85,16 @@ static void send_arp(int fd, const struct cidr *c, const struct link *link, stru
                                        .ar_pln = sizeof arp.arp_spa,
                                        .ar_op = htons(ARPOP_REQUEST)}};
 
-    memset(to->sll_addr, 0xff, ETH_ALEN);
     memcpy(arp.arp_sha, link->mac, ETH_ALEN);
     memcpy(arp.arp_tpa, c->bytes, sizeof arp.arp_tpa);
+    return arp;
+}
+
+static void send_arp(int fd, const struct cidr *c, const struct link *link, struct sockaddr_ll *to)
+{
+    const struct ether_arp arp = probe_arp(c, link);
+
+    memset(to->sll_addr, 0xff, ETH_ALEN);
     (void)sendto(fd, &arp, sizeof arp, 0, (const struct sockaddr *)to, sizeof *to);
 }
 

@@ -4,11 +4,16 @@
 #ifndef RAFTD_RAFTCTL_ADDRESS_PROBE_H
 #define RAFTD_RAFTCTL_ADDRESS_PROBE_H
 
+#include <netinet/if_ether.h>
+
 #include "raftctl/address/netlink.h"
 
 struct mac_text {
     char text[3 * ETH_ALEN];
 };
+
+/* The request for an IPv4 address. An announcement is the same with the address as its sender. */
+struct ether_arp probe_arp(const struct cidr *c, const struct link *link);
 
 int probe_open(const struct cidr *c); /* a socket, or -errno */
 /* A probe that cannot be sent is like one that is lost. */
