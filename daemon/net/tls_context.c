@@ -104,12 +104,14 @@ static int load_cert(struct tls_context *x, const struct tls_files *files, struc
 }
 
 /* raftd cannot ask for a password. */
-static int no_password(char *text, int size, int writing, void *arg)
+int tls_no_password(char *text, int size, int writing, void *asked)
 {
     (void)text;
     (void)size;
     (void)writing;
-    *(bool *)arg = true;
+    if (asked) {
+        *(bool *)asked = true;
+    }
     return -1;
 }
 
@@ -140,7 +142,8 @@ static int use_matching_key(SSL_CTX *ctx, const char *path)
     int rc = 0;
     EVP_PKEY *key;
 
-    while (file && rc != 1 && (key = PEM_read_bio_PrivateKey(file, NULL, no_password, &asked))) {
+    while (file && rc != 1 &&
+           (key = PEM_read_bio_PrivateKey(file, NULL, tls_no_password, &asked))) {
         rc = X509_check_private_key(SSL_CTX_get0_certificate(ctx), key) == 1
                  ? SSL_CTX_use_PrivateKey(ctx, key)
                  : 0;
@@ -162,7 +165,7 @@ static int load_key(struct tls_context *x, const struct tls_files *files, struct
         return 0;
     }
     /* The first key shows what is wrong. */
-    SSL_CTX_set_default_passwd_cb(x->ctx, no_password);
+    SSL_CTX_set_default_passwd_cb(x->ctx, tls_no_password);
     SSL_CTX_set_default_passwd_cb_userdata(x->ctx, &asked);
     int rc = SSL_CTX_use_PrivateKey_file(x->ctx, files->key, SSL_FILETYPE_PEM);
     SSL_CTX_set_default_passwd_cb_userdata(x->ctx, NULL);

@@ -13,6 +13,10 @@ bool tls_is_prepared(const X509 *cert); /* has it TLS_PREPARED? */
 /* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */
 void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE]);
 
+/* For OpenSSL, which would otherwise ask on the terminal. Sets the bool at `asked`, unless that is
+ * NULL. */
+int tls_no_password(char *text, int size, int writing, void *asked);
+
 struct tls_objects {        /* borrowed */
     STACK_OF(X509) * chain; /* the node's certificate, then those between it and the authority */
     EVP_PKEY *key;

@@ -16,17 +16,6 @@ static BIO *reader(const uint8_t *data, size_t size)
     return bio;
 }
 
-static int no_password(char *text, int size, int writing, void *asked)
-{
-    (void)text;
-    (void)size;
-    (void)writing;
-    if (asked) {
-        *(bool *)asked = true;
-    }
-    return -1;
-}
-
 /* OpenSSL gets only the certificates. It would leave a copy of a key between them in freed
  * memory. */
 STACK_OF(X509) * pem_certificates(const struct buf *text)
@@ -41,7 +30,7 @@ STACK_OF(X509) * pem_certificates(const struct buf *text)
         }
         at = (size_t)(found - text->data);
         BIO *bio = reader(found, text->size - at);
-        X509 *cert = PEM_read_bio_X509(bio, NULL, no_password, NULL);
+        X509 *cert = PEM_read_bio_X509(bio, NULL, tls_no_password, NULL);
         rd_assert(!cert || sk_X509_push(all, cert) > 0);
         BIO_free(bio);
     }
@@ -57,7 +46,7 @@ void pem_free_certificates(STACK_OF(X509) * all)
 EVP_PKEY *pem_key(const struct buf *text, bool *has_password)
 {
     BIO *bio = reader(text->data, text->size);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, no_password, has_password);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, tls_no_password, has_password);
 
     BIO_free(bio);
     ERR_clear_error();
