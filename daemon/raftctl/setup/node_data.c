@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/entropy.h"
 #include "base/mem.h"
+#include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
@@ -85,13 +86,12 @@ static void ask_raftd(struct ctl *ctl, struct node_data *out)
     struct admin_request req = {.timeout_ms = (uint32_t)ctl->timeout_ms};
     struct ctl_error ignored;
     json_t *status = command_ask_json(ctl, command_find(ctl->commands, "status"), &req, &ignored);
-    const char *state = json_string_value(json_object_get(status, "state"));
+    const char *state = answer_text(status, "state");
 
     if (state) {
-        const bool is_empty = json_integer_value(json_object_get(status, "term")) == 0;
+        const bool is_empty = answer_number(status, "term", 0) == 0;
 
-        out->id =
-            (uint32_t)json_integer_value(json_object_get(json_object_get(status, "node"), "id"));
+        out->id = (uint32_t)answer_number(json_object_get(status, "node"), "id", 0);
         out->kind = strcmp(state, "removed") == 0 ? DATA_REMOVED
                     : is_empty                    ? DATA_UNUSED
                                                   : DATA_MEMBER;
