@@ -130,7 +130,7 @@ static int ask_read(struct pipeline *p, const struct key_item *item, struct ctl_
 {
     struct admin_request req = {.key = blob_ref(item->key), .limit = 1, .keys_only = true};
 
-    return pipeline_ask(p, "list", &req, 0, e);
+    return pipeline_ask(p, "list", &req, e);
 }
 
 static int ask_write(struct pipeline *p, const struct key_item *item, struct ctl_error *e)
@@ -140,7 +140,7 @@ static int ask_write(struct pipeline *p, const struct key_item *item, struct ctl
                                 .if_revision_set = true,
                                 .if_revision = item->revision};
 
-    return pipeline_ask(p, "put", &req, 0, e);
+    return pipeline_ask(p, "put", &req, e);
 }
 
 typedef int item_request(struct pipeline *p, const struct key_item *item, struct ctl_error *e);

@@ -196,7 +196,7 @@ static int delete_pairs(struct pipeline *p, const json_t *pairs, struct ctl_erro
         key.size = 0;
         (void)answer_bytes(json_array_get(pairs, i), "key", &key);
         struct admin_request req = {.key = blob_copy(key.data, key.size)};
-        code = pipeline_ask(p, "del", &req, 0, e);
+        code = pipeline_ask(p, "del", &req, e);
     }
     buf_done(&key);
     return code ? code : pipeline_drain(p, e);

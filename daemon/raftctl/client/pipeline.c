@@ -276,10 +276,10 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
     return code;
 }
 
-int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req, uint64_t line,
+int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req,
                  struct ctl_error *e)
 {
-    int code = take_on(p, command_find(p->ctl->commands, command), req, line, NULL, e);
+    int code = take_on(p, command_find(p->ctl->commands, command), req, 0, NULL, e);
 
     admin_request_done(req);
     return code;

@@ -31,7 +31,7 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
                   struct ctl_error *e);
 
 /* The same for a request of the command with this name. Frees what the request owns. */
-int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req, uint64_t line,
+int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req,
                  struct ctl_error *e);
 
 /* Wait for all answers. Returns as pipeline_send(). */
