@@ -63,10 +63,10 @@ void node_change(struct node *n, uint64_t token, const struct peer_change *chang
 
 /* ---- Answers ---- */
 
-static struct node_answer *answer(struct node *n, const struct node_change_slot *s, int code,
+static struct node_answer *answer(struct node *n, const struct node_change_slot *s,
                                   const struct peer_change_reply *reply)
 {
-    struct node_answer *a = output_answer(n, s->token, code);
+    struct node_answer *a = output_answer(n, s->token, 0);
 
     a->change = mem_dup(reply, sizeof *reply);
     return a;
@@ -111,7 +111,7 @@ static void on_done(struct node *n, struct node_change_slot *s,
         begin_second_half(n, s);
         return;
     }
-    (void)answer(n, s, 0, reply);
+    (void)answer(n, s, reply);
     slot_close(n, s);
 }
 
@@ -144,7 +144,7 @@ static void on_progress(struct node *n, struct node_change_slot *s,
     s->begun =
         s->begun || reply->step == PEER_CHANGE_COMMITTING || reply->step == PEER_CHANGE_CATCHING_UP;
     if (!same) {
-        answer(n, s, 0, reply)->more = true;
+        answer(n, s, reply)->more = true;
     }
 }
 
@@ -221,7 +221,7 @@ static void answer_handed_over(struct node *n, const struct node_change_slot *s,
 
     bool again = leader == s->ends;
     if (s->change.id == leader || (s->change.id == 0 && !again)) {
-        (void)answer(n, s, 0, &reply);
+        (void)answer(n, s, &reply);
         return;
     }
     refuse(n, s, -RD_ETRANSFER_FAILED, "node %" PRIu32 " leads %s, in term %" PRIu64, leader,
@@ -261,7 +261,7 @@ static bool removed_itself(struct node *n, struct node_change_slot *s)
     }
     struct peer_change_reply reply = {.step = PEER_CHANGE_DONE,
                                       .index = gone ? gone->index : n->refusals.removed_at};
-    (void)answer(n, s, 0, &reply);
+    (void)answer(n, s, &reply);
     slot_close(n, s);
     return true;
 }
