@@ -186,7 +186,7 @@ int store_rlog_write(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
 
 int store_reader_open(const struct store_env *env, MDB_dbi dbi, struct store_reader *out)
 {
-    struct store_reader r = {.env = env, .dbi = dbi};
+    struct store_reader r = {.env = env};
     int rc = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &r.txn);
 
     if (rc != 0) {

@@ -25,7 +25,6 @@ int store_rlog_base(const struct store_env *env, MDB_txn *txn, struct raft_point
  * page is kept in use between two uses. Loop thread. */
 struct store_reader {
     const struct store_env *env;
-    MDB_dbi dbi;
     MDB_txn *txn; /* NULL: not open */
     MDB_cursor *cursor;
 };

@@ -143,7 +143,7 @@ int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_e
     struct walk w = {.place = out, .make_dirs = make_dirs};
     int error = strlen(path) < PATH_MAX ? 0 : ENAMETOOLONG;
 
-    *out = (struct place){.path = path, .dir = open(*path == '/' ? "/" : ".", O_PATH | O_CLOEXEC)};
+    *out = (struct place){.dir = open(*path == '/' ? "/" : ".", O_PATH | O_CLOEXEC)};
     out->dir_path[0] = *path == '/' ? '/' : 0;
     (void)snprintf(w.rest, sizeof w.rest, "%s", path);
     while (!error && !w.is_done) {

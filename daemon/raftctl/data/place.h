@@ -14,9 +14,8 @@
 #include "raftctl/client/error.h"
 
 struct place {
-    const char *path; /* borrowed */
-    int dir;          /* O_PATH. If directories are missing, the last one that exists */
-    bool has_dir;     /* none is missing */
+    int dir;      /* O_PATH. If directories are missing, the last one that exists */
+    bool has_dir; /* none is missing */
     bool exists;
     struct stat st; /* if it exists; never that of a link */
     char name[NAME_MAX + 1];
