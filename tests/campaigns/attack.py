@@ -93,7 +93,7 @@ def many_runs(runs: int, first_seed: int, jobs: int) -> bool:
     began, passed, failed, void = time.monotonic(), 0, [], 0
     counts: Counts = collections.Counter()
     pending = {}
-    with processes(jobs) as pool:
+    with processes(min(jobs, runs) or 1) as pool:
         while True:
             while len(pending) < min(jobs, runs - passed - len(failed)) and void < passed + 5:
                 plan = draw(seed := next(seeds), programs.old is not None)

@@ -153,7 +153,7 @@ def test_one_short_run():
     if reason := why_unavailable():
         pytest.skip(reason)
     chance, pairs = random.Random(1), [("leader alone", "kill"), ("replace", "freeze")]
-    result = attack(Plan(Layout(election_timeout_ms=500), [round_of(chance, *pair) for pair in pairs]))
+    result = attack(Plan(Layout(election_timeout_ms=300), [round_of(chance, *pair) for pair in pairs]))
     assert not result.found, "\n".join([*result.found.values(), f"the history and the logs: {result.kept}"])
     assert all(result.counts["faults", name] for name in itertools.chain(*pairs)), result.lacks
     assert all(result.counts[kind.name, "writes"] and result.counts[kind.name, "events"] for kind in ENTRANCES)

@@ -12,7 +12,7 @@ import grpc_client
 from admin_socket import ERRORS, AdminSocket
 from gateway import b64, named
 from grpc_client import field, fields
-from harness import Node
+from harness import SLOWDOWN, Node
 
 from .history import ABSENT, CHANGED, CONFLICT, FOUND, Answer, Change
 
@@ -36,7 +36,7 @@ class Entrance(abc.ABC):
     name: str
 
     def __init__(self, node: Node, seconds: float) -> None:
-        """No call waits for an answer for longer than `seconds`."""
+        """No call waits for an answer for longer than `seconds`, times the slowdown."""
         self.node, self.seconds = node, seconds
 
     @abc.abstractmethod
@@ -135,7 +135,7 @@ class Socket(Native):
         return result
 
     def ask(self, command: str, **request: Any) -> Any:
-        self.client.send((command, {"timeout_ms": int(750 * self.seconds), **request}))
+        self.client.send((command, {"timeout_ms": int(750 * self.seconds * SLOWDOWN), **request}))
         while "progress" in (result := self.result()):
             pass
         return result

@@ -40,7 +40,7 @@ class Layout(NamedTuple):
 class Hosts:
     def __init__(self, layout: Layout, programs: Programs) -> None:
         self.layout, self.programs = layout, programs
-        self.patience_s = 2.5 * layout.election_timeout_ms / 1000 * SLOWDOWN  # of a client
+        self.patience_s = 2.5 * layout.election_timeout_ms / 1000  # of a client
         self.cluster = Cluster(layout.nodes, name="attack", api=True, options=layout.options())
         self.history = History()
         self.members: list[Node] = list(self.cluster)  # the voters, once a change that is under way has ended

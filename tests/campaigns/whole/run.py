@@ -143,8 +143,11 @@ class Run:
             self.result.found["recovery"] = str(error)
         except Exception:
             self.result.found["the campaign itself"] = traceback.format_exc()
-        finally:
-            self.conclude()
+        except KeyboardInterrupt:
+            self.hosts.close()
+            self.hosts.cluster.remove()
+            raise
+        self.conclude()
         self.result.seconds = now() - began
         return self.result
 
