@@ -110,8 +110,8 @@ def test_a_member_with_data_prevents_a_second_cluster(make_cluster):
                           "has data already" in s["reason"] and s, 10, "n1's data is named")
                for n in (cluster[2], cluster[3])]
     assert {s["state"] for s in reasons} == {"forming"}
-    state = cluster[1].status()
-    assert state["quorum"]["voters"] == 1 and state["is_leader"]
+    state = wait_until(lambda: (s := cluster[1].status())["is_leader"] and s, 10, "n1 leads again")
+    assert state["quorum"]["voters"] == 1
     assert cluster[1].ok("get", "old")["value"] == "data"
 
 
