@@ -11,7 +11,7 @@
 
 enum { HTTP_PORT_OFFSET = 80 }; /* 7400 and 7480 */
 
-/* ---- Who the node is ---- */
+/* ---- The node's identity ---- */
 
 static bool is_same_text(const char *a, const char *b)
 {
