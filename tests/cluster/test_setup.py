@@ -286,7 +286,10 @@ def test_the_key_of_a_member_is_kept_while_its_disk_is_missing(first):
     node, other = grow(first, "--learner"), host(first.cluster)
     node.kill()
     shutil.rmtree(node.data)
-    unchanged(node, "join", line=invite(first, other), says="is still a member.*--replace")
+    line = invite(first, other)
+    unchanged(node, "join", line=line, says="is still a member.*--replace")
+    first.kill()
+    unchanged(node, "join", "--force", line=line, says="key of node.*no member has answered.*is mounted")
 
 
 def test_a_damaged_key_of_an_earlier_node_is_replaced(first):

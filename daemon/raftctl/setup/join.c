@@ -21,6 +21,7 @@ struct join {
     struct ctl *ctl;
     const struct invitation *in;
     bool force;
+    bool is_unanswered; /* by all members */
     struct site *site;
     struct site_node node;
     struct buf cert, ca; /* that the host has; empty: none */
@@ -75,14 +76,18 @@ static int check_data(const struct join *j, struct ctl_error *e)
     return code;
 }
 
+static bool was_reset(const struct site *s)
+{
+    return s->data.kind == DATA_UNUSED && s->data.id == s->id;
+}
+
 /* Is the configuration that of an earlier node, which has no data any more? Its cluster can sign
  * another certificate for it, or the operator has reset it. */
 static bool has_former_node(const struct join *j)
 {
     const struct site *s = j->site;
-    const bool was_reset = s->data.kind == DATA_UNUSED && s->data.id == s->id;
 
-    return s->has_tls && (s->is_unfinished || certified_id(j) || (was_reset && j->cert.size));
+    return s->has_tls && (s->is_unfinished || certified_id(j) || (was_reset(s) && j->cert.size));
 }
 
 static bool has_other_authority(const struct join *j)
@@ -153,6 +158,13 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
                         "lost, repeat raftctl invite with --replace %" PRIu32,
                         former.id, s->data_dir, former.id);
     }
+    if (answer == -RD_EUNREACHABLE && j->is_unanswered && !was_reset(s)) {
+        return ctl_fail(e, answer,
+                        "this host has the key of node %" PRIu32 ", and no member has answered "
+                        "whether that is still a member. Check that the disk of %s is mounted, and "
+                        "repeat the command when a member answers",
+                        former.id, s->data_dir);
+    }
     if (answer) {
         return 0;
     }
@@ -164,15 +176,16 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
         former.id, j->in->name, j->in->address, former.id);
 }
 
-static int ask_cluster(const struct join *j, bool needs_answer, struct ctl_error *e)
+static int ask_cluster(struct join *j, bool needs_answer, struct ctl_error *e)
 {
     int code = inquiry_ask(j->ctl, j->in, e);
 
-    if (code == -RD_EUNREACHABLE && !needs_answer) {
+    j->is_unanswered = code == -RD_EUNREACHABLE;
+    if (j->is_unanswered && !needs_answer) {
         ctl_note(j->ctl, "no member has answered, so it is unknown whether the invitation is open");
         return 0;
     }
-    if (code == -RD_EUNREACHABLE) {
+    if (j->is_unanswered) {
         const struct ctl_error why = *e;
         return ctl_fail(e, code, "%s. With --force, it prepares this host without an answer",
                         why.message);
