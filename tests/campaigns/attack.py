@@ -5,10 +5,11 @@ usage: attack.py [--runs N] [--seed S] [--jobs N]
        attack.py --removed-rules [--seed S] [--jobs N]
        attack.py --minutes N [--seed S]
 
-A run starts three or five nodes in network namespaces, in a quarter of the runs with some of the previous release.
-Four rounds of two faults follow: partitions, resets, kills, freezes, slow, hung and full disks, changes of members,
-hand-overs and restarts. The seed decides the faults, but not the timing of the processes. Clients on the socket, /v1/,
-etcd's JSON and gRPC read, write, hold locks and watch. Others ask each node whether it leads. The checks:
+A run starts three or five nodes in network namespaces. Half of the runs have TLS between the nodes, and a quarter have
+some nodes of the previous release. Four rounds of two faults follow: partitions, resets, kills, freezes, slow, hung and
+full disks, changes of members, hand-overs and restarts. The seed decides the faults, but not the timing of the
+processes. Clients on the socket, /v1/, etcd's JSON and gRPC read, write, hold locks and watch. Others ask each node
+whether it leads. The checks:
   linearizable  one order of all reads and writes explains each answer, and agrees with the clock
   holders       two clients are never entitled to one lock
   claims        two nodes are never entitled to act as leader

@@ -1,4 +1,4 @@
-"""One cluster under kills and hand-overs for a long time. Memory, descriptors and disk have to level off.
+"""One cluster with TLS under kills and hand-overs for a long time. Memory, descriptors and disk have to level off.
 
 The history is made and checked in pieces of about ten seconds, so it needs little memory. A kill resets what a process
 has leaked, so the first node is never killed. The limits of the log and of the changes for watches are the defaults."""
@@ -46,7 +46,7 @@ def growth(samples: list[Sample]) -> list[str]:
 
 
 def endure(seed: int, minutes: float, tell: Callable[[str], None]) -> Result:
-    run, chance = Run(Layout(short_log=False), Programs()), random.Random(seed)
+    run, chance = Run(Layout(short_log=False, tls=True), Programs()), random.Random(seed)
     hosts, result = run.hosts, run.result
     samples: list[Sample] = []
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import lan
+from certs import Certs
 from harness import BUILD, SLOWDOWN, Cluster, Node, new_network, wait_until
 from small_disk import SmallDisk, put_data_on
 
@@ -29,6 +30,7 @@ class Layout(NamedTuple):
     old_nodes: tuple[int, ...] = ()  # begin with the previous release
     small_disks: bool = False        # file systems in memory, which can be filled
     short_log: bool = True           # so that a node which was away for a second needs a snapshot
+    tls: bool = False                # between the members
 
     def options(self) -> dict[str, str]:
         timeout = int(self.election_timeout_ms * SLOWDOWN)
@@ -42,6 +44,7 @@ class Hosts:
         self.layout, self.programs = layout, programs
         self.patience_s = 2.5 * layout.election_timeout_ms / 1000  # of a client
         self.cluster = Cluster(layout.nodes, name="attack", api=True, options=layout.options())
+        self.certs = Certs(self.cluster.dir / "tls", ids="") if layout.tls else None
         self.history = History()
         self.members: list[Node] = list(self.cluster)  # the voters, once a change that is under way has ended
         self.serving: list[Node] = list(self.cluster)  # also those that join, or were just removed
@@ -59,6 +62,9 @@ class Hosts:
         node.address, node.api = f"{host.address}:{PEER_PORT}", f"{host.address}:{API_PORT}"
         node.program, node.env = self.programs.mutants, {"RAFT_MUTANT": str(self.programs.mutant)}
         node.build = self.programs.old if node.id in self.layout.old_nodes else BUILD
+        if self.certs:
+            self.certs.make(str(node.id))
+            self.certs.use([node])
         if self.layout.small_disks:
             self.disks[node] = SmallDisk(node.dir, "tmpfs")
             self.stack.callback(self.disks[node].unmount)

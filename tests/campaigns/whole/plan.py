@@ -7,6 +7,7 @@ from .hosts import Layout
 
 ROUNDS = 4
 MIXED_SHARE = 0.25
+TLS_SHARE = 0.5
 # The short one gives more elections. The long one gives a leader that is cut off more time to do harm.
 ELECTION_TIMEOUTS_MS = (150, 150, 400)
 VOTERS = range(3, 7)
@@ -31,7 +32,8 @@ class Plan(NamedTuple):
     def __str__(self) -> str:
         old = f", {len(self.layout.old_nodes)} of the previous release" if self.layout.old_nodes else ""
         faults = ", ".join(f"{first.name} + {second.name}" for first, second in self.rounds)
-        return f"{self.layout.nodes} nodes{old}, T {self.layout.election_timeout_ms} ms: {faults}"
+        tls = ", TLS" if self.layout.tls else ""
+        return f"{self.layout.nodes} nodes{old}{tls}, T {self.layout.election_timeout_ms} ms: {faults}"
 
 
 def round_of(chance: random.Random, first: str, second: str) -> Round:
@@ -55,4 +57,5 @@ def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS)) -> Pl
         voters += CHANGES.get(first, 0) + CHANGES.get(second, 0)
         rounds.append(round_of(chance, first, second))
     fills = any(fault.name == "full disk" for pair in rounds for fault in pair)
-    return Plan(Layout(nodes, chance.choice(ELECTION_TIMEOUTS_MS), old_nodes, small_disks=fills), rounds)
+    timeout_ms, tls = chance.choice(ELECTION_TIMEOUTS_MS), chance.random() < TLS_SHARE
+    return Plan(Layout(nodes, timeout_ms, old_nodes, small_disks=fills, tls=tls), rounds)
