@@ -42,10 +42,10 @@ const char join_details[] =
     "connects to it. The node gets the cluster's heartbeat_interval, election_timeout and "
     "state_max_bytes, unless you have set them.\n\n"
     "Nothing changes if the line is for another host, was used or withdrawn, or if this host has "
-    "data of a cluster. If the command was interrupted, repeat it.\n\n"
+    "data of a cluster. If the command was interrupted, repeat it. Until raftd "
+    "has started, another line for the same invitation replaces the certificate and the key.\n\n"
     "With a line of invite --renew, it replaces the certificate and the key that [tls] names, and "
-    "a "
-    "running raftd uses them at once. The file of the authorities stays as it is.";
+    "a running raftd uses them at once. The file of the authorities stays as it is.";
 
 const char join_examples[] = "  raftctl join && systemctl start raftd\n"
                              "  raftctl join -c n2/raftd.conf < line.txt\n";

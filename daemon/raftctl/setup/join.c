@@ -47,6 +47,24 @@ static bool is_prepared(const struct join *j)
            endpoint_same(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value, j->in->address);
 }
 
+static bool has_bytes(const struct join *j, enum site_file file, const struct buf *bytes)
+{
+    struct buf own = BUF_INIT;
+    struct ctl_error ignored;
+    const bool has = site_read(j->site->files[file], &own, NULL, &ignored) == 0 &&
+                     own.size == bytes->size && memcmp(own.data, bytes->data, own.size) == 0;
+
+    secret_done(&own);
+    return has;
+}
+
+/* Another line for the same invitation replaces the files, unless raftd uses them already. */
+static bool is_up_to_date(const struct join *j)
+{
+    return is_prepared(j) && (j->site->data.is_running || (has_bytes(j, SITE_CERT, &j->in->cert) &&
+                                                           has_bytes(j, SITE_KEY, &j->in->key)));
+}
+
 static int check_data(const struct join *j, struct ctl_error *e)
 {
     const struct site *s = j->site;
@@ -233,14 +251,19 @@ static void plan_shared(const struct join *j)
 /* ca.crt is moved last, because it shows that the files are those of another cluster. */
 static int set_aside(const struct join *j, struct ctl_error *e)
 {
+    const bool is_all = has_other_authority(j);
     int code = 0;
 
-    for (size_t f = SITE_CA_KEY; code == 0 && f <= SITE_CA; f++) {
+    for (size_t f = is_all ? SITE_CA_KEY : SITE_CA; code == 0 && f <= SITE_CA; f++) {
         code = place_set_aside(j->site->files[f], ASIDE, e);
     }
-    if (code == 0) {
+    if (code == 0 && is_all) {
         ctl_note(j->ctl, "the files of the earlier cluster are kept as %s/tls/*" ASIDE "*",
                  j->site->dir);
+    } else if (code == 0) {
+        ctl_note(j->ctl,
+                 "the line has other authorities; those of this host are kept as %s" ASIDE "*",
+                 j->site->files[SITE_CA]);
     }
     return code;
 }
@@ -250,7 +273,7 @@ static int write_all(const struct join *j, struct ctl_error *e)
     struct site *s = j->site;
     int code = site_begin(s, "join", e);
 
-    code = code || !has_other_authority(j) ? code : set_aside(j, e);
+    code = code || !j->ca.size || has_bytes(j, SITE_CA, &j->in->ca) ? code : set_aside(j, e);
     code = code ? code : site_write(s, SITE_CA, &j->in->ca, e);
     code = code ? code : site_write(s, SITE_KEY, &j->in->key, e);
     code = code ? code : site_write(s, SITE_CERT, &j->in->cert, e);
@@ -284,7 +307,7 @@ static int join_site(struct join *j, struct ctl_error *e)
     (void)site_read(s->files[SITE_CERT], &j->cert, NULL, e);
     (void)site_read(s->files[SITE_CA], &j->ca, NULL, e);
     const bool is_empty = s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED;
-    const struct next_step next = {&j->node, !is_empty || s->is_unfinished || !is_prepared(j),
+    const struct next_step next = {&j->node, !is_empty || s->is_unfinished || !is_up_to_date(j),
                                    NULL};
     int code = next.is_changed ? prepare(j, e) : ask_cluster(j, false, e);
 

@@ -114,11 +114,14 @@ static void plan_http(struct site *s, const struct host_port *own)
     struct host_port http = endpoint_is_loopback(own) ? *own : (struct host_port){"127.0.0.1", 0};
     char text[UNITS_ADDRESS_SIZE];
 
+    if (plan_get(&s->plan, "http", "listen", TYPED_TEXT).is_given) {
+        return; /* a variable may have a list, which one line of the file cannot record */
+    }
     http.port =
         (uint16_t)(own->port <= UINT16_MAX - HTTP_PORT_OFFSET ? own->port + HTTP_PORT_OFFSET
                                                               : own->port - HTTP_PORT_OFFSET);
     endpoint_text(&http, text);
-    plan_offer(&s->plan, "http", "listen", text);
+    plan_set(&s->plan, "http", "listen", text);
 }
 
 static int plan_beside(struct site *s, const struct host_port *own, struct ctl_error *e)
