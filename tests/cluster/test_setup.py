@@ -210,8 +210,7 @@ def test_wrong_lines(first):
     unchanged(node, "join", line=works(first, "invite", "web1", "--renew"), says="without --renew")
 
     works(node, "join", line=line)
-    for again in (line, invite(first, node)):
-        unchanged(node, "join", line=again, says="Nothing was changed.\n\nStart raftd", status=0)
+    unchanged(node, "join", line=line, says="Nothing was changed.\n\nStart raftd", status=0)
     unchanged(node, *init_words(node), says="If it has run raftctl join, start it")
     withdrawn = invite(first, other)
     unchanged(node, "join", line=withdrawn, says="still open.*remove-server")
@@ -290,6 +289,28 @@ def test_the_key_of_a_member_is_kept_while_its_disk_is_missing(first):
     unchanged(node, "join", line=line, says="is still a member.*--replace")
     first.kill()
     unchanged(node, "join", "--force", line=line, says="key of node.*no member has answered.*is mounted")
+
+
+def test_files_that_differ_from_the_line_are_replaced_before_the_first_start(first):
+    node = host(first.cluster, "")
+    works(node, "join", line=invite(first, node), prefix=["env", "RAFTD_HTTP_LISTEN=none"])
+    node.conf.write_text(f"{node.conf.read_text()}[http]\nlisten = {node.http}\n")
+    line, certificate = invite(first, node, "--host", "a.example"), (node.tls / "node.crt").read_bytes()
+    authorities = (node.tls / "ca.crt").read_bytes() * 2
+    (node.tls / "ca.crt").write_bytes(authorities)
+    assert "ca.crt.old" in run(node, "join", line=line).stderr
+    assert (node.tls / "node.crt").read_bytes() != certificate
+    assert (node.tls / "ca.crt.old1").read_bytes() == authorities
+    (node.tls / "node.key").unlink()
+    works(node, "join", line=line)
+    becomes_voter(node)
+
+
+def test_a_dead_learner_is_not_replaced_by_a_voter(first):
+    node = grow(first, "--learner")
+    node.kill()
+    unchanged(first, "invite", node.name, node.address, "--replace", node.name, says="is a learner.*--learner")
+    invite(first, node, "--replace", node.name, "--learner")
 
 
 def test_a_damaged_key_of_an_earlier_node_is_replaced(first):

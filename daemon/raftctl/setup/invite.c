@@ -416,6 +416,19 @@ static int check_versions(struct invite *v, struct ctl_error *e)
     return 0;
 }
 
+static int check_old_role(struct invite *v, struct ctl_error *e)
+{
+    const struct roster_member *m = v->old;
+
+    if (!m || m->is_invited || m->is_voter || m->is_to_vote || v->inv->set[OPT_LEARNER]) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EINVALID,
+                    "%s is a learner, and the new host would become a voter. Repeat the command "
+                    "with --learner. If it is to vote, run raftctl promote after it has joined",
+                    roster_label(m).text);
+}
+
 static int check_old_is_dead(struct invite *v, struct ctl_error *e)
 {
     if (!v->old || v->old->is_invited) {
@@ -546,25 +559,11 @@ static int explain(struct invite *v, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-static step_fn *const inviting[] = {take_arguments,
-                                    load_config,
-                                    open_authority,
-                                    ask_node,
-                                    ask_cluster,
-                                    check_reachable,
-                                    find_open,
-                                    find_old,
-                                    check_free,
-                                    choose_id,
-                                    list_members,
-                                    make_line,
-                                    check_versions,
-                                    check_old_is_dead,
-                                    remove_old,
-                                    add_invitation,
-                                    print_line,
-                                    explain,
-                                    NULL};
+static step_fn *const inviting[] = {take_arguments, load_config,     open_authority,    ask_node,
+                                    ask_cluster,    check_reachable, find_open,         find_old,
+                                    check_free,     choose_id,       list_members,      make_line,
+                                    check_versions, check_old_role,  check_old_is_dead, remove_old,
+                                    add_invitation, print_line,      explain,           NULL};
 
 /* It needs no leader, because there may be none while certificates have expired. */
 static step_fn *const renewing[] = {take_renewal_arguments,
