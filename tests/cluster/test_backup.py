@@ -285,8 +285,10 @@ def test_old_backups_go_after_a_new_one(single):
     node.stop()
     assert node.ctl("backup", where, "--keep", 1).code == 3 and set(os.listdir(where)) == {*ours, *others}
     leads(node.start())
-    for keep, stay in ((3, ours[2:]), (1, [])):
-        new = pathlib.Path(node.ok("backup", where, "--keep", keep)["file"])
+    for keep, stay in ((3, ours[1:]), (1, ours[3:])):
+        done = node.run("--json", "backup", where, "--keep", keep, text=True)
+        assert f"{ours[3]} is dated later" in done.stderr
+        new = pathlib.Path(json.loads(done.stdout)["file"])
         assert set(os.listdir(where)) == {new.name, *stay, *others} and node.ok("check", new)["ok"]
     other_backup = os.open(where, os.O_RDONLY)
     fcntl.flock(other_backup, fcntl.LOCK_EX)

@@ -11,6 +11,7 @@
 
 #include "base/fd.h"
 #include "base/mono.h"
+#include "raftctl/client/output.h"
 
 #define STEM "raftd-unfinished"
 #define ANY_TIME "raftd-????????T??????Z"
@@ -88,7 +89,8 @@ const char *series_name(struct series *s, const struct uuid *cluster)
     return buf_str(&s->file);
 }
 
-/* If the clock was set back, the new backup does not have the last name. */
+/* A backup with a later date may be the last good one, or a remnant of a wrong clock. So it stays,
+ * and does not take the place of another. */
 int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
     const char *fresh = base_of((const char *)s->file.data);
@@ -100,7 +102,14 @@ int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct
     glob_t all = find(s, buf_str(&pattern));
     for (size_t i = all.gl_pathc; code == 0 && i > 0; i--) {
         const char *path = all.gl_pathv[i - 1];
-        if (strcmp(base_of(path), fresh) == 0 || kept++ < keep) {
+        const int order = strcmp(base_of(path), fresh);
+        if (order > 0) {
+            ctl_warn("backup",
+                     "%s is dated later than this backup, so it stays and does not count. If the "
+                     "clock is right now, delete it",
+                     path);
+        }
+        if (order >= 0 || kept++ < keep) {
             continue;
         }
         if (unlink(path) == 0) {
