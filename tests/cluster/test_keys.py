@@ -73,6 +73,8 @@ def test_import_of_our_own_json(single):
         assert "skipped 1 key with a lease or of a lock: a/leased." in done.stderr
         assert {key: value_of(node, f"a/{key}") for key in values} == values and len(node.ok("list")["kvs"]) == 3
     assert node.ok("import", "-", stdin=file.read_bytes())["imported"] == 3
+    reordered = b'{"key":"YXBwL2E=","value":"MjA=","create_revision":2,"mod_revision":2,"version":1}'
+    assert "could be base64" in node.run("import", stdin=reordered, text=True).stderr
     assert "cannot read /nonexistent: No such file" in node.ctl("import", "/nonexistent").message
     assert "/dev/null is empty" in node.ctl("import", "/dev/null").message
     assert node.ok("import", stdin=b"")["imported"] == 0  # a script may have no lines to give

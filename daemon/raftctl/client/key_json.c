@@ -21,6 +21,7 @@ struct reader {
     json_t *cut;   /* the last list, if it has more keys than it shows; owned */
     uint64_t cut_line;
     uint64_t doubt_line; /* of the first key outside a list that may be etcd's; 0: none */
+    bool has_guess;      /* only the order of its fields says that such a key is raftd's */
     bool has_plain;      /* a key outside a list cannot be etcd's */
 };
 
@@ -132,7 +133,9 @@ static int take_single(struct reader *r, json_t *kv)
 {
     if (!read_as_etcd(r, kv)) {
         r->has_plain = true;
-    } else if (!has_order_of_raftd(kv)) {
+    } else if (has_order_of_raftd(kv)) {
+        r->has_guess = true;
+    } else {
         r->doubt_line = r->doubt_line ? r->doubt_line : r->line;
         if (!field(kv, "value")) {
             return refuse_single(r);
@@ -330,6 +333,10 @@ int key_json_read(const char *text, size_t size, struct key_list *out, struct ct
     code = code ? code : check_cut(&r, NULL);
     if (code == 0 && r.doubt_line && !r.has_plain) {
         code = refuse_single(&r);
+    }
+    if (code == 0 && r.has_guess && !r.has_plain) {
+        ctl_warn("import", "all keys and values could be base64, but are taken as text. If they "
+                           "are from etcdctl, keep its header, as in jq '.kvs |= map(...)'");
     }
     json_decref(r.cut);
     buf_done(&r.key);
