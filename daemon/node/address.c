@@ -13,9 +13,11 @@
 #include "node/internal.h"
 
 /* After PATIENCE_MIN_MS without a link, another address is tried. For the most likely address
- * this time grows fourfold each time, up to the maximum. */
+ * this time grows fourfold each time, up to the maximum. It stays short while another member
+ * reports an address, because the member may well be there. */
 enum {
     PATIENCE_MIN_MS = 1000,
+    PATIENCE_TOLD_MS = 4000,
     PATIENCE_MAX_MS = 30000,
 };
 
@@ -162,6 +164,12 @@ static bool is_likely(const struct node *n, const struct node_address *w)
                : w->place == NODE_PLACE_LISTED;
 }
 
+static uint32_t patience_of(const struct node *n, const struct node_address *w)
+{
+    return told_address(n, w->id)[0] && w->patience_ms > PATIENCE_TOLD_MS ? PATIENCE_TOLD_MS
+                                                                          : w->patience_ms;
+}
+
 void address_failed(struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
@@ -171,7 +179,8 @@ void address_failed(struct node *n, raft_id id)
     }
     struct node_address *w = where_get(n, id);
     bool likely = is_likely(n, w);
-    if (n->now < w->since + (likely ? w->patience_ms : PATIENCE_MIN_MS) || !may_have_moved(n, id)) {
+    if (n->now < w->since + (likely ? patience_of(n, w) : PATIENCE_MIN_MS) ||
+        !may_have_moved(n, id)) {
         return;
     }
     enum node_place next = next_place(n, w);

@@ -456,6 +456,27 @@ static void an_outdated_address_does_not_delay_the_recovery(void **state)
     rig_done(&g);
 }
 
+/* Node 3 has moved. Node 2 finds it, but the leader is cut off from it for long. */
+static void a_reported_address_does_not_delay_the_recovery(void **state)
+{
+    (void)state;
+
+    for (uint32_t i = 0; i < 8; i++) {
+        struct rig g;
+
+        begin(&g);
+        wall(0, "h3:7400");
+        wall(1, "h3.new:7400");
+        restart_saying(&g, 3, "h3.new:7400");
+        rig_run(&g, 30000 + 4300 * i);
+        assert_true(g.links[2][3].up && !g.links[1][3].up);
+        walls_count--;
+        rig_run(&g, 5000);
+        assert_true(g.links[1][3].up);
+        rig_done(&g);
+    }
+}
+
 /* All processes end before the first change is checkpointed, so it is committed again after their
  * start. */
 static void a_second_move_after_a_crash(void **state)
@@ -707,6 +728,7 @@ int main(void)
         cmocka_unit_test(an_exchange_by_hand),
         cmocka_unit_test(a_wrong_address_does_not_delay_the_recovery),
         cmocka_unit_test(an_outdated_address_does_not_delay_the_recovery),
+        cmocka_unit_test(a_reported_address_does_not_delay_the_recovery),
         cmocka_unit_test(a_second_move_after_a_crash),
         cmocka_unit_test(an_exchange_by_hand_is_followed),
         cmocka_unit_test(only_members_report_the_address_of_a_member),
