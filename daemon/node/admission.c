@@ -66,6 +66,7 @@ static int check_stores(const struct node *n, const struct peer_hello *hello,
                        "node %" PRIu32 " lacks its data; put it back or "
                        "run raftctl remove-server %" PRIu32 ", then add-server (store %s, was %s)",
                        n->config.raft.id, n->config.raft.id, shown, known);
+        refusal->lacks_data = true;
         return -RD_EINVALID;
     }
     return 0;

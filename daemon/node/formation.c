@@ -3,7 +3,10 @@
  * When all listed nodes have said hello with empty data and the same list, the one with the
  * lowest id chooses the cluster id and writes the first entries. Nodes with data never take part,
  * so an old member cannot be split off its cluster. Nothing is committed until a majority has
- * stored these entries. */
+ * stored these entries.
+ *
+ * If all listed nodes have lost their data, only a member that was added later knows of the cluster.
+ * A node that has heard from such a witness takes no part either. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -96,6 +99,13 @@ void formation_reason(const struct node *n, char *text, size_t size)
     bool forms = n->config.founders_count > 0;
 
     if (refusals_reason(n, forms ? "forming: " : "in no cluster: ", text, size)) {
+        if (forms && refusals_witness(n)) {
+            const size_t used = strlen(text);
+            (void)snprintf(text + used, size - used,
+                           ". To form a new cluster instead, stop node %" PRIu32
+                           ", and restart this one",
+                           refusals_witness(n));
+        }
         return;
     }
     if (forms) {
@@ -187,7 +197,8 @@ void formation_turn(struct node *n)
 
     raft_view_get(n->raft, &view);
     if (view.last > 0 || adopt(n, &view) || uuid_is_set(&view.cluster) ||
-        n->config.founders_count == 0 || n->config.founders[0].id != n->config.raft.id) {
+        n->config.founders_count == 0 || n->config.founders[0].id != n->config.raft.id ||
+        refusals_witness(n)) {
         return;
     }
     for (uint32_t i = 0; i < n->config.founders_count; i++) {

@@ -32,7 +32,8 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
     memcpy(out->address, n->config.address, sizeof out->address);
     memcpy(out->version, n->config.version, sizeof out->version);
     memcpy(out->cluster_name, n->config.cluster_name, sizeof out->cluster_name);
-    if (!uuid_is_set(&view.cluster)) { /* a node in a cluster forms no other one */
+    /* a node that is or was in a cluster forms no other one */
+    if (!uuid_is_set(&view.cluster) && !refusals_witness(n)) {
         memcpy(out->member_list, n->formation.member_list, sizeof out->member_list);
     }
     bool ours = uuid_equal(&view.cluster, &n->formation.cluster);
@@ -60,6 +61,7 @@ uint64_t hello_mark(const struct node *n)
     raft_view_get(n->raft, &view);
     uint64_t mark = hash64(0, view.cluster.bytes, sizeof view.cluster.bytes);
     mark = hash64_mix(mark, view.last == 0);
+    mark = hash64_mix(mark, view.last == 0 && refusals_witness(n));
     mark = hash64_mix(mark, m->index);
     /* the entry at this index may have been replaced */
     mark = hash64_mix(mark, raft_term_at(n->raft, m->index));

@@ -1,4 +1,4 @@
-/* The nodes that refused this one, and their reasons, for the operator. */
+/* The nodes that refused this one, and their reasons: for the operator, and for the formation. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -52,6 +52,7 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
     int code = refusal->code;
 
     if (r && r->code == code) {
+        r->lacks_data = r->lacks_data || refusal->lacks_data;
         return; /* both sides report the same refusal in turn, in different words: keep one text */
     }
     if (!n->refusals.items) {
@@ -65,7 +66,7 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
     if (!r) {
         r = &n->refusals.items[n->refusals.count++];
     }
-    *r = (struct node_refusal){.peer = peer, .code = code};
+    *r = (struct node_refusal){.peer = peer, .code = code, .lacks_data = refusal->lacks_data};
     (void)snprintf(r->why, sizeof r->why, "%s", refusal->why[0] ? refusal->why : err_text(code));
 }
 
@@ -74,6 +75,17 @@ const char *refusals_why(const struct node *n, raft_id peer)
     const struct node_refusal *r = find(n, peer);
 
     return r ? r->why : NULL;
+}
+
+raft_id refusals_witness(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->refusals.count; i++) {
+        const struct node_refusal *r = &n->refusals.items[i];
+        if (r->lacks_data && !known_is_founder(n, r->peer)) {
+            return r->peer;
+        }
+    }
+    return 0;
 }
 
 const char *refusals_advice(const struct node *n, raft_id peer)

@@ -12,6 +12,7 @@ enum { NODE_REFUSALS_MAX = RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX };
 struct node_refusal {
     raft_id peer;
     int code;
+    bool lacks_data; /* as in struct peer_refusal */
     char why[PEER_WHY_SIZE];
 };
 
@@ -28,6 +29,8 @@ bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refus
 void refusals_forget(struct node *n, raft_id peer);              /* it accepts this node again */
 const char *refusals_advice(const struct node *n, raft_id peer); /* follows that text; or "" */
 const char *refusals_why(const struct node *n, raft_id peer);    /* NULL: it does not refuse us */
+/* A node that is no founder, and lists this node with another data directory; 0: none does. */
+raft_id refusals_witness(const struct node *n);
 /* Writes the oldest refusal as a clause after `before`. False: there is none, and `text` is
  * unchanged. */
 bool refusals_reason(const struct node *n, const char *before, char *text, size_t size);

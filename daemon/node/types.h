@@ -190,6 +190,7 @@ struct peer_refusal {
      * shown the same cluster id. */
     struct uuid cluster;
     raft_index index; /* of the entry that removed it */
+    bool lacks_data;  /* not sent: the peer lists the refusing node with another data directory */
 };
 
 /* Asks the leader for the state and the progress of the members. */

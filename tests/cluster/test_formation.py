@@ -1,4 +1,6 @@
 """Ways to form a cluster: member lists and bootstrap, and the answers of a node without either."""
+import shutil
+
 import pytest
 
 from harness import wait_until
@@ -113,6 +115,24 @@ def test_a_member_with_data_prevents_a_second_cluster(make_cluster):
     state = wait_until(lambda: (s := cluster[1].status())["is_leader"] and s, 10, "n1 leads again")
     assert state["quorum"]["voters"] == 1
     assert cluster[1].ok("get", "old")["value"] == "data"
+
+
+def test_a_later_member_prevents_a_second_cluster(trio):
+    """All founders lose their data. Node 4 is in no list, so they do not dial it."""
+    founders, leader = list(trio), trio.leader()
+    later = trio.add_node()
+    leader.ok("add-server", later.id, later.address)
+    later.ok("wait", "--for", "voter")
+    for node in founders:
+        node.kill()
+        shutil.rmtree(node.data)
+    for node in founders[1:]:
+        node.start()
+        wait_until(lambda: "stop node 4" in node.status()["reason"], 10, "it knows of the cluster")
+    later.kill()
+    founders[0].start()
+    wait_until(lambda: "is in a cluster already" in founders[0].status()["reason"], 10, "the first one waits")
+    assert {node.status()["state"] for node in founders} == {"forming"}
 
 
 def test_another_cluster_name_is_refused(make_cluster):

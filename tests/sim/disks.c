@@ -62,13 +62,27 @@ bool disk_can_go(struct sim *s, const struct sim_host *h)
     return true;
 }
 
+/* Does a node still count an earlier process of this host, which had no data? */
+static bool seems_empty(const struct sim *s, const struct sim_host *h)
+{
+    for (uint32_t i = 0; i < s->knobs.hosts; i++) {
+        const struct peer_hello *hello =
+            s->links[i][h->id - 1].down_pending ? node_peer_hello(s->hosts[i].node, h->id) : NULL;
+        if (hello && hello->empty) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* An empty directory with a list of founders founds a second cluster, unless another founder on
  * that list can report that there is one already. */
 static bool may_stay_listed(const struct sim *s, const struct sim_host *h)
 {
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         const struct sim_host *other = &s->hosts[i];
-        if (other != h && other->founder_listed && !vdisk_is_pristine(&other->store->disk)) {
+        if (other != h && other->founder_listed && !vdisk_is_pristine(&other->store->disk) &&
+            !seems_empty(s, other)) {
             return h->founder_listed;
         }
     }

@@ -193,9 +193,11 @@ static bool hello_passes(struct sim *s, struct sim_host *h, struct sim_host *fro
     }
     sim_trace(s, h, "refuses the hello of %u: %s: %s", hello->id, err_name(code), refusal.why);
     if (host_is_up(from)) {
-        refusal_post(s, from, h->id, &refusal);
+        struct peer_refusal sent = refusal;
+        sent.lacks_data = false;
+        refusal_post(s, from, h->id, &sent);
     }
-    struct peer_refusal own = {.code = code};
+    struct peer_refusal own = {.code = code, .lacks_data = refusal.lacks_data};
     memcpy(own.why, refusal.why, sizeof own.why);
     refusal_post(s, h, hello->id, &own);
     return false;

@@ -127,6 +127,38 @@ static void a_founder_that_refuses_is_not_counted(void **state)
     rig_done(&g);
 }
 
+/* Node 4 was added later. It still lists a founder with the data directory that is lost. */
+static void a_founder_that_lacks_its_data_forms_no_cluster(void **state)
+{
+    (void)state;
+
+    for (raft_id id = 1; id <= 2; id++) {
+        struct rig g;
+        struct peer_hello hello = {.id = 4,
+                                   .protocol_min = PEER_PROTOCOL_MIN,
+                                   .protocol_max = PEER_PROTOCOL_MAX,
+                                   .bindings_count = 1,
+                                   .bindings = {{.id = id, .store = {{99}}}}};
+        struct peer_refusal refusal;
+
+        rig_init(&g, 3, 3);
+        rig_cut(&g, 3, true);
+        rig_run(&g, 1000);
+        assert_int_equal(node_hello_check(g.nodes[id], &hello, &refusal), -RD_EINVALID);
+        node_refused(g.nodes[id], 4, &refusal);
+        g.woken[id] = true;
+        rig_run(&g, 100);
+        rig_cut(&g, 3, false);
+        rig_run(&g, 5000);
+        assert_int_equal(rig_public(&g, 1).state, NODE_FORMING);
+        assert_non_null(strstr(rig_public(&g, id).reason, "stop node 4"));
+        const struct node_config again = rig_config(id, 3);
+        rig_replace(&g, id, &again);
+        assert_in_range(rig_leader(&g), 1, 3);
+        rig_done(&g);
+    }
+}
+
 /* An empty node that had just joined a cluster was counted as a founder of
  * another one. */
 static void a_node_in_a_cluster_founds_no_other(void **state)
@@ -240,6 +272,7 @@ int main(void)
         cmocka_unit_test(lists_must_be_the_same),
         cmocka_unit_test(a_founder_with_an_empty_disk_forms_no_second_cluster),
         cmocka_unit_test(a_founder_that_refuses_is_not_counted),
+        cmocka_unit_test(a_founder_that_lacks_its_data_forms_no_cluster),
         cmocka_unit_test(a_node_in_a_cluster_founds_no_other),
         cmocka_unit_test(bootstrap_makes_one_voter_and_may_be_repeated),
         cmocka_unit_test(bootstrap_is_refused_where_it_would_fork),
