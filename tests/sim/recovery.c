@@ -114,20 +114,31 @@ static bool reaches_a_member(struct sim *s, const struct sim_host *h)
     return false;
 }
 
+static bool reports_addresses(const struct sim_host *h)
+{
+    return h->protocol >= PEER_PROTOCOL_ADDRESSES;
+}
+
+/* An upgraded leader learns no address from a member of the first release (docs/upgrading.md). */
 bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h)
 {
     const struct sim_members *now = members_now(s);
+    const struct sim_host *first = leader(s);
+    const bool needs_report = first && first != h && reports_addresses(first);
     bool is_alone = true;
 
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
-        if (members_has(now, &s->hosts[i]) && i != h->id - 1) {
+        const struct sim_host *other = &s->hosts[i];
+
+        if (members_has(now, other) && other != h) {
             is_alone = false;
-            if (dials(s, &s->hosts[i], h)) {
+            if ((!needs_report || reports_addresses(other)) &&
+                (dials(s, other, h) || dials(s, h, other))) {
                 return false;
             }
         }
     }
-    return !is_alone && !reaches_a_member(s, h);
+    return !is_alone;
 }
 
 /* Has the member moved, while its log lists no member that still has its data? Then neither side
