@@ -32,6 +32,9 @@ void leader_flush(struct raft *r)
         r->round_after = r->now + loyalty_short_ms(r->lease_base_ms) / ROUNDS_PER_R;
         replication_round(r);
     }
+    if (r->reads_count > 0 && membership_voters(raft_in_force(r)) == 1) {
+        read_check_round(r); /* no reply may come that would do it */
+    }
     replication_send(r);
     transfer_advance(r);
 }

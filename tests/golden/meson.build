@@ -16,6 +16,7 @@ foreach script : [
   'rule-a-piece-that-comes-too-early',
   'rule-a-pre-vote-waits-for-no-disk',
   'rule-a-removed-voter-hears-last',
+  'rule-a-single-voter-answers-waiting-reads',
   'rule-a-snapshot-that-was-overtaken',
   'rule-a-stale-leaders-snapshot',
   'rule-a-voter-alone-with-a-trimmed-log',
