@@ -36,6 +36,7 @@ foreach script : [
   'rule-change-rolled-back',
   'rule-check-quorum',
   'rule-claim-ends-before-timeout-now',
+  'rule-claims-from-before-a-restart',
   'rule-claims-of-two-predecessors',
   'rule-claims-released-after',
   'rule-claims-released-before-timeout-now',
