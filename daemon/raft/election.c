@@ -63,6 +63,29 @@ static bool goes_first(const struct raft *r, const struct raft_msg *m)
            equal && r->config.id < m->from;
 }
 
+/* The voter stands itself, so it has lost our request, or its reason to refuse has ended. If we wait
+ * only for T, the next round comes as soon. */
+static void ask_again(struct raft *r, raft_id from)
+{
+    const struct raft_member *voter = membership_find(raft_in_force(r), from);
+    uint32_t at = 0;
+
+    if (!voter || r->state != RAFT_CANDIDATE || r->now >= r->vote_until ||
+        !save_hard_is_durable(r)) {
+        return;
+    }
+    while (at < r->votes_count && r->votes[at].id != from) {
+        at++;
+    }
+    if (at < r->votes_count && r->votes[at].granted) {
+        return;
+    }
+    if (at < r->votes_count) {
+        r->votes[at] = r->votes[--r->votes_count];
+    }
+    role_ask_vote(r, voter, RAFT_MSG_VOTE, r->term, false);
+}
+
 void election_on_pre_vote(struct raft *r, const struct raft_msg *m)
 {
     bool granted = m->term > r->term && is_free_to_vote(r, m) && candidate_is_up_to_date(r, m) &&
@@ -80,6 +103,7 @@ void election_on_pre_vote(struct raft *r, const struct raft_msg *m)
         r->election_deadline = r->election_deadline > wait ? r->election_deadline : wait;
     }
     reply_vote(r, m, RAFT_MSG_PRE_VOTE_REPLY, granted);
+    ask_again(r, m->from);
 }
 
 void election_on_vote(struct raft *r, const struct raft_msg *m)

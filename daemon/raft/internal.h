@@ -396,6 +396,9 @@ void role_timer_reset(struct raft *r);               /* for a leader: T to 2 T *
 /* Become or stay a follower. `leader` 0: not known. The reason counts if the role changes. */
 void role_follow(struct raft *r, raft_term term, raft_id leader, const char *reason,
                  uint64_t number);
+/* Does nothing if the member is this node, or no voter. */
+void role_ask_vote(struct raft *r, const struct raft_member *member, enum raft_msg_type type,
+                   raft_term term, bool transfer);
 void role_ask_votes(struct raft *r, enum raft_msg_type type, raft_term term, bool transfer);
 /* `transfer`: a leader asked for it, so the voters ignore the lease. */
 void role_become_candidate(struct raft *r, bool transfer);

@@ -90,25 +90,31 @@ void role_follow(struct raft *r, raft_term term, raft_id leader, const char *rea
 
 /* ---- Candidate ---- */
 
+void role_ask_vote(struct raft *r, const struct raft_member *member, enum raft_msg_type type,
+                   raft_term term, bool transfer)
+{
+    if (member->role != RAFT_VOTER || member->id == r->config.id) {
+        return;
+    }
+    struct raft_msg *ask = effects_message(r, type, member->id);
+    ask->term = term;
+    ask->seq = ++r->seq;
+    ask->stamp = r->now;
+    ask->session = member->session;
+    ask->index = r->log.last;
+    ask->log_term = rlog_last_term(&r->log);
+    ask->transfer = transfer;
+    /* A new term must be durable before others see it. A pre-vote promises nothing. */
+    effects_send(r, type == RAFT_MSG_VOTE && !save_hard_is_durable(r));
+}
+
 void role_ask_votes(struct raft *r, enum raft_msg_type type, raft_term term, bool transfer)
 {
     const struct raft_membership *m = raft_in_force(r);
 
     r->asked_after = r->seq;
     for (uint32_t i = 0; i < m->members_count; i++) {
-        if (m->members[i].role != RAFT_VOTER || m->members[i].id == r->config.id) {
-            continue;
-        }
-        struct raft_msg *ask = effects_message(r, type, m->members[i].id);
-        ask->term = term;
-        ask->seq = ++r->seq;
-        ask->stamp = r->now;
-        ask->session = m->members[i].session;
-        ask->index = r->log.last;
-        ask->log_term = rlog_last_term(&r->log);
-        ask->transfer = transfer;
-        /* A new term must be durable before others see it. A pre-vote promises nothing. */
-        effects_send(r, type == RAFT_MSG_VOTE);
+        role_ask_vote(r, &m->members[i], type, term, transfer);
     }
 }
 

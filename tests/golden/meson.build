@@ -12,6 +12,7 @@ foreach script : [
   'rule-a-hint-elects-early',
   'rule-a-late-hint-disturbs-no-election',
   'rule-a-leader-that-commits-nothing-gives-way',
+  'rule-a-lost-request-for-a-vote',
   'rule-a-pause-is-no-slowness',
   'rule-a-piece-that-comes-too-early',
   'rule-a-pre-vote-waits-for-no-disk',
