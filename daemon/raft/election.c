@@ -63,8 +63,8 @@ static bool goes_first(const struct raft *r, const struct raft_msg *m)
            equal && r->config.id < m->from;
 }
 
-/* The voter stands itself, so it has lost our request, or its reason to refuse has ended. If we wait
- * only for T, the next round comes as soon. */
+/* A voter that asks for a pre-vote has lost our request, or no longer has a reason to refuse it.
+ * This matters only if the election lasts longer than T. Otherwise a new round follows soon. */
 static void ask_again(struct raft *r, raft_id from)
 {
     const struct raft_member *voter = membership_find(raft_in_force(r), from);

@@ -33,7 +33,7 @@ void leader_flush(struct raft *r)
         replication_round(r);
     }
     if (r->reads_count > 0 && membership_voters(raft_in_force(r)) == 1) {
-        read_check_round(r); /* no reply may come that would do it */
+        read_check_round(r); /* otherwise only a follower's reply does this */
     }
     replication_send(r);
     transfer_advance(r);

@@ -95,7 +95,7 @@ void raft_start(struct raft *r, mono_ms now)
     role_timer_reset(r);
     if (was_always_alone(r)) {
         r->election_deadline = now; /* a single voter waits for no other node */
-        /* but a successor has to wait for the claims of its earlier process */
+        /* A successor has to wait for the claims that this node made before the restart. */
         raft_claim_told(r, now + (mono_ms)r->loyal_ms * 8 / 10);
     }
     raft_index base = r->log.base.index;

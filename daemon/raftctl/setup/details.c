@@ -26,7 +26,8 @@ const char invite_details[] =
     "The command needs the key of the authority, which is on the host that ran init. status shows "
     "an open invitation, and remove-server withdraws it. If you repeat the command, you get a new "
     "line for the same invitation.\n\n"
-    "--replace removes the member OLD, which must not answer any more. With --renew, NAME is the "
+    "--replace removes the member OLD, which must not answer any more. If OLD is a learner, "
+    "add --learner. With --renew, NAME is the "
     "name or id of a member, and the line has a new certificate for it. That needs no leader, and "
     "no restart.";
 
