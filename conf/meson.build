@@ -51,5 +51,5 @@ install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
 install_data('../docs/api.md', '../docs/containers.md',
   '../docs/etcd.md', '../docs/keys.md', '../docs/leader-discovery.md',
   '../docs/lock-discovery.md', '../docs/locks.md', '../docs/monitoring.md', '../docs/performance.md',
-  '../docs/recovery.md', '../docs/tls.md', '../docs/upgrading.md',
+  '../docs/recovery.md', '../docs/reliability.md', '../docs/tls.md', '../docs/upgrading.md',
   install_dir: docdir)

@@ -76,6 +76,21 @@ def test_the_recovery_page_holds_the_steps():
     assert [line for line in shown if line in steps] == steps
 
 
+def test_each_guarantee_has_tests_that_exist():
+    text = (ROOT / "docs/reliability.md").read_text()
+    guarantees = (ROOT / "README.md").read_text().partition("## What it guarantees")[2].partition("\n## ")[0]
+    promises = re.findall(r"^- \*\*(.*?)\.?\*\*", guarantees, re.M)
+    assert len(promises) > 5 and all(f"| **{promise}** |" in text for promise in promises)
+    table = text.partition("| promise |")[2].partition("\n\n")[0]
+    cells = " ".join(row.split("|")[2] for row in table.splitlines()[2:])
+    names = [command.split()[0] for command in re.findall(r"`(.*?)`", cells)]
+    parts = re.findall(r'^ *part "?([a-z-]+)', (ROOT / "scripts/soak").read_text(), re.M)
+    assert len(names) > 20
+    for name in names:
+        assert (any(part.startswith(name) for part in parts) or (ROOT / name).exists() or
+                (ROOT / "tests/cluster" / name).exists()), name
+
+
 def test_every_option_of_the_configuration(tmp_path):
     conf = tmp_path / "raftd.conf"
     conf.write_text("[node]\nid = 1\n")
