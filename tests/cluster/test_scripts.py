@@ -167,6 +167,13 @@ def test_dev_cluster_runs_without_apt_and_opens_the_api_ports(no_apt, make_clust
             no_apt.run("dev-cluster", "stop", "--dir", directory)
 
 
+def test_soak_refuses_a_misspelt_part_before_it_runs_another():
+    done = subprocess.run([ROOT / "scripts/soak", "--only", "sim", "--only", "power_cuts"], check=False,
+                          capture_output=True, text=True, timeout=60)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "--only power_cuts: no such part" in done.stderr and " power-cuts-1 " in done.stderr
+
+
 def dev_cluster(*words):
     return subprocess.run([ROOT / "scripts/dev-cluster", *words], check=False, capture_output=True, text=True,
                           timeout=60)
