@@ -740,9 +740,10 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
     if (view->state != RAFT_LEADER || elsewhere) {
         return -RD_ENOT_LEADER;
     }
+    /* No final answer: an earlier question may have led to a change whose task is closed, or the
+     * removal may be undone. A removed node ends its changes when it learns of its removal. */
     if (!membership_find(raft_membership(n->raft), from)) {
-        (void)snprintf(reply->why, sizeof reply->why, "node %" PRIu32 " is no member", from);
-        return view->change_pending ? -RD_ENOT_READY : -RD_EREMOVED; /* its removal may be undone */
+        return -RD_ENOT_READY;
     }
     return make_space(n) ? 0 : -RD_ENOT_READY;
 }

@@ -243,6 +243,46 @@ static void an_uncommitted_removal_does_not_count(void **state)
     rig_done(&g);
 }
 
+static bool drop_memberships_and_changes(struct rig *g, raft_id from, raft_id to,
+                                         const struct peer_msg *msg)
+{
+    return msg->type == PEER_CHANGE || msg->type == PEER_CHANGE_REPLY ||
+           drop_memberships(g, from, to, msg);
+}
+
+static bool drop_memberships_to_4(struct rig *g, raft_id from, raft_id to,
+                                  const struct peer_msg *msg)
+{
+    return to == 4 && drop_memberships(g, from, to, msg);
+}
+
+/* The leader begins the removal, hears no question for a while, and forgets who asked for it. */
+static void a_removal_that_was_done_is_not_refused(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct peer_change c = change_of(PEER_CHANGE_REMOVE, 4);
+
+    rig_grow(&g, 4, 4);
+    rig_run(&g, 300);
+    held_above = committed(&g, 1);
+    g.drop = drop_memberships;
+    rig_change(&g, 4, 1, &c, 20000);
+    for (int i = 0; i < 100 && rig_member(&g, 1, 4); i++) {
+        rig_run(&g, 1);
+    }
+    g.drop = drop_memberships_and_changes;
+    rig_run(&g, 2000);
+    assert_null(rig_member(&g, 1, 4));
+    g.drop = drop_memberships;
+    rig_run(&g, 600);
+    g.drop = drop_memberships_to_4;
+    const struct node_answer *a = rig_wait(&g, 1);
+    assert_code(a, 0);
+    assert_int_equal(a->change->index, committed(&g, 1));
+    rig_done(&g);
+}
+
 /* Only the leader and the learner get appends. */
 static bool drop_to_followers(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
@@ -464,6 +504,7 @@ int main(void)
         cmocka_unit_test(the_leader_is_demoted_by_its_successor),
         cmocka_unit_test(a_leader_reports_that_its_hand_over_failed),
         cmocka_unit_test(an_uncommitted_removal_does_not_count),
+        cmocka_unit_test(a_removal_that_was_done_is_not_refused),
         cmocka_unit_test(a_learner_is_not_removed_by_its_log_alone),
         cmocka_unit_test(a_proof_ends_only_writes_that_no_leader_got),
         cmocka_unit_test(a_refused_write_ends_after_the_proof),
