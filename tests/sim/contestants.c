@@ -138,7 +138,8 @@ void contestant_check_end(struct sim *s, const struct attempt *a)
     }
     const struct sim_lease *lease = grants_at(s, a->lease, s->commits_count);
     const struct sim_op *entry = &s->ops[a->entry], *last = &s->ops[a->op];
-    bool is_late = entry->state == SIM_OP_UNKNOWN && last->code == -RD_ENO_LEASE;
+    bool is_late =
+        entry->state == SIM_OP_UNKNOWN && last->applied_at && last->applied_at < entry->applied_at;
 
     if (a->ttl_ms ? lease && lease->granted == entry->applied_at && !is_late
                   : is_only_put_by(key_at(s, a->lease, s->commits_count), a->entry)) {
