@@ -21,6 +21,6 @@ foreach seed : ['900003078', '900090239', '3396256270646']
   test('seed-' + seed, sim, args: ['--seed', seed, '--no-contests'], suite: 'seeds', timeout: 60)
 endforeach
 foreach seed : ['1300014945', '2100012398', '2100039214', '2100068784', '2100167835',
-    '2100193831', '2100225026', '2100253128', '2100278105']
+    '2100193831', '2100215694', '2100225026', '2100253128', '2100278105']
   test('seed-' + seed, sim, args: ['--seed', seed], suite: 'seeds', timeout: 60)
 endforeach

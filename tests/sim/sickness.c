@@ -12,6 +12,13 @@ struct sickness {
     sim_us stuck_since; /* it has lacked the next committed entry since then */
 };
 
+static bool quorum_can_spare(const struct sim *s, const struct sim_host *h)
+{
+    const struct sim_members *now = members_now(s);
+
+    return now->voters > 2 || now->of[h->id - 1].role == RAFT_LEARNER;
+}
+
 /* False: no follower can fail without harm to the quorum. */
 static bool choose(struct sim *s, struct sickness *x)
 {
@@ -30,7 +37,7 @@ static bool choose(struct sim *s, struct sickness *x)
         if (h->view.state == RAFT_LEADER) {
             x->leader = h;
             x->term = h->view.term;
-        } else if (now->voters > 2 || now->of[h->id - 1].role == RAFT_LEARNER) {
+        } else if (quorum_can_spare(s, h)) {
             x->host = h;
         }
     }
@@ -116,7 +123,7 @@ bool sickness_run(struct sim *s)
         }
         step = sim_timeouts(s, x.writes ? 0.02 : 0.25);
     }
-    if (leads_still(&x)) {
+    if (leads_still(&x) && quorum_can_spare(s, x.host)) { /* it may have been promoted */
         check_answers(s, &x);
     }
     (void)sim_run_until(s, ends, NULL);
