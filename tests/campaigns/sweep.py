@@ -24,7 +24,7 @@ from typing import NamedTuple
 
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
-from inject import NO_LEAK_CHECK, Attached, Injected, calls_on
+from inject import NO_LEAK_CHECK, Attached, Injected, calls_on, left_in_a_call
 from journal_file import JOURNAL, NO_SPACE, crash_after, wait_for_lmdb, wait_until_stored
 
 KINDS = ("fdatasync,fsync,sync_file_range,pwrite64,pwritev,pwritev2,write,writev,rename,renameat,"
@@ -607,14 +607,17 @@ class Sweep:
                 victim.process.wait(10 * SLOWDOWN)
             except subprocess.TimeoutExpired:
                 raise Violation(f"it goes on after {line}") from None
+        cut_short = left_in_a_call(self.bench.output)
         if victim.is_running():
+            if cut_short:
+                victim.kill()  # else it may end at any later moment
             return False
         status = victim.wait_exit(1)
         if status in self.statuses(point):
             victim.may_exit_with.add(status)
             return True
-        if "<detached" in self.bench.output.read_text(errors="replace"):
-            victim.may_exit_with.add(status)  # the run ended while strace was still injecting the fault
+        if cut_short:
+            victim.may_exit_with.add(status)
             return False
         if status != 0 or line:
             raise Violation(f"it ended with {status} after {line}")

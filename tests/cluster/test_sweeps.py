@@ -1,7 +1,9 @@
 """Short runs of kill_sweep.py, error_sweep.py, power_cuts.py and bit_flips.py. scripts/soak runs
 them in full."""
+import contextlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -9,7 +11,9 @@ import pytest
 
 import bit_flips
 import power_cuts
+import sweep
 from error_sweep import ErrorSweep
+from harness import wait_until
 from inject import strace_works
 from kill_sweep import KillSweep
 
@@ -24,16 +28,35 @@ needs_strace = pytest.mark.skipif(not strace_works(), reason="strace cannot trac
     (ErrorSweep, ["journal", "replay"], 4),
 ])
 def test_sweep(kind, phases, points):
-    sweep = kind(print)
+    run = kind(print)
     try:
-        print(sweep.run(phases, points, seed=1).summary())
-        sweep.close()
+        print(run.run(phases, points, seed=1).summary())
+        run.close()
     except BaseException:
-        sweep.keep = True
-        sweep.shut_down()
-        sweep.print_logs(40)
+        run.keep = True
+        run.shut_down()
+        run.print_logs(40)
         raise
-    assert sweep.met.total() >= points - 2
+    assert run.met.total() >= points - 2
+
+
+class CutShort(sweep.Phase):
+    """Ends while strace holds the call with the fault. The victim sees the error only after the sweep has looked."""
+
+    def drive(self, bench):
+        bench.put(bench.partner, [10])
+        wait_until(lambda: "pwrite64(" in bench.output.read_text(), 20, "strace holds the call")
+        bench.victim.signal(signal.SIGSTOP)  # pause() does not know the state of a traced process
+        bench.victim.paused = True
+
+
+@needs_strace
+def test_a_fault_that_was_cut_short_does_not_count(monkeypatch):
+    monkeypatch.setitem(sweep.PHASES, "short", CutShort())
+    monkeypatch.setattr(ErrorSweep, "faults", {"ENOSPC": "error=ENOSPC:delay_enter=60000000"})
+    with contextlib.closing(ErrorSweep(print)) as run:
+        run.paths["short", "state"] = {"/state/data.mdb"}
+        assert not run.try_point(sweep.Point("short", "ENOSPC", "state", "pwrite64", 1, 1))
 
 
 needs_disks = pytest.mark.skipif(not power_cuts.can_mount(), reason="no loop devices here, or not root")

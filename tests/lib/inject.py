@@ -135,3 +135,12 @@ def calls_on(output, directory):
         match = CALL.match(line)
         if match and re.search(re.escape(str(directory)) + r"(?=[/>\"])", match.group(3)):
             yield match.groups()
+
+
+def left_in_a_call(output: pathlib.Path) -> bool:
+    """Did strace detach in the middle of a call? If it was injecting an error, the call fails with ENOSYS."""
+    last = {}
+    for line in output.read_text(errors="replace").splitlines():
+        if match := re.match(r"(\d*) *(\w+\(|<\.\.\. )", line):
+            last[match[1]] = line
+    return any(line.endswith(("<unfinished ...>", "<detached ...>")) for line in last.values())
