@@ -417,8 +417,8 @@ class Rounds:
                   f"{len(self.starts())} times, and never ran twice. raftd's address was added "
                   f"{self.watch.floating[ADDRESS].moves} times, and was never on two hosts. Of "
                   f"{self.watch.health.count:,} answers with 200, none overlapped with one of another member. "
-                  f"Each client sent a request every {duration(PACE_S)}. Beside the program's start, a planned move or "
-                  f"a killed process took {self.beside_start('address')} by the address, {self.beside_start('dig')} by "
+                  f"Each client sent a request every {duration(PACE_S)}. Without the program's start, the first four "
+                  f"events took {self.beside_start('address')} by the address, {self.beside_start('dig')} by "
                   f"dig, and {self.beside_start('HAProxy')} through HAProxy.")
         columns = ["event", "the program's start", "floating address", "dig", "HAProxy", "keepalived",
                    "its address on two hosts"]
