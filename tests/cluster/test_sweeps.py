@@ -13,9 +13,10 @@ import bit_flips
 import power_cuts
 import sweep
 from error_sweep import ErrorSweep
-from harness import wait_until
+from harness import Batch, wait_until
 from inject import strace_works
 from kill_sweep import KillSweep
+from writers import Rounds
 
 needs_strace = pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
 
@@ -57,6 +58,24 @@ def test_a_fault_that_was_cut_short_does_not_count(monkeypatch):
     with contextlib.closing(ErrorSweep(print)) as run:
         run.paths["short", "state"] = {"/state/data.mdb"}
         assert not run.try_point(sweep.Point("short", "ENOSPC", "state", "pwrite64", 1, 1))
+
+
+class Kills(Rounds):
+    def one_round(self, number):
+        self.cluster[1].kill()
+        wait_until(lambda: all(writer.refused for writer in self.writers), 10, "each writer was refused")
+        before = [dict(writer.acked) for writer in self.writers]
+        self.cluster[1].start()
+        wait_until(lambda: all(writer.acked != acked for writer, acked in zip(self.writers, before)), 10,
+                   "each writer writes again")
+
+
+def test_a_writer_that_starts_late_survives_the_first_kill(make_cluster, monkeypatch):
+    cluster = make_cluster(1)
+    cluster.formed()
+    starts = iter([[], ["sh", "-c", 'sleep 0.5; exec "$@"', "sh"]])
+    monkeypatch.setattr(cluster[1], "batch", lambda timeout: Batch(cluster[1], timeout, next(starts)))
+    Kills(cluster, seed=1, writers=2, say=print).run(1)
 
 
 needs_disks = pytest.mark.skipif(not power_cuts.can_mount(), reason="no loop devices here, or not root")

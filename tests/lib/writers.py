@@ -150,6 +150,7 @@ class Rounds:
 
     def run(self, rounds):
         for writer in self.writers:
+            writer.batch.ask("members")  # so it is connected: a batch ends if it finds no raftd at its start
             writer.start()
         wait_until(lambda: self.history.count > 0, 10, "the first write is acknowledged")
         try:
