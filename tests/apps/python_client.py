@@ -92,7 +92,12 @@ def read_pages() -> None:
 
 def read_large() -> None:
     assert [kv.value == b"%04d " % i * 100_000 for i, kv in enumerate(read_prefix("large/"))] == [True] * LARGE_KEYS
-    read_pages()
+    try:
+        read_pages()
+    except grpc.RpcError as error:
+        if not (WITH_KILLS and error.details().endswith("required revision has been compacted")):
+            raise
+        read_pages()  # the history of a killed member may begin after the revision of the first page
 
 
 def keep_leases() -> list[int]:

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -48,11 +49,17 @@ func fill(client *clientv3.Client) {
 }
 
 // readPages reads as Kubernetes does: all pages at the revision of the first one.
-func readPages(client *clientv3.Client) {
+// The history of a killed member may begin after that revision. Then it begins again, once.
+func readPages(client *clientv3.Client, mayBeCompacted bool) {
 	seen, from, revision := 0, "small/", int64(0)
 	for more := true; more; {
-		page := must(client.Get(ctx, from, clientv3.WithRange("small0"), clientv3.WithLimit(pageKeys),
-			clientv3.WithRev(revision)))
+		page, err := client.Get(ctx, from, clientv3.WithRange("small0"), clientv3.WithLimit(pageKeys),
+			clientv3.WithRev(revision))
+		if mayBeCompacted && err == rpctypes.ErrCompacted {
+			readPages(client, false)
+			return
+		}
+		must(page, err)
 		check(page.Count == int64(smallKeys-seen), "the count is %d after %d keys", page.Count, seen)
 		for _, kv := range page.Kvs {
 			check(string(kv.Key) == smallKey(seen), "key %d is %q", seen, kv.Key)
@@ -83,6 +90,6 @@ func readLarge(client *clientv3.Client) {
 		}
 		close(done)
 	}()
-	readPages(client)
+	readPages(client, withKills)
 	<-done
 }
