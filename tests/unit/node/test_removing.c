@@ -256,7 +256,7 @@ static bool drop_memberships_to_4(struct rig *g, raft_id from, raft_id to,
     return to == 4 && drop_memberships(g, from, to, msg);
 }
 
-/* The leader begins the removal, hears no question for a while, and forgets who asked for it. */
+/* The leader begins the removal. Repeats of the request are lost, so it closes the task. */
 static void a_removal_that_was_done_is_not_refused(void **state)
 {
     (void)state;
