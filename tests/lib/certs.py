@@ -1,10 +1,30 @@
 """Certificates for tests: made by tests/lib/make-certs, and given to nodes as options."""
+import _ssl
+import ctypes
 import ssl
 import subprocess
 
 from harness import ROOT
 
 ALPN = "raftd/1"
+clear_errors = ctypes.CDLL(getattr(_ssl, "__file__", None)).ERR_clear_error  # _ssl may be built into Python
+
+
+class Socket(ssl.SSLSocket):
+    """Python 3.13 leaves the error of one connection in OpenSSL's queue, and then raises it on a healthy one.
+
+    See https://github.com/python/cpython/issues/148594."""
+
+    def read(self, *arguments):
+        clear_errors()
+        return super().read(*arguments)
+
+    def send(self, *arguments):
+        clear_errors()
+        return super().send(*arguments)
+
+
+ssl.SSLContext.sslsocket_class = Socket
 
 
 class Certs:
