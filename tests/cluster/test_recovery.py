@@ -531,7 +531,8 @@ def test_the_default_configuration_is_not_used_for_another_node(single):
     node, etc = single[1], single.dir / "etc"
     (etc / "raftd").mkdir(parents=True)
     shutil.copy(node.conf, etc / "raftd/raftd.conf")
-    private = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', etc]
+    as_root = ["--map-root-user"] if os.geteuid() else []  # a chroot allows no user namespace
+    private = ["unshare", *as_root, "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', etc]
     if subprocess.run([*private, "true"], capture_output=True, check=False).returncode:
         pytest.skip("needs a mount namespace")
     node.ok("backup", single.dir / "b")
