@@ -5,7 +5,7 @@ from exec_jobs import LOST
 from gateway import Client, b64
 from harness import BUILD, CALM, RAFTCTL, wait_until
 from test_lock import _node, _start, holding, waiting  # noqa: F401 (fixtures)
-from test_upgrade import _old, change_to, later_versions, make_old  # noqa: F401 (a fixture)
+from test_upgrade import _old, change_to, make_old, second_version  # noqa: F401 (a fixture)
 
 
 def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_cluster, start):
@@ -67,7 +67,7 @@ def test_other_clients_have_a_member_and_cannot_be_asked(api_node, start):
         assert api_node.ok("step-down", "--lock", "m", timeout="30s")["to"]["lease"] == "b"
 
 
-@later_versions
+@second_version
 def test_a_lock_can_be_moved_as_soon_as_the_last_member_is_upgraded(make_cluster, old, start):
     """Until then the released raftd would list the marks."""
     cluster = make_cluster(3, options=CALM)

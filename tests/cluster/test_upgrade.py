@@ -62,6 +62,7 @@ def with_each(chosen):
 each_version = with_each(VERSIONS)
 first_version = with_each(VERSIONS[:1])  # 0.1.0 has no leases, no journal, and no comments behind values
 later_versions = with_each(VERSIONS[1:])
+second_version = with_each(VERSIONS[1:2])  # 0.2.0 has leases, but no marks and no invitations
 
 
 def make_old(nodes, old):
@@ -133,6 +134,7 @@ def test_a_rolling_upgrade_and_downgrade(make_cluster, old):
 @later_versions
 def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, old):
     """The holder and the waiting client are processes of the old raftctl, and run during all restarts."""
+    late_marks = 2 if old.name == VERSIONS[1].commit else 0
     cluster = make_cluster(3)
     make_old(cluster, old)
     cluster.formed().linked()
@@ -149,7 +151,7 @@ def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, ol
                     wait_until(lambda: [(each["member"], each["waiting_members"])
                                         for each in cluster[3].ok("locks")["locks"]] == [(1, [2])],
                                30, "each client has got its member, which takes one revision")
-                cluster.load.check(cluster, other_revisions=2 if name == "up" else 0)
+                cluster.load.check(cluster, other_revisions=late_marks if name == "up" else 0)
                 assert holder.commands() == held and not waiter.commands()
                 for node in cluster:
                     assert node.ok("holder", "m")["fence"] == held[0].fence
@@ -161,7 +163,7 @@ def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, ol
     cluster.settled()
 
 
-@with_each([version for version in VERSIONS if version.name == "0.2.0"])
+@second_version
 def test_once_is_refused_while_a_member_would_list_its_record(make_cluster, old):
     cluster = make_cluster(3)
     make_old([cluster[3]], old)
@@ -601,7 +603,7 @@ def test_a_data_directory_with_a_comment_in_its_name(make_cluster, old):
     assert node.ok("get", "k")["value"] == "v" and not literal.exists()
 
 
-@later_versions
+@second_version
 def test_invite_replaces_nobody_beside_an_old_member(make_cluster, old):
     first = found(make_cluster(0))
     second, third = grow(first, "--learner"), grow(first, "--learner")
