@@ -11,19 +11,36 @@
 #include "base/check.h"
 #include "base/mem.h"
 
-enum { RESOLVER_SERVERS_MAX = 8 };
+enum {
+    RESOLVER_SERVERS_MAX = 8,
+    /* For how long a name server may be silent before a later one decides. */
+    RESOLVER_PATIENCE_MS = 500,
+    RESOLVER_LONG_PATIENCE_MS = 2500, /* a link waits for 3 s */
+};
+
+struct resolver_servers { /* of one version of the files, in their order */
+    /* One for each name server, because evdns would take turns among them. */
+    struct evdns_base *dns[RESOLVER_SERVERS_MAX];
+    int count;
+    int references; /* the resolver, and its requests */
+    bool is_slow;   /* an address that would have won came too late */
+};
 
 struct resolver_query { /* to one name server */
     struct resolver_request *request;
     struct evdns_getaddrinfo_request *dns; /* NULL unless libevent works on it */
+    struct evutil_addrinfo *list;
+    int code;
+    bool has_ended;
 };
 
 struct resolver_request {
     LIST_ENTRY(resolver_request) entry;
-    struct resolver *resolver;
+    struct resolver_servers *servers;
     struct resolver_query queries[RESOLVER_SERVERS_MAX];
-    int unanswered;  /* name servers */
-    int references;  /* the queries that libevent works on, and resolver_ask() */
+    struct event *patience;
+    bool is_overdue;
+    int references;  /* the queries that libevent works on, and the function that decides */
     resolver_cb *cb; /* NULL: answered or cancelled */
     void *arg;
 };
@@ -36,123 +53,13 @@ struct resolver_stamp { /* shows whether a file has changed */
 
 struct resolver {
     struct event_base *base;
-    /* One for each name server, because evdns would take turns among them. Created for the first
-     * name. */
-    struct evdns_base *servers[RESOLVER_SERVERS_MAX];
-    int servers_count;
-    const char *paths[2]; /* resolv.conf, hosts */
+    struct resolver_servers *servers; /* NULL before the first name */
+    const char *paths[2];             /* resolv.conf, hosts */
     struct resolver_stamp stamps[2];
     LIST_HEAD(resolver_requests, resolver_request) requests;
-    bool orphaned; /* resolver_free() was called */
 };
 
-struct resolver *resolver_new(struct event_base *base, const char *resolv_conf, const char *hosts)
-{
-    struct resolver *r = mem_zalloc(sizeof *r);
-
-    r->base = base;
-    r->paths[0] = resolv_conf;
-    r->paths[1] = hosts;
-    LIST_INIT(&r->requests);
-    return r;
-}
-
-static void resolver_close_servers(struct resolver *r)
-{
-    while (r->servers_count > 0) {
-        evdns_base_free(r->servers[--r->servers_count], 0);
-    }
-}
-
-static void resolver_destroy(struct resolver *r)
-{
-    resolver_close_servers(r);
-    mem_free(r);
-}
-
-static void resolver_destroy_later(evutil_socket_t fd, short what, void *arg)
-{
-    (void)fd;
-    (void)what;
-    resolver_destroy(arg);
-}
-
-void resolver_free(struct resolver *r)
-{
-    struct resolver_request *request;
-    struct resolver_request *next;
-
-    if (LIST_EMPTY(&r->requests)) {
-        resolver_destroy(r);
-        return;
-    }
-    r->orphaned = true;
-    for (request = LIST_FIRST(&r->requests); request; request = next) {
-        next = LIST_NEXT(request, entry);
-        if (request->cb) {
-            resolver_cancel(request);
-        }
-    }
-}
-
-void resolver_cancel(struct resolver_request *request)
-{
-    request->cb = NULL;
-    for (int i = 0; i < RESOLVER_SERVERS_MAX; i++) {
-        if (request->queries[i].dns) {
-            evdns_getaddrinfo_cancel(request->queries[i].dns);
-        }
-    }
-}
-
-static const char *resolver_why(int code)
-{
-    switch (code) {
-    case EVUTIL_EAI_NONAME:
-    case EVUTIL_EAI_NODATA:
-        return "no such name";
-    case EVUTIL_EAI_AGAIN:
-        return "no name server answers";
-    default:
-        return evutil_gai_strerror(code);
-    }
-}
-
-static void resolver_request_unref(struct resolver_request *request)
-{
-    const struct timeval at_once = {0};
-    struct resolver *r = request->resolver;
-
-    if (--request->references > 0) {
-        return;
-    }
-    LIST_REMOVE(request, entry);
-    mem_free(request);
-    /* Not freed here, because evdns may be calling us. */
-    if (r->orphaned && LIST_EMPTY(&r->requests)) {
-        (void)event_base_once(r->base, -1, EV_TIMEOUT, resolver_destroy_later, r, &at_once);
-    }
-}
-
-/* Each name server may give the address. As in libc, the first one decides that there is none. */
-static void resolver_answered(int code, struct evutil_addrinfo *list, void *arg)
-{
-    struct resolver_query *query = arg;
-    struct resolver_request *request = query->request;
-    resolver_cb *cb = request->cb;
-    const bool is_unknown = code == EVUTIL_EAI_NONAME && query == request->queries;
-
-    query->dns = NULL;
-    request->unanswered--;
-    if (cb && (code == 0 || is_unknown || request->unanswered == 0)) {
-        resolver_cancel(request);
-        cb(request->arg, code ? NULL : list, code ? resolver_why(code) : NULL);
-    }
-    if (list) {
-        evutil_freeaddrinfo(list);
-    }
-    resolver_request_unref(request);
-}
+/* ---- The files ---- */
 
 static bool resolver_files_changed(struct resolver *r)
 {
@@ -173,48 +80,189 @@ static bool resolver_files_changed(struct resolver *r)
     return changed;
 }
 
-static struct evdns_base *resolver_read_conf(const struct resolver *r, int what)
+static void resolver_add_server(struct resolver *r, const char *address)
 {
     struct evdns_base *dns = evdns_base_new(r->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
 
     rd_assert(dns);
-    (void)evdns_base_resolv_conf_parse(dns, what, r->paths[0]);
+    if (address && evdns_base_nameserver_ip_add(dns, address)) {
+        evdns_base_free(dns, 0);
+        return;
+    }
+    (void)evdns_base_resolv_conf_parse(dns, DNS_OPTION_SEARCH | DNS_OPTION_MISC, r->paths[0]);
     (void)evdns_base_set_option(dns, "timeout:", "1");
     (void)evdns_base_set_option(dns, "attempts:", "3");
+    /* If only A or only AAAA is answered, that answer has to come before the link gives up. */
+    (void)evdns_base_set_option(dns, "getaddrinfo-allow-skew:", "2.2");
     /* The name server of podman 4.3 does not find a name in mixed case. */
     (void)evdns_base_set_option(dns, "randomize-case:", "0");
-    return dns;
+    r->servers->dns[r->servers->count++] = dns;
 }
 
-static void resolver_open_servers(struct resolver *r)
+/* evdns would not keep the order of the name servers. */
+static void resolver_read_files(struct resolver *r)
 {
-    /* Without a readable resolv.conf, evdns asks a local name server, as resolv.conf(5) says. */
-    struct evdns_base *all = resolver_read_conf(r, DNS_OPTION_NAMESERVERS);
-    const int count = evdns_base_count_nameservers(all);
+    FILE *conf = fopen(r->paths[0], "re");
+    char line[1024], address[128];
 
-    do { /* /etc/hosts needs one even if there is no name server */
-        struct evdns_base *dns = resolver_read_conf(r, DNS_OPTION_SEARCH | DNS_OPTION_MISC);
-        struct sockaddr_storage address;
-        int size = evdns_base_get_nameserver_addr(all, r->servers_count,
-                                                  (struct sockaddr *)&address, sizeof address);
-
-        if (size > 0) {
-            (void)evdns_base_nameserver_sockaddr_add(dns, (struct sockaddr *)&address,
-                                                     (ev_socklen_t)size, 0);
+    r->servers = mem_zalloc(sizeof *r->servers);
+    r->servers->references = 1;
+    while (conf && r->servers->count < RESOLVER_SERVERS_MAX && fgets(line, sizeof line, conf)) {
+        if (sscanf(line, " nameserver %127s", address) == 1) {
+            resolver_add_server(r, address);
         }
-        r->servers[r->servers_count++] = dns;
-    } while (r->servers_count < count && r->servers_count < RESOLVER_SERVERS_MAX);
-    evdns_base_free(all, 0);
-    (void)evdns_base_load_hosts(r->servers[0], r->paths[1]);
+    }
+    if (conf) {
+        (void)fclose(conf);
+    }
+    if (r->servers->count == 0) {
+        resolver_add_server(r, "127.0.0.1"); /* as resolv.conf(5) says */
+    }
+    if (r->servers->count == 0) { /* no socket can be opened: the hosts file still answers */
+        resolver_add_server(r, NULL);
+    }
+    (void)evdns_base_load_hosts(r->servers->dns[0], r->paths[1]);
 }
 
-/* Reads the files for the first name, and again when they have changed. */
-static void resolver_refresh(struct resolver *r)
+static void resolver_servers_unref(struct resolver_servers *servers)
 {
-    if (LIST_EMPTY(&r->requests) && (resolver_files_changed(r) || r->servers_count == 0)) {
-        resolver_close_servers(r);
-        resolver_open_servers(r);
+    if (servers && --servers->references == 0) {
+        for (int i = 0; i < servers->count; i++) {
+            evdns_base_free(servers->dns[i], 0);
+        }
+        mem_free(servers);
     }
+}
+
+/* ---- Requests ---- */
+
+static const char *resolver_why(int code)
+{
+    switch (code) {
+    case EVUTIL_EAI_NONAME:
+    case EVUTIL_EAI_NODATA:
+        return "no such name";
+    case EVUTIL_EAI_AGAIN:
+        return "no name server answers";
+    default:
+        return evutil_gai_strerror(code);
+    }
+}
+
+static void resolver_release(evutil_socket_t fd, short what, void *servers)
+{
+    (void)fd;
+    (void)what;
+    resolver_servers_unref(servers);
+}
+
+static void resolver_request_unref(struct resolver_request *request)
+{
+    if (--request->references > 0) {
+        return;
+    }
+    if (request->servers->references > 1) {
+        resolver_servers_unref(request->servers);
+    } else { /* not freed here, because evdns may be calling us */
+        (void)event_base_once(event_get_base(request->patience), -1, EV_TIMEOUT, resolver_release,
+                              request->servers, NULL);
+    }
+    for (int i = 0; i < RESOLVER_SERVERS_MAX; i++) {
+        if (request->queries[i].list) {
+            evutil_freeaddrinfo(request->queries[i].list);
+        }
+    }
+    if (request->entry.le_prev) {
+        LIST_REMOVE(request, entry);
+    }
+    event_free(request->patience);
+    mem_free(request);
+}
+
+/* The queries before `first` go on, and show whether their servers are slow or silent. */
+static void resolver_end(struct resolver_request *request, int first)
+{
+    request->cb = NULL;
+    (void)event_del(request->patience);
+    for (int i = first; i < RESOLVER_SERVERS_MAX; i++) {
+        struct evdns_getaddrinfo_request *dns = request->queries[i].dns;
+
+        request->queries[i].dns = NULL;
+        if (dns) {
+            evdns_getaddrinfo_cancel(dns);
+        }
+    }
+}
+
+void resolver_cancel(struct resolver_request *request)
+{
+    resolver_end(request, 0);
+}
+
+/* The first server with an address wins. Without one, the first server says why. */
+static void resolver_decide(struct resolver_request *request)
+{
+    const struct resolver_query *queries = request->queries;
+    resolver_cb *cb = request->cb;
+    bool is_open = false;
+    int i = 0;
+
+    for (; i < request->servers->count && !queries[i].list; i++) {
+        is_open |= !queries[i].has_ended;
+    }
+    const struct evutil_addrinfo *list = i < request->servers->count ? queries[i].list : NULL;
+    bool has_answer = list || queries[0].code == EVUTIL_EAI_NONAME;
+    if (cb && (!is_open || (request->is_overdue && has_answer))) {
+        resolver_end(request, i);
+        cb(request->arg, list, list ? NULL : resolver_why(queries[0].code));
+    }
+}
+
+static void resolver_answered(int code, struct evutil_addrinfo *list, void *arg)
+{
+    struct resolver_query *query = arg;
+    struct resolver_request *request = query->request;
+
+    request->servers->is_slow |= list && query->dns && !request->cb;
+    *query =
+        (struct resolver_query){.request = request, .list = list, .code = code, .has_ended = true};
+    resolver_decide(request);
+    resolver_request_unref(request);
+}
+
+static void resolver_overdue(evutil_socket_t fd, short what, void *arg)
+{
+    struct resolver_request *request = arg;
+
+    (void)fd;
+    (void)what;
+    request->is_overdue = true;
+    request->servers->is_slow = false;
+    request->references++;
+    resolver_decide(request);
+    resolver_request_unref(request);
+}
+
+static struct resolver_request *resolver_request_new(struct resolver *r, resolver_cb *cb, void *arg)
+{
+    struct resolver_request *request = mem_alloc(sizeof *request);
+
+    if (resolver_files_changed(r) || !r->servers) {
+        resolver_servers_unref(r->servers);
+        resolver_read_files(r);
+    }
+    int ms = r->servers->is_slow ? RESOLVER_LONG_PATIENCE_MS : RESOLVER_PATIENCE_MS;
+    const struct timeval wait = {.tv_sec = ms / 1000, .tv_usec = (suseconds_t)(ms % 1000) * 1000};
+    *request =
+        (struct resolver_request){.servers = r->servers,
+                                  .patience = evtimer_new(r->base, resolver_overdue, request),
+                                  .references = 1,
+                                  .cb = cb,
+                                  .arg = arg};
+    rd_assert(request->patience && evtimer_add(request->patience, &wait) == 0);
+    r->servers->references++;
+    LIST_INSERT_HEAD(&r->requests, request, entry);
+    return request;
 }
 
 struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,
@@ -233,21 +281,43 @@ struct resolver_request *resolver_ask(struct resolver *r, const struct host_port
         evutil_freeaddrinfo(list);
         return NULL;
     }
-    resolver_refresh(r);
-    struct resolver_request *request = mem_zalloc(sizeof *request);
-    *request = (struct resolver_request){
-        .resolver = r, .unanswered = r->servers_count, .references = 1, .cb = cb, .arg = arg};
-    LIST_INSERT_HEAD(&r->requests, request, entry);
+    struct resolver_request *request = resolver_request_new(r, cb, arg);
     hints.ai_flags = 0;
-    for (int i = 0; i < r->servers_count && request->cb; i++) {
+    for (int i = 0; i < request->servers->count && request->cb; i++) {
         struct resolver_query *query = &request->queries[i];
 
         query->request = request;
         request->references++;
-        query->dns =
-            evdns_getaddrinfo(r->servers[i], name->host, port, &hints, resolver_answered, query);
+        query->dns = evdns_getaddrinfo(request->servers->dns[i], name->host, port, &hints,
+                                       resolver_answered, query);
     }
     struct resolver_request *open = request->cb ? request : NULL;
     resolver_request_unref(request);
     return open;
+}
+
+/* ---- Life ---- */
+
+struct resolver *resolver_new(struct event_base *base, const char *resolv_conf, const char *hosts)
+{
+    struct resolver *r = mem_zalloc(sizeof *r);
+
+    r->base = base;
+    r->paths[0] = resolv_conf;
+    r->paths[1] = hosts;
+    LIST_INIT(&r->requests);
+    return r;
+}
+
+void resolver_free(struct resolver *r)
+{
+    while (!LIST_EMPTY(&r->requests)) {
+        struct resolver_request *request = LIST_FIRST(&r->requests);
+
+        LIST_REMOVE(request, entry);
+        request->entry.le_prev = NULL; /* it outlives the list */
+        resolver_cancel(request);
+    }
+    resolver_servers_unref(r->servers);
+    mem_free(r);
 }

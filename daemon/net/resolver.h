@@ -1,7 +1,9 @@
 /* resolver.h - resolves names to addresses without blocking the loop.
  *
  * Numeric addresses are answered at once; names come from /etc/hosts, then from the name servers
- * of resolv.conf (libevent's evdns), which are all asked at once. Both files are read again when they have changed.
+ * of resolv.conf (libevent's evdns). These are all asked at once, and the first in the file that has
+ * an address wins. A silent one is passed over after 0.5 s. Both files are read again when they have
+ * changed.
  *
  * Threads:   loop thread only.
  * Ownership: the list given to the callback is borrowed for the call. */
@@ -22,8 +24,8 @@ typedef void resolver_cb(void *arg, const struct evutil_addrinfo *list, const ch
 
 /* The paths have to stay valid as long as the resolver. */
 struct resolver *resolver_new(struct event_base *base, const char *resolv_conf, const char *hosts);
-/* Cancels all requests. libevent completes them in the next pass of the loop, and the resolver
- * is freed then. */
+/* Cancels all requests. libevent completes them in the next pass of the loop, and frees the rest
+ * then. */
 void resolver_free(struct resolver *r);
 
 /* The callback may run before this returns; then this returns NULL. The request belongs to the
