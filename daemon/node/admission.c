@@ -97,6 +97,8 @@ static int check_cluster(const struct node *n, const struct peer_hello *hello,
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
                        "node %" PRIu32 " is in cluster %.8s..., node %" PRIu32 " in %.8s...",
                        n->config.raft.id, ours, hello->id, theirs);
+        refusal->is_survivor = bound_store(hello, n->config.raft.id) && !known_names_us(n, hello) &&
+                               !membership_find(raft_membership(n->raft), hello->id);
         return -RD_EWRONG_CLUSTER;
     }
     return 0;

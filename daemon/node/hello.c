@@ -24,6 +24,7 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
         .election_timeout_ms = n->config.raft.election_timeout_ms,
         .disk_low = n->disk.space.low,
         .disk = n->disk.state,
+        .survivor = refusals_survivor(n, n->now),
         .bindings_count = m->members_count,
     };
     memcpy(out->name, n->config.name, sizeof out->name);
@@ -70,6 +71,7 @@ uint64_t hello_mark(const struct node *n)
     mark = hash64_mix(mark, n->disk.space.low);
     mark = hash64_mix(mark, n->disk.state);
     mark = hash64_mix(mark, n->names.edits);
+    mark = hash64_mix(mark, refusals_survivor(n, n->now));
     /* Our hello stays the same, but node_hello_check() may give another result. */
     mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
     for (uint32_t i = 0; raft_leaving(n->raft, i, &id, &address); i++) {

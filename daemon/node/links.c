@@ -49,11 +49,17 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
         writes_removed(n, false);
         reads_removed(n);
     }
+    if (refusal->is_survivor) {
+        refusals_note_conflict(n, &n->refusals.survivor, peer);
+    }
     refusals_add(n, peer, refusal);
 }
 
 void node_unreachable(struct node *n, raft_id peer, int code, const char *why)
 {
+    if (code == -RD_EWRONG_CLUSTER && membership_find(raft_membership(n->raft), peer)) {
+        refusals_note_conflict(n, &n->refusals.estranged, peer);
+    }
     tasks_unreachable(n, peer, code, why);
     address_failed(n, peer);
 }

@@ -153,3 +153,53 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
                    address[0] ? " at " : "", address, r->why);
     return true;
 }
+
+/* ---- Two clusters: nodes that lost their data have formed a new one ---- */
+
+void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer)
+{
+    enum { GRACE_MS = 3000 }; /* dials come once in an election timeout, which may differ there */
+
+    c->peer = peer;
+    c->until = n->now + GRACE_MS + 2 * (mono_ms)n->config.raft.election_timeout_ms;
+}
+
+raft_id refusals_survivor(const struct node *n, mono_ms now)
+{
+    return now < n->refusals.survivor.until ? n->refusals.survivor.peer : 0;
+}
+
+/* A survivor does not dial the members that were added to the new cluster. */
+static raft_id any_survivor(const struct node *n, mono_ms now)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+    raft_id survivor = refusals_survivor(n, now);
+
+    for (uint32_t i = 0; i < m->members_count && !survivor; i++) {
+        const struct node_peer *peer = known_find(n, m->members[i].id);
+        survivor = peer && peer->up ? peer->hello.survivor : 0;
+    }
+    return survivor;
+}
+
+void refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
+{
+    const struct conflict *estranged = &n->refusals.estranged;
+    raft_id survivor = any_survivor(n, now);
+    size_t used = strlen(text);
+    const char *before = used ? "; " : "";
+
+    if (survivor) {
+        (void)snprintf(text + used, size - used,
+                       "%stwo clusters: node %" PRIu32 " is in an earlier cluster of these nodes, "
+                       "whose data and fences this one lacks. Stop the clients, and keep one of "
+                       "the two: see " NODE_RECOVERY_PAGE,
+                       before, survivor);
+    } else if (now < estranged->until &&
+               membership_find(raft_membership(n->raft), estranged->peer)) {
+        (void)snprintf(text + used, size - used,
+                       "%stwo clusters: node %" PRIu32 " answers for another cluster. If it lost "
+                       "its data and formed a new one, stop it, and see " NODE_RECOVERY_PAGE,
+                       before, estranged->peer);
+    }
+}

@@ -95,6 +95,7 @@ struct peer_hello {
     /* no space for new data: a leader with a low disk hands over to a voter with space */
     bool disk_low;
     enum peer_disk disk; /* only shown to users */
+    raft_id survivor;    /* a node of an earlier cluster that still dials the sender; 0: none */
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];     /* of its [api] port; "": it has none */
@@ -191,6 +192,7 @@ struct peer_refusal {
     struct uuid cluster;
     raft_index index; /* of the entry that removed it */
     bool lacks_data;  /* not sent: the peer lists the refusing node with another data directory */
+    bool is_survivor; /* not sent: the same, and the peer is in another cluster */
 };
 
 /* Asks the leader for the state and the progress of the members. */

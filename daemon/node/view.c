@@ -230,6 +230,9 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
     out->is_leader = out->lease_remaining_ms > 0;
     out->fence = out->leader ? view.term : 0;
     reason_text(n, &view, out, now, out->reason, sizeof out->reason);
+    if (out->role) {
+        refusals_append_conflict(n, now, out->reason, sizeof out->reason);
+    }
 }
 
 /* The founder writes one or two entries in its own term, and the first leader appends the next. */

@@ -9,7 +9,7 @@
 enum {
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
                      PEER_URI_SIZE + RAFT_ADDRESS_SIZE + PEER_VERSION_SIZE + PEER_NAME_SIZE +
-                     5 * 3 + (2 + 8) + 2 * (2 + 1),
+                     5 * 3 + (2 + 8) + 2 * (2 + 1) + (2 + 5),
     HELLO_LIST_MAX = PEER_MEMBER_LIST_SIZE + 3,
     HELLO_MEMORY_MAX = 3 * (1 + 9) + 2 + (1 + 8),
     HELLO_BINDINGS_MAX = RAFT_MEMBERS_MAX * (2 + 6 + 2 + 16 + HELLO_MEMORY_MAX),
@@ -145,6 +145,7 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     m.election_timeout_ms = h->election_timeout_ms;
     m.disk_low = h->disk_low;
     m.disk = peer_disk_pack(h->disk);
+    m.survivor = h->survivor;
     m.process = h->process;
     m.session = h->session;
     m.name = field_mended(h->name, sizeof h->name);
@@ -223,6 +224,7 @@ int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, st
     h->election_timeout_ms = m->election_timeout_ms;
     h->disk_low = m->disk_low != 0;
     h->disk = peer_disk_unpack(m->disk);
+    h->survivor = m->survivor;
     h->process = m->process;
     h->session = m->session;
     field_copy_text(&m->name, h->name);

@@ -145,10 +145,64 @@ static void only_a_later_data_directory_is_accepted(void **state)
     rig_done(&g);
 }
 
+/* What raftd does when a node with this hello dials node 1. */
+static void dial_first(struct rig *g, const struct peer_hello *hello)
+{
+    struct peer_refusal refusal;
+
+    assert_int_equal(node_hello_check(g->nodes[1], hello, &refusal), -RD_EWRONG_CLUSTER);
+    node_refused(g->nodes[1], hello->id, &refusal);
+    rig_run(g, 500);
+}
+
+static void all_members_report_a_survivor_while_it_dials(void **state)
+{
+    (void)state;
+    struct peer_hello hello;
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    node_hello_get(g.nodes[2], &hello);
+    hello.cluster.bytes[0] ^= 1;
+    hello.id = 4;
+    hello.bindings_count = 0; /* a cluster that never had node 1 */
+    dial_first(&g, &hello);
+    assert_string_equal(reason(&g, 1), "");
+    hello.bindings_count = 1;
+    hello.bindings[0].store.bytes[0] ^= 1;
+    dial_first(&g, &hello);
+    for (raft_id id = 1; id <= 3; id++) {
+        assert_non_null(strstr(reason(&g, id), "two clusters: node 4 is in an earlier cluster"));
+    }
+    rig_run(&g, 6000);
+    for (raft_id id = 1; id <= 3; id++) {
+        assert_string_equal(reason(&g, id), "");
+    }
+    rig_done(&g);
+}
+
+static void a_member_in_another_cluster_is_reported_while_it_answers(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "no answer");
+    node_unreachable(g.nodes[1], 4, -RD_EWRONG_CLUSTER, "no member");
+    assert_string_equal(reason(&g, 1), "");
+    node_unreachable(g.nodes[1], 2, -RD_EWRONG_CLUSTER, "another cluster");
+    assert_non_null(strstr(reason(&g, 1), "two clusters: node 2 answers for another cluster"));
+    rig_run(&g, 6000);
+    assert_string_equal(reason(&g, 1), "");
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_later_data_directory_is_accepted),
+        cmocka_unit_test(all_members_report_a_survivor_while_it_dials),
+        cmocka_unit_test(a_member_in_another_cluster_is_reported_while_it_answers),
         cmocka_unit_test(a_forming_node_shows_refusals),
         cmocka_unit_test(other_nodes_without_a_cluster_show_refusals_too),
         cmocka_unit_test(a_member_without_a_leader_shows_refusals),

@@ -101,6 +101,7 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     h->protocol_max = (uint16_t)prng_range(p, h->protocol_min, UINT16_MAX + 1);
     h->empty = prng_chance(p, 500000);
     h->disk_low = prng_chance(p, 500000);
+    h->survivor = h->disk_low ? h->id : 0;
     h->disk = (enum peer_disk)prng_range(p, 0, PEER_DISK_COUNT);
     h->election_timeout_ms = (uint32_t)prng_range(p, 0, (uint64_t)UINT32_MAX + 1);
     sample_text(p, h->name, sizeof h->name);
@@ -395,6 +396,7 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->empty, b->empty);
     assert_int_equal(a->election_timeout_ms, b->election_timeout_ms);
     assert_int_equal(a->disk_low, b->disk_low);
+    assert_int_equal(a->survivor, b->survivor);
     assert_int_equal(a->disk, b->disk);
     assert_string_equal(a->name, b->name);
     assert_string_equal(a->uri, b->uri);
