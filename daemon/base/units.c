@@ -257,6 +257,20 @@ void units_size_text(uint64_t bytes, char *text, size_t text_size)
     text_with_unit(bytes, size_units, text, text_size);
 }
 
+bool units_same_address(const char *a, const char *b)
+{
+    struct host_port x, y;
+    struct in6_addr x6, y6;
+
+    if (units_parse_host_port(a, &x) || units_parse_host_port(b, &y) || x.port != y.port) {
+        return false;
+    }
+    if (inet_pton(AF_INET6, x.host, &x6) == 1 && inet_pton(AF_INET6, y.host, &y6) == 1) {
+        return memcmp(&x6, &y6, sizeof x6) == 0;
+    }
+    return strcasecmp(x.host, y.host) == 0;
+}
+
 bool units_is_loopback(const char *address)
 {
     static const char *const local[] = {"localhost:", "[::1]:"};

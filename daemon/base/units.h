@@ -33,6 +33,8 @@ struct host_port {
 /* "10.0.0.1:7400", "host.example:7400", "[::1]:7400". 0, or -RD_EINVALID. */
 int units_parse_host_port(const char *text, struct host_port *out);
 
+/* Are both the same HOST:PORT, however they are spelled? Names are not resolved. */
+bool units_same_address(const char *a, const char *b);
 /* Is HOST:PORT only reachable from this host, as far as the text shows? */
 bool units_is_loopback(const char *address);
 /* Is it 0.0.0.0 or [::]? It can be listened on, but not dialled. */

@@ -150,6 +150,15 @@ def test_an_open_invitation_gets_another_line(first):
     assert "was withdrawn" in join_fails(node, saved.read_text())
 
 
+def test_nothing_is_removed_if_the_new_voter_would_be_the_tenth(first):
+    node = host(first.cluster)
+    works(first, "invite", node.name, node.address)
+    for _ in range(8):
+        grow(first)
+    assert "Demote a voter first" in refused(first, "invite", "new", node.address, "--replace", node.name)
+    works(first, "invite", "new", node.address, "--replace", node.name, "--learner")
+
+
 def test_a_dead_member_is_replaced(first):
     second, third = grow(first), grow(first)
     key = ("--ca-key", first.tls / "ca.key")

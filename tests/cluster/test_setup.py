@@ -123,6 +123,46 @@ def test_three_nodes_and_a_renewal(first):
     assert b"prepared by raftctl" in ssl.PEM_cert_to_DER_cert((second.tls / "node.crt").read_text())
 
 
+def test_init_can_be_repeated(first):
+    same = {"says": r"already node \d+ of the cluster prod.*Nothing was changed.\n\n", "status": 0}
+    unchanged(first, *init_words(first), **same)
+    grow(first)
+    first.stop()
+    unchanged(first, *init_words(first), **same)
+    (first.tls / "ca.key").unlink()
+    unchanged(first, *init_words(first), **same)
+    answer = json.loads(works(first, *init_words(first), "--json"))
+    assert (answer["changed"], answer["ca_key"]) == (False, None)
+    shutil.rmtree(first.tls)
+    unchanged(first, *init_words(first), says="of a cluster already")
+
+
+def test_invite_and_join_can_be_repeated(first):
+    node = host(first.cluster)
+    same = {"says": "Nothing was changed", "status": 0}
+    works(node, "join", line=invite(first, node))
+    unchanged(node, "join", line=invite(first, node), **same)
+    becomes_voter(node)
+    first.ok("put", "k", "v")
+    index = first.ok("members")["index"]
+    for words in ([], ["--replace", "gone"], ["--replace", node.name]):
+        unchanged(node, "join", line=invite(first, node, *words), **same)
+    unchanged(first, "invite", node.name, node.address, "--learner", says="as a voter.*raftctl demote")
+    node.kill()  # no majority is left
+    unchanged(node, "join", line=invite(first, node, "--timeout", "500ms"), **same)
+    becomes_voter(node)
+    assert first.ok("members")["index"] == index
+
+
+def test_a_line_for_a_member_gives_no_other_host_its_place(first):
+    node, other = grow(first, "--learner"), host(first.cluster)
+    line = invite(first, node, "--learner")
+    unchanged(other, "join", "--force", line=line, says="a host has joined with this line.*--replace")
+    node.kill()
+    shutil.rmtree(node.data)
+    unchanged(node, "join", line=line, says="has lost its data.*--replace")
+
+
 def test_a_missing_file_is_made_with_places_of_its_own(make_cluster):
     node = host(make_cluster(0))
     node.conf = node.dir / "it's #1" / "raftd.conf"
@@ -166,9 +206,9 @@ def founds_nothing(node):
 
 
 def test_wrong_steps_of_init(first):
-    unchanged(first, *init_words(first), says="of a cluster already.*raftctl invite.*stop raftd and run `raftctl reset")
+    unchanged(first, *init_words(first, "test"), says="of a cluster already.*raftctl invite(?!.*reset)")
     first.stop()
-    unchanged(first, *init_words(first), says="of a cluster already.*instead, run `raftctl reset --force")
+    unchanged(first, *init_words(first, "test"), says="of a cluster already(?!.*reset)")
     shutil.rmtree(first.data)
     unchanged(first, *init_words(first), says="lost its data, invite it again")
     founds_nothing(first)
@@ -219,7 +259,7 @@ def test_wrong_lines(first):
 
     assert f"let the firewall pass {node.address};" in first.run("status", text=True).stdout
     becomes_voter(node)
-    unchanged(node, "join", line=line, says="has joined already")
+    unchanged(node, "join", line=invite(first, node, "--host", "b.example"), says="--renew --host b.example")
     unchanged(node, "join", line=withdrawn, says="of the same cluster.*Run join on that host")
     unchanged(node, "join", line=works(first, "invite", "web1", "--renew"), says="but this host is web2")
     unchanged(other, "join", "--force", line=line, says="a host has joined with this line")
@@ -229,7 +269,7 @@ def test_wrong_lines(first):
     line = invite(first, other)
     first.kill()
     node.kill()
-    unchanged(node, "join", line=line, says="run `raftctl reset --force")
+    unchanged(node, "join", line=line, says="Run join on that host$")
     unchanged(other, "join", line=line, says="no member of cluster prod.*--force")
     works(other, "join", "--force", line=line)
 

@@ -40,20 +40,6 @@ bool endpoint_is_loopback(const struct host_port *a)
     return units_is_loopback(text);
 }
 
-bool endpoint_same(const char *a, const char *b)
-{
-    struct host_port x, y;
-    struct in6_addr x6, y6;
-
-    if (units_parse_host_port(a, &x) || units_parse_host_port(b, &y) || x.port != y.port) {
-        return false;
-    }
-    if (inet_pton(AF_INET6, x.host, &x6) == 1 && inet_pton(AF_INET6, y.host, &y6) == 1) {
-        return memcmp(&x6, &y6, sizeof x6) == 0;
-    }
-    return strcasecmp(x.host, y.host) == 0;
-}
-
 /* ---- This host ---- */
 
 /* NULL: the name is unknown. */

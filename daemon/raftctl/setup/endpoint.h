@@ -11,9 +11,6 @@ int endpoint_parse(const char *text, uint16_t port, struct host_port *out);
 void endpoint_text(const struct host_port *a, char text[UNITS_ADDRESS_SIZE]);
 bool endpoint_is_loopback(const struct host_port *a);
 
-/* Are both the same HOST:PORT, however they are spelled? Names are not resolved. */
-bool endpoint_same(const char *a, const char *b);
-
 /* Is it an address or a name of this host? */
 bool endpoint_is_here(const struct host_port *a);
 

@@ -88,14 +88,14 @@ static bool is_same_founder(const struct init *i)
 
     return s->has_tls && s->data.id == s->id &&
            strcmp(plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value, i->node.cluster) == 0 &&
-           access(i->ca_key_path, F_OK) == 0;
+           site_has(s, SITE_CERT) && site_has(s, SITE_KEY);
 }
 
 static bool is_same_node(const struct init *i)
 {
     return is_same_founder(i) &&
-           endpoint_same(plan_get(&i->site->plan, "node", "advertise", TYPED_WORD).value,
-                         i->address);
+           units_same_address(plan_get(&i->site->plan, "node", "advertise", TYPED_WORD).value,
+                              i->address);
 }
 
 /* After a lost disk, a second cluster with the same certificates must not come into being. */
@@ -200,10 +200,8 @@ static int check_address(const struct init *i, struct ctl_error *e)
 {
     const struct site *s = i->site;
     const struct setting old = plan_get(&s->plan, "node", "advertise", TYPED_WORD);
-    const bool has_data = s->data.kind == DATA_FOUNDED || s->data.kind == DATA_MEMBER;
 
-    if (!has_data || s->is_unfinished || !is_same_founder(i) ||
-        endpoint_same(old.value, i->address)) {
+    if (!site_is_member(s) || !is_same_founder(i) || units_same_address(old.value, i->address)) {
         return 0;
     }
     return ctl_fail(e, -RD_EALREADY_MEMBER,
@@ -235,11 +233,12 @@ static int init_site(const struct ctl *ctl, struct init *i, struct ctl_error *e)
     const struct site *s = i->site;
 
     choose_node(i);
-    const bool is_done = s->data.kind == DATA_FOUNDED && !s->is_unfinished && is_same_node(i);
+    const bool is_done = site_is_member(s) && is_same_node(i);
     const int code = is_done ? 0 : prepare(ctl, i, e);
+    /* The operator may keep the authority's key on another host. */
+    const char *ca_key = access(i->ca_key_path, F_OK) ? NULL : i->ca_key_path;
     return code ? code
-                : next_step_print(ctl, s, &(struct next_step){&i->node, !is_done, i->ca_key_path},
-                                  e);
+                : next_step_print(ctl, s, &(struct next_step){&i->node, !is_done, ca_key}, e);
 }
 
 int init_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)

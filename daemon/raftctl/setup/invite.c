@@ -29,8 +29,10 @@ struct invite {
     struct config config;
     struct authority *authority;
     struct roster roster;
-    const struct roster_member *open; /* this invitation, from an earlier run; NULL: it is new */
-    const struct roster_member *old;  /* the member to remove; NULL: none */
+    /* this invitation from an earlier run, or the member that it has become; NULL: it is new */
+    const struct roster_member *open;
+    bool is_old_dead;                /* it was watched already */
+    const struct roster_member *old; /* the member to remove; NULL: none */
     struct invitation in;
     struct buf line;
 };
@@ -145,9 +147,42 @@ static int ask_node(struct invite *v, struct ctl_error *e)
     return code ? code : check_node(v, e);
 }
 
+static bool is_voting(const struct roster_member *m)
+{
+    return m->is_voter || m->is_to_vote;
+}
+
+static const struct roster_member *earlier_result(const struct invite *v)
+{
+    for (uint32_t i = 0; i < v->roster.count; i++) {
+        const struct roster_member *m = &v->roster.members[i];
+        const bool is_named = strcmp(m->name, v->in.name) == 0;
+
+        if (units_same_address(m->address, v->in.address) &&
+            (m->is_invited ? is_named || !m->name[0]
+                           : is_named && is_voting(m) != v->inv->set[OPT_LEARNER])) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+/* The line for a member needs no majority: the command that follows may be what starts it. */
 static int ask_cluster(struct invite *v, struct ctl_error *e)
 {
-    return roster_ask_current(v->ctl, &v->roster, e);
+    const int code = roster_ask_current(v->ctl, &v->roster, e);
+    const struct roster_member *old = NULL;
+    struct ctl_error ignored;
+
+    v->open = earlier_result(v);
+    if (v->inv->set[OPT_REPLACE]) {
+        (void)roster_find(&v->roster, v->inv->text[OPT_REPLACE], &old, &ignored);
+    }
+    if (code && v->open && !v->open->is_invited && !old) {
+        ctl_note(v->ctl, "no majority has answered, so this node's list of members is used");
+        return 0;
+    }
+    return code;
 }
 
 /* ---- A renewal ---- */
@@ -218,17 +253,9 @@ static int check_reachable(struct invite *v, struct ctl_error *e)
     return 0;
 }
 
-static int find_open(struct invite *v, struct ctl_error *e)
+static bool has_joined(const struct invite *v)
 {
-    (void)e;
-    for (uint32_t i = 0; i < v->roster.count; i++) {
-        const struct roster_member *m = &v->roster.members[i];
-        if (m->is_invited && endpoint_same(m->address, v->in.address) &&
-            (!m->name[0] || strcmp(m->name, v->in.name) == 0)) {
-            v->open = m;
-        }
-    }
-    return 0;
+    return v->open && !v->open->is_invited;
 }
 
 /* An interrupted run may have removed it. While another member is dead, a typo is more likely. */
@@ -245,6 +272,20 @@ static int judge_missing_old(const struct invite *v, const char *old, struct ctl
     }
     ctl_note(v->ctl, "no member has the name or id '%s' any more, so none is removed", old);
     return 0;
+}
+
+/* A member that is to replace itself is the result of an earlier run, if it answers. */
+static int judge_namesake(struct invite *v, struct ctl_error *e)
+{
+    const int code = roster_await_silence(v->ctl, v->old, v->config.election_timeout_ms, e);
+
+    if (code == -RD_EALREADY_MEMBER) {
+        v->old = NULL;
+        return 0;
+    }
+    v->open = NULL;
+    v->is_old_dead = true;
+    return code;
 }
 
 static int find_old(struct invite *v, struct ctl_error *e)
@@ -265,8 +306,11 @@ static int find_old(struct invite *v, struct ctl_error *e)
                         roster_label(v->old).text);
     }
     if (v->old == v->open && strcmp(old, v->in.name) == 0) {
+        if (has_joined(v)) {
+            return judge_namesake(v, e);
+        }
         v->old = NULL; /* an earlier run has replaced the member with that name */
-    } else if (v->old == v->open) {
+    } else if (v->old == v->open || has_joined(v)) {
         v->open = NULL;
     }
     return 0;
@@ -283,6 +327,13 @@ static int refuse_taken(const struct invite *v, const struct roster_member *m, s
             "address, or withdraw that invitation first: raftctl remove-server %" PRIu32,
             label.text, m->address, m->id);
     }
+    if (!v->old && strcmp(m->name, v->in.name) == 0 &&
+        units_same_address(m->address, v->in.address)) {
+        return ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "%s is a member already, as a %s. To change that: raftctl %s %" PRIu32,
+                        label.text, is_voting(m) ? "voter" : "learner",
+                        is_voting(m) ? "demote" : "promote", m->id);
+    }
     return ctl_fail(e, -RD_EALREADY_MEMBER,
                     "%s is a member already, with the address %s, and a new host needs another "
                     "name and address. For a new certificate: raftctl invite %" PRIu32 " --renew. "
@@ -295,7 +346,7 @@ static int check_free(struct invite *v, struct ctl_error *e)
     for (uint32_t i = 0; i < v->roster.count; i++) {
         const struct roster_member *m = &v->roster.members[i];
         if (m != v->open && m != v->old &&
-            (strcmp(m->name, v->in.name) == 0 || endpoint_same(m->address, v->in.address))) {
+            (strcmp(m->name, v->in.name) == 0 || units_same_address(m->address, v->in.address))) {
             return refuse_taken(v, m, e);
         }
     }
@@ -304,7 +355,7 @@ static int check_free(struct invite *v, struct ctl_error *e)
 
 static int choose_id(struct invite *v, struct ctl_error *e)
 {
-    if (v->open && v->open->is_to_vote == v->inv->set[OPT_LEARNER]) {
+    if (v->open && is_voting(v->open) == v->inv->set[OPT_LEARNER]) {
         return ctl_fail(e, -RD_EALREADY_MEMBER,
                         "%s was invited %s --learner. Repeat the command in that way, or withdraw "
                         "the invitation first: raftctl remove-server %" PRIu32,
@@ -420,7 +471,7 @@ static int check_old_role(struct invite *v, struct ctl_error *e)
 {
     const struct roster_member *m = v->old;
 
-    if (!m || m->is_invited || m->is_voter || m->is_to_vote || v->inv->set[OPT_LEARNER]) {
+    if (!m || m->is_invited || is_voting(m) || v->inv->set[OPT_LEARNER]) {
         return 0;
     }
     return ctl_fail(e, -RD_EINVALID,
@@ -429,9 +480,26 @@ static int check_old_role(struct invite *v, struct ctl_error *e)
                     roster_label(m).text);
 }
 
+/* raftd would count the voters only after the removal, too. */
+static int check_voters(struct invite *v, struct ctl_error *e)
+{
+    uint32_t voters = 0;
+
+    for (uint32_t i = 0; i < v->roster.count; i++) {
+        voters += v->roster.members[i].is_voter && &v->roster.members[i] != v->old;
+    }
+    if (!v->old || v->open || v->inv->set[OPT_LEARNER] || voters < RAFT_VOTERS_MAX) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_ETOO_LARGE,
+                    "%d voters are the most a cluster can have, and %s is none of them. Demote a "
+                    "voter first, or repeat the command with --learner",
+                    RAFT_VOTERS_MAX, roster_label(v->old).text);
+}
+
 static int check_old_is_dead(struct invite *v, struct ctl_error *e)
 {
-    if (!v->old || v->old->is_invited) {
+    if (!v->old || v->old->is_invited || v->is_old_dead) {
         return 0;
     }
     return roster_await_silence(v->ctl, v->old, v->config.election_timeout_ms, e);
@@ -466,7 +534,7 @@ static int add_invitation(struct invite *v, struct ctl_error *e)
     _Static_assert(sizeof req.text == sizeof v->in.name, "a name fits");
     memcpy(req.address, v->in.address, sizeof req.address);
     memcpy(req.text, v->in.name, sizeof req.text);
-    return command_ask(v->ctl, v->inv->command, &req, NULL, e);
+    return has_joined(v) ? 0 : command_ask(v->ctl, v->inv->command, &req, NULL, e);
 }
 
 /* ---- Output ---- */
@@ -505,7 +573,7 @@ static void put_json(struct invite *v, struct buf *out)
 
 static int fail_unprinted(const struct invite *v, int code, struct ctl_error *e)
 {
-    if (v->in.is_renewal) {
+    if (v->in.is_renewal || has_joined(v)) {
         (void)ctl_fail(e, code, "the line cannot be written: %s. Repeat the command",
                        err_text(code));
     } else {
@@ -544,6 +612,9 @@ static int explain(struct invite *v, struct ctl_error *e)
     certificate_describe(&v->in.cert, &about);
     if (v->in.is_renewal) {
         ctl_note(v->ctl, "the new certificate of %s is %s", roster_label(&m).text, buf_str(&about));
+    } else if (has_joined(v)) {
+        ctl_note(v->ctl, "%s is a member already, at %s; nothing was changed",
+                 roster_label(&m).text, v->in.address);
     } else {
         ctl_note(v->ctl, "%s is invited at %s%s", roster_label(&m).text, v->in.address,
                  v->open ? "; its earlier line remains valid, too" : "");
@@ -559,11 +630,11 @@ static int explain(struct invite *v, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-static step_fn *const inviting[] = {take_arguments, load_config,     open_authority,    ask_node,
-                                    ask_cluster,    check_reachable, find_open,         find_old,
-                                    check_free,     choose_id,       list_members,      make_line,
-                                    check_versions, check_old_role,  check_old_is_dead, remove_old,
-                                    add_invitation, print_line,      explain,           NULL};
+static step_fn *const inviting[] = {
+    take_arguments,  load_config,    open_authority, ask_node,     ask_cluster,
+    check_reachable, find_old,       check_free,     choose_id,    list_members,
+    make_line,       check_versions, check_old_role, check_voters, check_old_is_dead,
+    remove_old,      add_invitation, print_line,     explain,      NULL};
 
 /* It needs no leader, because there may be none while certificates have expired. */
 static step_fn *const renewing[] = {take_renewal_arguments,

@@ -12,6 +12,7 @@
 #include "raftctl/setup/inquiry.h"
 #include "raftctl/setup/line_input.h"
 #include "raftctl/setup/next_step.h"
+#include "raftctl/setup/pem.h"
 #include "raftctl/setup/renewal.h"
 #include "raftctl/setup/secret.h"
 
@@ -44,7 +45,8 @@ static bool is_prepared(const struct join *j)
 
     return s->has_tls && s->id == j->in->id && certified_id(j) == s->id &&
            (s->data.id == 0 || s->data.id == s->id) &&
-           endpoint_same(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value, j->in->address);
+           units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
+                              j->in->address);
 }
 
 static bool has_bytes(const struct join *j, enum site_file file, const struct buf *bytes)
@@ -58,11 +60,50 @@ static bool has_bytes(const struct join *j, enum site_file file, const struct bu
     return has;
 }
 
-/* Another line for the same invitation replaces the files, unless raftd uses them already. */
+/* Each line has a new key. The host's own key serves as well, if all else is the same. */
+static bool has_equal_files(const struct join *j)
+{
+    struct buf key = BUF_INIT, text = BUF_INIT;
+    const struct pem_node own = {&j->cert, &key, &j->ca, j->in->cluster, j->in->id};
+    struct ctl_error ignored;
+    struct tls_context *tls =
+        site_read(j->site->files[SITE_KEY], &key, NULL, &ignored) ? NULL : pem_context(&own, &text);
+    const bool has = tls && has_bytes(j, SITE_CA, &j->in->ca) &&
+                     certificate_check_time(&j->cert, &ignored) == 0 &&
+                     !certificate_lost_hosts(&j->cert, &j->in->cert, &text) &&
+                     !certificate_lost_hosts(&j->in->cert, &j->cert, &text);
+
+    tls_context_unref(tls);
+    secret_done(&key);
+    buf_done(&text);
+    return has;
+}
+
+/* A line that differs replaces the files, unless raftd uses them already. */
 static bool is_up_to_date(const struct join *j)
 {
-    return is_prepared(j) && (j->site->data.is_running || (has_bytes(j, SITE_CERT, &j->in->cert) &&
-                                                           has_bytes(j, SITE_KEY, &j->in->key)));
+    const struct site *s = j->site;
+
+    return (s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED) && !s->is_unfinished &&
+           is_prepared(j) &&
+           (s->data.is_running || has_equal_files(j) ||
+            (has_bytes(j, SITE_CERT, &j->in->cert) && has_bytes(j, SITE_KEY, &j->in->key)));
+}
+
+/* Only a renewal changes the certificate of a member. */
+static int check_joined(const struct join *j, struct ctl_error *e)
+{
+    struct buf hosts = BUF_INIT;
+    int code = 0;
+
+    if (certificate_lost_hosts(&j->in->cert, &j->cert, &hosts)) {
+        code = ctl_fail(e, -RD_EALREADY_MEMBER,
+                        "this host has joined already, but its certificate is not valid for %s. "
+                        "Get a line with: raftctl invite %s --renew --host %s",
+                        buf_str(&hosts), j->in->name, buf_str(&hosts));
+    }
+    buf_done(&hosts);
+    return code;
 }
 
 static int check_data(const struct join *j, struct ctl_error *e)
@@ -74,19 +115,18 @@ static int check_data(const struct join *j, struct ctl_error *e)
     if (s->data.kind != DATA_MEMBER && (s->data.kind != DATA_FOUNDED || s->is_unfinished)) {
         return site_check_data(s, e);
     }
-    if (is_prepared(j)) {
-        return ctl_fail(e, -RD_EALREADY_MEMBER,
-                        "this host has joined already, as %s (node %" PRIu32
-                        "). Nothing is left to do: raftctl status shows its state",
-                        j->in->name, s->id);
+    /* A line for another host is no reason to delete anything here. */
+    if (units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
+                           j->in->address) ||
+        strcmp(plan_get(&s->plan, "node", "name", TYPED_TEXT).value, j->in->name) == 0) {
+        next_step_put_reset(s, ". If it is this one, and its cluster no longer needs this node, ",
+                            &reset);
     }
-    next_step_put_reset(s, "If it is this one, and its cluster no longer needs this node, ",
-                        &reset);
     const bool is_same = certified_id(j) != 0;
     int code =
         ctl_fail(e, is_same ? -RD_EALREADY_MEMBER : -RD_EWRONG_CLUSTER,
                  "this host is node %" PRIu32 " of %s cluster (%s), and the line is for %s at "
-                 "%s in the cluster %s. Run join on that host. %s",
+                 "%s in the cluster %s. Run join on that host%s",
                  s->data.id, is_same ? "the same" : "another",
                  cluster.value[0] ? cluster.value : "without a name", j->in->name, j->in->address,
                  j->in->cluster, buf_str(&reset));
@@ -300,16 +340,29 @@ static int prepare(struct join *j, struct ctl_error *e)
     return code ? code : write_all(j, e);
 }
 
+/* The leader may take up the invitation of this host's raftd meanwhile. */
+static int confirm(struct join *j, struct ctl_error *e)
+{
+    struct site *s = j->site;
+    struct ctl_error ignored;
+    const int code = ask_cluster(j, false, e);
+
+    if (code == -RD_EALREADY_MEMBER && s->data.is_running &&
+        node_data_look(j->ctl, s->data_dir, &s->data, &ignored) == 0 && site_is_member(s)) {
+        return 0;
+    }
+    return code;
+}
+
 static int join_site(struct join *j, struct ctl_error *e)
 {
     const struct site *s = j->site;
 
     (void)site_read(s->files[SITE_CERT], &j->cert, NULL, e);
     (void)site_read(s->files[SITE_CA], &j->ca, NULL, e);
-    const bool is_empty = s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED;
-    const struct next_step next = {&j->node, !is_empty || s->is_unfinished || !is_up_to_date(j),
-                                   NULL};
-    int code = next.is_changed ? prepare(j, e) : ask_cluster(j, false, e);
+    const bool has_joined = site_is_member(s) && is_prepared(j);
+    const struct next_step next = {&j->node, !has_joined && !is_up_to_date(j), NULL};
+    int code = has_joined ? check_joined(j, e) : next.is_changed ? prepare(j, e) : confirm(j, e);
 
     code = code ? code : next_step_print(j->ctl, s, &next, e);
     secret_done(&j->cert);

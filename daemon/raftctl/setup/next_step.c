@@ -89,12 +89,16 @@ static void put_steps(const struct site *s, const struct next_step *n, struct bu
 
 static void put_text(const struct site *s, const struct next_step *n, struct buf *out)
 {
-    buf_printf(out, "This host is %sprepared as node %" PRIu32 " of the %scluster %s, at %s.",
-               n->is_changed ? "" : "already ", n->node->id, n->ca_key ? "new " : "",
-               n->node->cluster, n->node->address);
+    const bool is_member = !n->is_changed && s->data.kind == DATA_MEMBER;
+
+    buf_printf(out, "This host is %s%snode %" PRIu32 " of the %scluster %s, at %s.",
+               n->is_changed ? "" : "already ", is_member ? "" : "prepared as ", n->node->id,
+               n->ca_key && !is_member ? "new " : "", n->node->cluster, n->node->address);
     if (!n->is_changed) {
         buf_printf(out, " Nothing was changed.%s",
-                   s->data.is_running ? "\nraftd runs, and waits for the leader to connect." : "");
+                   s->data.is_running && !is_member
+                       ? "\nraftd runs, and waits for the leader to connect."
+                       : "");
     } else {
         buf_printf(out, "\nConfiguration:  %s\nCertificates:   %s/tls\nData:           %s",
                    s->config, s->dir, s->data_dir);

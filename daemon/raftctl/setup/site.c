@@ -33,6 +33,11 @@ bool site_has(const struct site *s, enum site_file file)
     return access(s->files[file], F_OK) == 0;
 }
 
+bool site_is_member(const struct site *s)
+{
+    return !s->is_unfinished && (s->data.kind == DATA_FOUNDED || s->data.kind == DATA_MEMBER);
+}
+
 int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e)
 {
     const int fd = place_read(path, e);
@@ -301,9 +306,9 @@ int site_check_data(const struct site *s, struct ctl_error *e)
         code = -RD_EALREADY_MEMBER;
         buf_printf(&text,
                    "this host is node %" PRIu32 " of a cluster already, with its data in %s. To "
-                   "add a host to that cluster, use raftctl invite. ",
+                   "add a host to that cluster, use raftctl invite. A node of another cluster "
+                   "needs its own configuration (--config) and data directory",
                    s->data.id, s->data_dir);
-        next_step_put_reset(s, "To delete that data instead, ", &text);
     } else if (kind == DATA_HALF_MADE && !s->is_unfinished) {
         buf_printf(&text,
                    "raftctl restore was interrupted in %s. Repeat it, or empty that directory",

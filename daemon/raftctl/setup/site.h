@@ -53,6 +53,8 @@ int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out,
 void site_close(struct site *s);
 
 bool site_has(const struct site *s, enum site_file file);
+/* Has a command completed the site, and does its data belong to a cluster? */
+bool site_is_member(const struct site *s);
 /* Is the mark that of `join`? */
 bool site_was_joining(const struct site *s);
 /* Is it the configuration, a file of tls/ other than ca.key, or in the data directory? */

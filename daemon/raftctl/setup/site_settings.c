@@ -26,7 +26,7 @@ static void plan_identity(struct site *s, const struct site_node *node)
         bool (*is_same)(const char *a, const char *b);
     } rows[] = {
         {"node", "name", "[node] name", node->name, TYPED_TEXT, is_same_text},
-        {"node", "advertise", "[node] advertise", node->address, TYPED_WORD, endpoint_same},
+        {"node", "advertise", "[node] advertise", node->address, TYPED_WORD, units_same_address},
         {"cluster", "name", "[cluster] name", node->cluster, TYPED_TEXT, is_same_text},
     };
     const struct setting member = plan_get(&s->plan, "cluster", "member", TYPED_WORD);
@@ -81,7 +81,7 @@ static bool fits(const struct site *s, const struct site_node *node, const struc
     if (!endpoint_arrives(own, listen)) {
         return false;
     }
-    if (endpoint_same(advertise.value, node->address)) {
+    if (units_same_address(advertise.value, node->address)) {
         return true; /* the operator has set both, and a router may map one port to the other */
     }
     /* The earlier node may have had another address. */

@@ -100,8 +100,8 @@ static void chooses_where_to_listen(void **state)
         endpoint_arrives(&(struct host_port){"2001:db8::1", 1}, &(struct host_port){"0.0.0.0", 1}));
     assert_false(
         endpoint_arrives(&(struct host_port){"192.0.2.1", 1}, &(struct host_port){"127.0.0.1", 1}));
-    assert_true(endpoint_same("[2001:DB8:0::1]:1", "[2001:db8::1]:1"));
-    assert_false(endpoint_same("a:1", "a:2"));
+    assert_true(units_same_address("[2001:DB8:0::1]:1", "[2001:db8::1]:1"));
+    assert_false(units_same_address("a:1", "a:2"));
 }
 
 int main(void)
