@@ -134,7 +134,7 @@ tests:
           - exp_labels: {severity: warning, job: raftd, instance: a}
             exp_annotations:
               summary: "The state of raftd fills 95% of storage.state_max_bytes of its leader a"
-              description: "Above this quota, writes that need more space are refused with no_space. Delete keys, or raise the quota on every node."
+              description: "Above this quota, new keys are refused with no_space, and only locks and leases have a reserve. Delete keys or leases, or raise the quota on every node."
 
   - name: all are down
     interval: 5s

@@ -57,7 +57,7 @@ groups:
           severity: warning
         annotations:
           summary: "raftd works, but it has a problem"
-          description: "A member does not answer, or there is a problem with a disk: see raftctl health on any node."
+          description: "A member does not answer, a disk has a problem, or the quota is full: see raftctl health on any node."
 
       # With one or two voters, this is always true.
       - alert: RaftdToleratesNoFailure
@@ -169,7 +169,7 @@ groups:
           severity: warning
         annotations:
           summary: "The state of raftd fills {{ $value | humanizePercentage }} of storage.state_max_bytes of its leader {{ $labels.instance }}"
-          description: "Above this quota, writes that need more space are refused with no_space. Delete keys, or raise the quota on every node."
+          description: "Above this quota, new keys are refused with no_space, and only locks and leases have a reserve. Delete keys or leases, or raise the quota on every node."
 
       - alert: RaftdSlowDisk
         expr: raftd_log_commit_p99_seconds{job="raftd"} > 0.1

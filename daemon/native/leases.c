@@ -29,14 +29,20 @@ static void reply_lease(struct call *call)
     }
 }
 
+/* A compare that always holds shows the leader that the lease is a contestant's (state/walk.h). */
 void native_add_lease(struct call *call)
 {
+    static const struct state_compare for_a_lock = {.type = STATE_COMPARE_VERSION,
+                                                    .key = (const uint8_t *)OWN_PREFIX,
+                                                    .key_size = sizeof OWN_PREFIX - 1};
+
     native_draw_lease(call);
     const struct state_op grant = native_grant(native_request(call));
 
     call->time = (struct peer_lease){
         .id = grant.lease, .ttl_s = grant.ttl_s, .remaining_ms = grant.ttl_s * 1000};
-    call_write(call, state_txn_of(NULL, &grant), reply_lease);
+    call_write(call, state_txn_of(native_request(call)->yields ? &for_a_lock : NULL, &grant),
+               reply_lease);
 }
 
 static void ask_leader(struct call *call)

@@ -57,8 +57,9 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     leases_applied(n);
     keepalives_applied(n);
     proposals_applied(n, e, &command, &result);
+    uint64_t quota = quota_applied(n, e->term, &command);
     if (own) {
-        writes_complete(n, own, &result, result.repeated ? 0 : command.quota);
+        writes_complete(n, own, &result, result.repeated ? 0 : quota);
     }
     return state_examined(n->state);
 }

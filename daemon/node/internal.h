@@ -44,6 +44,7 @@
 #include "node/changes.h"
 #include "node/reads.h"
 #include "node/level.h"
+#include "node/quota.h"
 #include "node/proposals.h"
 #include "node/writes.h"
 #include "node/timers.h"
@@ -102,6 +103,7 @@ struct node {
     struct tasks tasks;
     struct changes changes;
     struct level level;
+    struct quota quota;
     struct proposals proposals;
     struct writes writes;
     struct stopwatches stopwatches;

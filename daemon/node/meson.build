@@ -6,7 +6,7 @@ node_sources = files(
   # Members: their state, their addresses, the first start, changes of the leader
   'leader_report.c', 'health.c', 'address.c', 'eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c',
   # Requests of clients
-  'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'level.c', 'proposals.c', 'writes.c',
+  'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
   'timers.c', 'stopwatches.c', 'leases.c', 'keepalives.c', 'contest.c', 'lock_end.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',

@@ -74,7 +74,7 @@ struct node_answer { /* each request gets exactly one final answer, unless it wa
     raft_id leader;             /* known leader, 0: none */
     struct state_result result; /* writes */
     /* -RD_ENO_SPACE of the state: the quota of the leader that took this write; 0: only that
-     * leader knows it */
+     * leader knows it, or the write could use the reserve */
     uint64_t quota;
     struct peer_change_reply *change; /* a change: its result or its progress; else NULL */
     struct state_answer *found;       /* node_transact(), if it was applied; else NULL */
@@ -339,6 +339,9 @@ bool node_is_retired(const struct node *n);
 const struct state *node_state(const struct node *n); /* borrowed */
 const struct raft *node_raft(const struct node *n);   /* borrowed */
 uint64_t node_quota(const struct node *n);            /* config.state_bytes_max */
+/* Is the leader's quota used up? If so, appends what that means and what to do. Until the leader has
+ * taken a put, this node goes by its own quota. */
+bool node_quota_is_full(const struct node *n, struct buf *why);
 /* A committed entry says so, or a member has proved it. An uncommitted entry may still be undone. */
 bool node_is_removed(const struct node *n);
 extern const char node_removed_text[]; /* the sentence for -RD_EREMOVED */

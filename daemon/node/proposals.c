@@ -3,7 +3,6 @@
 
 #include "base/units.h"
 #include "node/internal.h"
-#include "state/own.h"
 #include "state/walk.h"
 
 enum {
@@ -62,15 +61,6 @@ static int check_space(const struct node *n, const struct blob *txn)
 bool proposals_have_room(const struct node *n, size_t size)
 {
     return !log_is_full(n, size) && !(n->disk.space.low && is_reserve_used_up(n, size));
-}
-
-/* An eviction or a move puts a mark, and has to work when the quota is used up. */
-static uint64_t quota_for(const struct node *n, const struct blob *txn)
-{
-    uint64_t quota = n->config.state_bytes_max;
-    bool is_tight = state_bytes(n->state) + STATE_KEY_COST + sizeof(struct own_member) > quota;
-
-    return is_tight && !grows(txn) ? UINT64_MAX : quota;
 }
 
 /* Under steady writes the next append soon carries the commit index, which saves each follower a

@@ -83,7 +83,8 @@ const struct command command_table[] = {
      .options = OPTIONS(OPT_TOLERATES, OPT_END),
      .help = "is the cluster healthy: one line, exit 0 or 1",
      .details =
-         "Healthy means: there is a leader, all members answer it, their disks work, and the "
+         "Healthy means: there is a leader, all members answer it, their disks work, the quota is "
+         "not full, and the "
          "cluster tolerates the failure of at least one voter. A cluster of one or two voters "
          "tolerates no failure, so it is not healthy: use --tolerates 0 for it. Each member "
          "reports the verdict of the leader, or its own if there is no leader or it cannot apply "

@@ -77,6 +77,33 @@ static int enter_counted(struct walk *w, const void *data, size_t size, uint32_t
     return *elements > STATE_ELEMENTS_MAX ? -RD_ETOO_LARGE : 0;
 }
 
+/* runs_txn() compares the revision of the record last. */
+static bool replaces_record(const struct state_txn *txn)
+{
+    return txn->compares_count > 0 && txn->compares[txn->compares_count - 1].number != 0;
+}
+
+/* No contestant enters its line by a plain put, but services register under keys of the same form. */
+static enum state_growth growth_by(const struct state_op *op, const struct state_txn *outermost,
+                                   bool is_alone)
+{
+    const struct state_kv kv = {.key = op->key, .key_size = op->key_size, .lease = op->lease};
+
+    if (op->type == STATE_OP_GRANT && is_alone) {
+        return op->ttl_s > STATE_SESSION_TTL_MAX_S ? STATE_GROWS_FOR_LONG : STATE_GROWS_BY_SESSION;
+    }
+    if (op->type != STATE_OP_PUT) {
+        return op->type == STATE_OP_GRANT ? STATE_GROWS_BY_CONTESTANT : STATE_GROWS_BY_MARKS;
+    }
+    if (own_is_key(op->key, op->key_size)) {
+        return op->lease || replaces_record(outermost) ? STATE_GROWS_BY_MARKS
+                                                       : STATE_GROWS_FOR_LONG;
+    }
+    return !is_alone && op->value_size <= STATE_CONTESTANT_VALUE_MAX && state_contestant_prefix(&kv)
+               ? STATE_GROWS_BY_CONTESTANT
+               : STATE_GROWS_BY_KEY;
+}
+
 int walk_survey(struct walk *w, const void *data, size_t size, struct state_survey *out)
 {
     const struct state_op *op;
@@ -87,6 +114,9 @@ int walk_survey(struct walk *w, const void *data, size_t size, struct state_surv
 
     *out = (struct state_survey){0};
     while (err == 0 && (op = walk_next(w)) != NULL) {
+        enum state_growth growth = growth_by(op, w->levels[0].txn, elements == 1);
+
+        out->growth = growth > out->growth ? growth : out->growth;
         out->writes |= op->type != STATE_OP_RANGE && op->type != STATE_OP_TXN;
         out->grows |= (op->type == STATE_OP_PUT && !own_is_key(op->key, op->key_size)) ||
                       op->type == STATE_OP_GRANT;

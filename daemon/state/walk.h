@@ -21,10 +21,24 @@ void walk_choose(struct walk *w, bool compares_hold); /* or only those of one */
 const struct state_op *walk_next(struct walk *w);     /* NULL: there are no more */
 void walk_done(struct walk *w);
 
+enum {
+    STATE_CONTESTANT_VALUE_MAX = 4096, /* bytes; with a longer value it counts as another key */
+    STATE_SESSION_TTL_MAX_S = 600,
+};
+
+enum state_growth { /* what a transaction may add. The last one that fits counts */
+                    STATE_GROWS_BY_MARKS,      /* or by the host in a job's record, or by nothing */
+                    STATE_GROWS_BY_CONTESTANT, /* or by its lease */
+                    STATE_GROWS_BY_SESSION,    /* only a grant: a client of etcd may want a lock */
+                    STATE_GROWS_FOR_LONG,      /* the same with a longer TTL, or a new record */
+                    STATE_GROWS_BY_KEY,
+};
+
 struct state_survey { /* what a transaction may do, in any branch */
     bool writes;
     bool grows; /* it may make the state larger, by more than the few keys of own.h */
     bool revokes;
+    enum state_growth growth;
 };
 
 /* Checks all levels of a transaction, and the limits that they share. */

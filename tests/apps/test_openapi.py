@@ -241,7 +241,7 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
 
     node.stop()
     (node.data / "log/locks").unlink()
-    node.options["storage.state_max_bytes"] = "1M"
+    node.options["storage.state_max_bytes"] = "512K"  # so far below the state that no reserve is left
     node.start()
     assert api.ask("getLock", name="kept")["since_bound"]
     api.ask("grantLease", 507, ttl="1h")

@@ -94,7 +94,7 @@ def test_many_leases_and_many_keys(make_cluster):
 
 def test_leases_count_in_the_quota(make_cluster):
     node = make_cluster(1, options={"storage.state_max_bytes": "4K"}).formed()[1]
-    leases = [add_lease(node) for _ in range(4096 // 128)]
+    leases = [add_lease(node) for _ in range((4096 + (16 << 10)) // 128)]  # with a quarter of the reserve
     assert node.ctl("add-lease", "--ttl", "1h").error == "no_space"
     node.ok("remove-lease", leases[0])
     assert node.ctl("put", "k", "v", "--ttl", "1h").error == "no_space"

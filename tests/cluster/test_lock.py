@@ -281,15 +281,13 @@ def test_the_fence_of_a_lock_is_not_taken_for_a_term(node):
     assert run(node, *node.command("exec", "--", *put))[0] == 0
 
 
-def test_a_full_quota_refuses_only_new_contestants(make_cluster, start):
+def test_a_full_quota_refuses_only_contestants_with_long_values(make_cluster, start):
     node = make_cluster(1, options={**CALM, "storage.state_max_bytes": "4K"}).formed()[1]
     first, second = holding(start(node)), waiting(start(node))
-    spare = node.ok("add-lease", "--ttl", "1h")["lease"]
-    assert b"no_space" in node.run("batch", stdin=b"add-lease --ttl 1h\n" * 32).stdout
-    assert run(node, "true")[0] == FAILED
-    node.ok("remove-lease", spare)
+    assert b"no_space" in node.run("batch", stdin=b"add-lease --ttl 1h\n" * 160).stdout
+    assert run(node, "true", name="other")[0] == 0
     before = leases(node)
-    status, out, _ = run(node, "true", options=(*LONG, "--json", "--value", "v" * 200))
+    status, out, _ = run(node, "true", options=(*LONG, "--json", "--value", "v" * 4097))
     assert status == FAILED and "no_space" in out
     wait_until(lambda: leases(node) == before, 10, "the lease of the refused key is removed")
     node.restart()

@@ -130,7 +130,7 @@ def test_a_backup_has_the_last_run(single, tmp_path):
     assert [timer(node, day=day).result() for day in (0, 1)] == [(0, ""), (0, "ran\n")]
 
 
-def test_a_full_quota_refuses_a_start_but_not_an_end(make_cluster, tmp_path):
+def test_a_full_quota_refuses_neither_an_end_nor_a_start(make_cluster, tmp_path):
     node = make_cluster(1, options={"storage.state_max_bytes": "64K"}).formed()[1]
     runner = timer(node, until_file(tmp_path / "end"))
     until_state(node, "running")
@@ -139,8 +139,7 @@ def test_a_full_quota_refuses_a_start_but_not_an_end(make_cluster, tmp_path):
     (tmp_path / "end").touch()
     assert runner.result() == (0, "")
     node.ctl("put", "rest", "x" * 300)
-    status, output = timer(node, day=1).result()
-    assert status == 125 and "no_space" in output
+    assert timer(node, day=1).result() == (0, "ran\n")
 
 
 def test_errors_never_look_like_success(trio):

@@ -163,7 +163,7 @@ static int ask(struct holder *h, struct ctl_error *e)
     struct admin_request stream = {
         .command = "watch-holder", .key = lock->name, .lease = lock->lease};
     struct admin_request questions[] = {
-        [GRANT] = {.command = "add-lease", .ttl_ms = lock->ttl_ms},
+        [GRANT] = {.command = "add-lease", .ttl_ms = lock->ttl_ms, .yields = true},
         [ENTER] = {.command = "enter-lock",
                    .key = lock->name,
                    .value = lock->value,

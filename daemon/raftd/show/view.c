@@ -234,6 +234,18 @@ static void view_disk(const struct server *s, struct report_status *out)
     out->state_max_bytes = s->config->state_max_bytes;
 }
 
+/* Only the status has this reason, because it explains no refused claim. */
+static void view_quota(const struct server *s, struct node_public *p)
+{
+    struct buf reason = BUF_INIT;
+
+    buf_printf(&reason, "%s%s", p->reason, p->reason[0] ? "; " : "");
+    if (node_quota_is_full(s->node, &reason)) {
+        (void)snprintf(p->reason, sizeof p->reason, "%s", buf_str(&reason));
+    }
+    buf_done(&reason);
+}
+
 static void view_data(const struct server *s, struct report_status *out)
 {
     const struct state *state = node_state(s->node);
@@ -383,6 +395,7 @@ void show_status(struct server *s, struct report_status *out)
     out->leader = show_leader(s, &out->public);
     view_raft(s, out);
     view_disk(s, out);
+    view_quota(s, &out->public);
     view_data(s, out);
     view_locks(s, out);
     view_groups(s, out);

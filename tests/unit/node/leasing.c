@@ -176,3 +176,14 @@ const struct state *state_at(const struct rig *g, raft_id id)
 {
     return node_state(g->nodes[id]);
 }
+
+mono_ms hand_over(struct rig *g, raft_id to)
+{
+    const struct peer_change change = change_of(PEER_CHANGE_TRANSFER, to);
+    raft_term term = rig_view(g, to).term;
+
+    rig_forget_answers(g);
+    rig_change(g, to, 1, &change, PATIENCE_MS);
+    run_until(g, state_term(state_at(g, to)) > term);
+    return g->now;
+}

@@ -31,6 +31,8 @@ mono_ms grant(struct rig *g, uint64_t lease); /* returns when node 1 applied it 
 void repeat_op(struct rig *g, struct state_op op, uint32_t count);
 /* Node 1 writes until the members that are behind need a snapshot. */
 void trim_log(struct rig *g);
+/* Returns when `to` has applied the first entry of its term. */
+mono_ms hand_over(struct rig *g, raft_id to);
 const struct state *state_at(const struct rig *g, raft_id id);
 
 #define run_until(g, condition)                                                                    \

@@ -429,18 +429,6 @@ static void a_new_leader_times_more_than_8192_leases(void **state)
 
 enum { GRACE_MS = 1000 };
 
-/* Returns when `to` has applied the first entry of its term. */
-static mono_ms hand_over(struct rig *g, raft_id to)
-{
-    const struct peer_change change = change_of(PEER_CHANGE_TRANSFER, to);
-    raft_term term = rig_view(g, to).term;
-
-    rig_forget_answers(g);
-    rig_change(g, to, 1, &change, PATIENCE_MS);
-    run_until(g, state_term(state_at(g, to)) > term);
-    return g->now;
-}
-
 /* Node 2 leads, and has inherited the leases 1 and 2. */
 static struct rig *cluster_with_heir(void **state)
 {
