@@ -32,8 +32,15 @@ void dns_turn(struct dns *d);  /* once per turn, outside callbacks */
 
 /* The name before .lock.raftd, in lower case. NULL: the query asks for the leader. */
 const char *dns_lock_name(const struct dns_query *query);
+/* What follows "_tcp." or "_udp." at the start of the name, or NULL. */
+const char *dns_after_protocol(const char *name);
 
-enum dns_finding { DNS_UNSURE, DNS_NO_HOLDER, DNS_FOUND };
+enum dns_finding {
+    DNS_UNSURE,
+    DNS_NO_HOLDER,
+    DNS_ONLY_BELOW, /* no holder, but a name below this one may have records */
+    DNS_FOUND,
+};
 
 struct dns_holder { /* of a lock, or the leader. All is borrowed, and only DNS_FOUND needs it */
     enum dns_finding finding;

@@ -18,6 +18,7 @@ enum {
     QUESTION_BYTES = 6, /* beside the text of the name */
     RECORD_BYTES = 12,  /* beside the data, if the name is a pointer to the question */
     STRING_MAX = 255,
+    FLAG_TRUNCATED = 0x200,
 };
 
 /* ---- Records. Their TTL is 0, and their name is the question's or an end of it ---- */
@@ -27,6 +28,7 @@ struct answer {
     const char *name;
     size_t size; /* of the packet so far */
     uint32_t records;
+    bool is_cut;
     struct buf data; /* of the next record */
 };
 
@@ -39,7 +41,13 @@ static struct answer answer_begin(struct evdns_server_request *request)
         .request = request, .name = name, .size = DNS_HEADER_SIZE + strlen(name) + QUESTION_BYTES};
 }
 
-/* A record that does not fit is left out: there is no TCP, over which a client could ask again. */
+/* An answer without a record would say that none exists. */
+static void cut(struct answer *a)
+{
+    evdns_server_request_set_flags(a->request, EVDNS_FLAGS_AA | FLAG_TRUNCATED);
+    a->is_cut = true;
+}
+
 static void add(struct answer *a, int section, const char *name, int type)
 {
     size_t size = a->size + RECORD_BYTES + a->data.size;
@@ -49,6 +57,8 @@ static void add(struct answer *a, int section, const char *name, int type)
                                        (int)a->data.size, 0, (const char *)a->data.data) == 0) {
         a->size = size;
         a->records++;
+    } else if (section == EVDNS_ANSWER_SECTION) {
+        cut(a);
     }
     buf_done(&a->data);
 }
@@ -66,7 +76,7 @@ static void add_soa(struct answer *a, int section)
 
 static int answer_end(struct answer *a, int rcode)
 {
-    if (a->records == 0) {
+    if (a->records == 0 && !a->is_cut) {
         add_soa(a, EVDNS_AUTHORITY_SECTION);
     }
     return rcode;
@@ -87,10 +97,11 @@ static void add_host(struct answer *a, int section, const char *name, const stru
     add(a, section, name, type_of(host));
 }
 
-/* A target is a name. For an IP address it is `name`, whose address follows. */
+/* A target is a name. For an IP address it is `name`, whose address follows.
+ * The weight is 1, because HAProxy sends nothing to a server of weight 0. */
 static void add_srv(struct answer *a, const char *name, const struct dns_host *host)
 {
-    const uint8_t numbers[] = {0, 0, 0, 0, (uint8_t)(host->port >> 8U), (uint8_t)host->port};
+    const uint8_t numbers[] = {0, 0, 0, 1, (uint8_t)(host->port >> 8U), (uint8_t)host->port};
 
     buf_put(&a->data, numbers, sizeof numbers);
     dns_put_name(&a->data, host->ip_size ? name : host->text);
@@ -102,7 +113,8 @@ static void add_srv(struct answer *a, const char *name, const struct dns_host *h
 
 static void add_txt(struct answer *a, struct cursor text)
 {
-    if (text.left == 0 || text.left > DNS_PACKET_MAX) {
+    if (text.left > DNS_PACKET_MAX) {
+        cut(a);
         return;
     }
     while (text.left) {
@@ -123,26 +135,40 @@ static bool is_below(const char *name, const char *parent)
     return size > end && name[size - end - 1] == '.' && strcasecmp(name + size - end, parent) == 0;
 }
 
-static size_t service_size(const char *name)
+const char *dns_after_protocol(const char *name)
 {
-    size_t first = strcspn(name, ".");
-    bool has_protocol = strncasecmp(name + first, "._tcp.", strlen("._tcp.")) == 0 ||
-                        strncasecmp(name + first, "._udp.", strlen("._udp.")) == 0;
+    size_t size = strlen("_tcp.");
 
-    return name[0] == '_' && has_protocol ? first + strlen("._tcp.") : 0;
+    return strncasecmp(name, "_tcp.", size) == 0 || strncasecmp(name, "_udp.", size) == 0
+               ? name + size
+               : NULL;
 }
 
-/* The zone itself, lock.raftd, and names that do not exist. */
+static size_t service_size(const char *name)
+{
+    const char *dot = strchr(name, '.');
+    const char *rest = name[0] == '_' && dot ? dns_after_protocol(dot + 1) : NULL;
+
+    return rest ? (size_t)(rest - name) : 0;
+}
+
+/* The zone itself, names that only have others below them, and names that do not exist. */
 static int answer_other(struct evdns_server_request *request)
 {
     struct answer a = answer_begin(request);
     bool is_zone = strcasecmp(a.name, ZONE) == 0;
+    const char *rest = dns_after_protocol(a.name);
+    bool exists =
+        is_zone || strcasecmp(a.name, LOCKS) == 0 || (rest && strcasecmp(rest, LEADER) == 0);
+    int type = request->questions[0]->type;
 
-    if (is_zone && request->questions[0]->type == EVDNS_TYPE_SOA) {
+    if (is_zone && (type == EVDNS_TYPE_SOA || type == EVDNS_QTYPE_ALL)) {
         add_soa(&a, EVDNS_ANSWER_SECTION);
+    } else if (is_zone && type == EVDNS_TYPE_NS) { /* itself, as in the local zones of RFC 6303 */
+        dns_put_name(&a.data, ZONE);
+        add(&a, EVDNS_ANSWER_SECTION, a.name, type);
     }
-    return answer_end(&a,
-                      is_zone || strcasecmp(a.name, LOCKS) == 0 ? DNS_ERR_NONE : DNS_ERR_NOTEXIST);
+    return answer_end(&a, exists ? DNS_ERR_NONE : DNS_ERR_NOTEXIST);
 }
 
 int dns_zone_begin(struct evdns_server_request *request, bool shows_locks, struct dns_subject *out)
@@ -163,11 +189,26 @@ int dns_zone_begin(struct evdns_server_request *request, bool shows_locks, struc
     return is_lock || strcasecmp(name, LEADER) == 0 ? DNS_ZONE_ASK : answer_other(request);
 }
 
-/* A query for all types gets only the address, so that a small query has no large answer. */
-static bool asks_for(int type, const struct dns_host *host)
+/* A value that names its own lock stands for the member: a CNAME would be a loop. */
+static struct dns_host host_of(const char *name, struct dns_holder holder, bool is_leader)
 {
-    return type == type_of(host) || type == EVDNS_QTYPE_ALL ||
-           (!host->ip_size && (type == EVDNS_TYPE_A || type == EVDNS_TYPE_AAAA));
+    struct dns_host host = dns_host_of(&holder, is_leader);
+    uint16_t port = host.port;
+
+    if (strcasecmp(host.text, name) == 0) {
+        holder.value.left = 0;
+        host = dns_host_of(&holder, is_leader);
+        host.port = port;
+    }
+    return host;
+}
+
+/* A name with a CNAME has no other record (RFC 1034), so the name of a service never has one.
+ * A query for all types gets only the address, so that a small query has no large answer. */
+static bool asks_for(int type, const struct dns_host *host, bool is_service)
+{
+    return host->ip_size ? type == type_of(host) || type == EVDNS_QTYPE_ALL
+                         : host->text[0] && !is_service;
 }
 
 int dns_zone_finish(struct evdns_server_request *request, const struct dns_subject *subject,
@@ -177,17 +218,20 @@ int dns_zone_finish(struct evdns_server_request *request, const struct dns_subje
         return DNS_ERR_SERVERFAILED;
     }
     struct answer a = answer_begin(request);
-    if (holder->finding == DNS_NO_HOLDER) {
-        return answer_end(&a, DNS_ERR_NOTEXIST);
+    bool is_service = subject->service_size > 0;
+    if (holder->finding != DNS_FOUND) {
+        return answer_end(&a, holder->finding == DNS_ONLY_BELOW && !is_service ? DNS_ERR_NONE
+                                                                               : DNS_ERR_NOTEXIST);
     }
-    const struct dns_host host = dns_host_of(holder, !subject->lock[0]);
+    const char *name = a.name + subject->service_size;
+    const struct dns_host host = host_of(name, *holder, !subject->lock[0]);
     int type = request->questions[0]->type;
-    if (type == EVDNS_TYPE_TXT) {
-        add_txt(&a, holder->value.left ? holder->value : cursor_over(host.text, strlen(host.text)));
-    } else if (type == TYPE_SRV && host.text[0]) {
-        add_srv(&a, a.name + subject->service_size, &host);
-    } else if (asks_for(type, &host) && host.text[0]) {
+    if (asks_for(type, &host, is_service)) {
         add_host(&a, EVDNS_ANSWER_SECTION, a.name, &host);
+    } else if ((type == TYPE_SRV || type == EVDNS_QTYPE_ALL) && host.text[0]) {
+        add_srv(&a, name, &host);
+    } else if (type == EVDNS_TYPE_TXT && (holder->value.left || host.text[0])) {
+        add_txt(&a, holder->value.left ? holder->value : cursor_over(host.text, strlen(host.text)));
     }
     return answer_end(&a, DNS_ERR_NONE);
 }

@@ -45,3 +45,36 @@ int lock_name_find(const struct state *state, const char *folded, struct state_l
     }
     return -RD_ETOO_LARGE;
 }
+
+static bool is_form_of(char c, char folded)
+{
+    return c == folded || c == other_form(folded);
+}
+
+static bool ends_with(const char *name, size_t size, const char *folded)
+{
+    size_t left = strlen(folded);
+
+    for (; left && size && is_form_of(name[size - 1], folded[left - 1]); left--) {
+        size--;
+    }
+    return !left && size && is_form_of(name[size - 1], '.');
+}
+
+bool lock_name_may_end_with(const struct state *state, const char *folded)
+{
+    char name[STATE_KEY_MAX] = "";
+    struct state_line line;
+
+    if (state_lines(state) > LOCK_NAME_SCAN_MAX) {
+        return true;
+    }
+    for (size_t size = 0; state_line_from(state, name, size, &line); size = line.name_size + 1U) {
+        memcpy(name, line.first.key, line.name_size);
+        name[line.name_size] = 0; /* the lowest name after this one */
+        if (ends_with(name, line.name_size, folded)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -43,7 +43,7 @@ def test_all_members_name_the_holder_until_they_are_out_of_touch(make_cluster, s
     assert health(other) == health(leader) == f"503 held through node {one.id}"
     for node in cluster:
         assert dig(node, "M.Lock.raftd") == "NOERROR 10.0.0.1"
-        assert dig(node, "leader.raftd", "SRV") == f"NOERROR 0 0 {leader.address.split(':')[1]} leader.raftd."
+        assert dig(node, "leader.raftd", "SRV") == f"NOERROR 0 1 {leader.address.split(':')[1]} leader.raftd."
     finish(first)
     assert health(one) == f"503 held through node {other.id}"
     assert dig(one, "m.lock.raftd") == f"NOERROR {cluster.address}"

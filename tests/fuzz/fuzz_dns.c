@@ -1,7 +1,7 @@
 /* A packet, through libevent's parser and the zone. The first byte says what the daemon finds, the
  * second how many of the following bytes, times four, are the holder's value. The rest is the packet.
  * Asserted: only a query gets an answer, and libresolv reads that answer to its end. It has the id
- * and the question of the query, is not cut, and all its TTLs are 0. */
+ * and the question of the query, has no record if it is truncated, and all its TTLs are 0. */
 #include <arpa/nameser.h>
 #include <string.h>
 
@@ -20,7 +20,8 @@ static void check_records(const struct dns_packet *answer)
             char name[NS_MAXDNAME];
 
             rd_assert(ns_parserr(&message, section, i, &record) == 0 && record.ttl == 0);
-            if (section != ns_s_qd && (record.type == ns_t_cname || record.type == ns_t_srv)) {
+            if (section != ns_s_qd &&
+                (record.type == ns_t_cname || record.type == ns_t_ns || record.type == ns_t_srv)) {
                 int at = record.type == ns_t_srv ? 6 : 0;
 
                 rd_assert(ns_name_uncompress(answer->bytes, answer->bytes + answer->size,
@@ -39,7 +40,8 @@ static void check(const struct dns_packet *query, const struct dns_packet *answe
     if (!is_query) {
         return;
     }
-    rd_assert(memcmp(answer->bytes, query->bytes, 2) == 0 && (answer->bytes[2] & 0x82U) == 0x80);
+    rd_assert(memcmp(answer->bytes, query->bytes, 2) == 0 && (answer->bytes[2] & 0x80U));
+    rd_assert(!(answer->bytes[2] & 2U) || memcmp(answer->bytes + 6, "\0\0\0\0\0", 6) == 0);
     check_records(answer);
     if (answer->size > DNS_HEADER_SIZE) {
         const uint8_t *question = answer->bytes + DNS_HEADER_SIZE;
@@ -64,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     rd_assert(codec || dns_codec_open(&codec) == 0);
     const struct dns_holder holder = {
-        .finding = choice & 64U   ? DNS_NO_HOLDER
+        .finding = choice & 64U   ? (choice & 32U ? DNS_ONLY_BELOW : DNS_NO_HOLDER)
                    : choice & 32U ? DNS_UNSURE
                                   : DNS_FOUND,
         .value = cursor_over(value, strnlen((const char *)value, value_size) +

@@ -132,6 +132,18 @@ static raft_id find_holder(const struct server *s, const char *name, struct dns_
     return c.member;
 }
 
+/* Resolvers take NXDOMAIN to deny all names below, too (RFC 8020). */
+static bool has_names_below(const struct server *s, const char *name)
+{
+    const char *lock = dns_after_protocol(name);
+    struct dns_holder holder = {.finding = DNS_NO_HOLDER};
+
+    if (lock) {
+        (void)find_holder(s, lock, &holder);
+    }
+    return holder.finding != DNS_NO_HOLDER || lock_name_may_end_with(node_state(s->node), name);
+}
+
 static void answer_query(void *server, void *query, const char *doubt)
 {
     const struct server *s = server;
@@ -141,6 +153,9 @@ static void answer_query(void *server, void *query, const char *doubt)
     raft_id id = doubt ? 0 : lock ? find_holder(s, lock, &holder) : find_leader(s, &holder);
     const struct raft_member *member = membership_find(raft_membership(node_raft(s->node)), id);
 
+    if (holder.finding == DNS_NO_HOLDER && has_names_below(s, lock)) {
+        holder.finding = DNS_ONLY_BELOW;
+    }
     if (member) {
         holder.name = node_member_name(s->node, id);
         holder.address = member->address;

@@ -14,7 +14,18 @@
 #include "dns/codec.h"
 #include "dns/dns.h"
 
-enum { A = 1, CNAME = 5, SOA = 6, MX = 15, TXT = 16, AAAA = 28, SRV = 33, AXFR = 252, ANY = 255 };
+enum {
+    A = 1,
+    NS = 2,
+    CNAME = 5,
+    SOA = 6,
+    MX = 15,
+    TXT = 16,
+    AAAA = 28,
+    SRV = 33,
+    AXFR = 252,
+    ANY = 255
+};
 
 static struct {
     struct event_base *base;
@@ -127,6 +138,7 @@ static const char *query(const char *name, uint8_t type)
 #define FOUND "85 0 1/0/0"
 #define NO_RECORD "85 0 0/1/0"
 #define NO_NAME "85 3 0/1/0"
+#define TRUNCATED "87 0 0/0/0"
 #define REFUSED "81 5 0/0/0"
 #define SERVFAIL "81 2 0/0/0"
 
@@ -142,16 +154,43 @@ static void test_records(void **state)
     assert_ends(IN_TTL_0 "\0\16\01510.0.0.1:8025");
     assert_string_equal(query("_smtp._TCP.m.lock.raftd", SRV), "85 0 1/0/1");
     assert_string_equal(room.lock, "m");
-    assert_ends("\0\0\0\0\x1f\x59\1m\4lock\5raftd\0\xc0\x17\0\1" IN_TTL_0 "\0\4\12\0\0\1");
-    set_value("db.example:1");
-    assert_string_equal(query("m.lock.raftd", AAAA), FOUND);
-    assert_ends("\0\5" IN_TTL_0 "\0\14\2db\7example\0");
-    assert_string_equal(query("m.lock.raftd", SRV), FOUND);
-    assert_ends("\0\1\2db\7example\0");
+    assert_ends("\0\0\0\1\x1f\x59\1m\4lock\5raftd\0\xc0\x17\0\1" IN_TTL_0 "\0\4\12\0\0\1");
+    assert_string_equal(query("m.lock.raftd", SRV), "85 0 1/0/1");
+    assert_string_equal(query("_smtp._tcp.m.lock.raftd", A), FOUND);
     set_value("");
     assert_string_equal(query("leader.raftd", TXT), FOUND);
     assert_string_equal(room.lock, "(leader)");
     assert_ends("\01010.9.9.9");
+}
+
+static void test_an_alias_has_no_other_record(void **state)
+{
+    static const uint8_t types[] = {A, AAAA, CNAME, MX, TXT, SRV, ANY};
+
+    (void)state;
+    set_value("db.example:1");
+    for (size_t i = 0; i < sizeof types; i++) {
+        assert_string_equal(query("m.lock.raftd", types[i]), FOUND);
+        assert_ends("\0\5" IN_TTL_0 "\0\14\2db\7example\0");
+    }
+    assert_string_equal(query("_a._tcp.m.lock.raftd", A), NO_RECORD);
+    assert_string_equal(query("_a._tcp.m.lock.raftd", CNAME), NO_RECORD);
+    assert_string_equal(query("_a._tcp.m.lock.raftd", ANY), FOUND);
+    assert_ends("\0\1\0\1\2db\7example\0");
+    assert_string_equal(query("_a._tcp.m.lock.raftd", SRV), FOUND);
+    assert_ends("\0\1\0\1\2db\7example\0");
+    assert_string_equal(query("_a._udp.m.lock.raftd", TXT), FOUND);
+    assert_ends("\14db.example:1");
+}
+
+static void test_a_value_that_names_its_lock_stands_for_the_member(void **state)
+{
+    (void)state;
+    set_value("http://M.lock.raftd:81/");
+    assert_string_equal(query("m.lock.raftd", A), FOUND);
+    assert_ends("\0\4\12\11\11\11");
+    assert_string_equal(query("_a._tcp.m.lock.raftd", SRV), "85 0 1/0/1");
+    assert_ends("\0\x51\1m\4lock\5raftd\0\xc0\x14\0\1" IN_TTL_0 "\0\4\12\11\11\11");
 }
 
 static void test_answers_without_a_record(void **state)
@@ -163,11 +202,21 @@ static void test_answers_without_a_record(void **state)
     assert_string_equal(query("m.lock.raftd", CNAME), NO_RECORD);
     room.holder.finding = DNS_NO_HOLDER;
     assert_string_equal(query("m.lock.raftd", A), NO_NAME);
+    room.holder.finding = DNS_ONLY_BELOW;
+    assert_string_equal(query("m.lock.raftd", A), NO_RECORD);
+    assert_string_equal(query("_a._tcp.m.lock.raftd", SRV), NO_NAME);
     room.holder.finding = DNS_UNSURE;
     assert_string_equal(query("m.lock.raftd", A), SERVFAIL);
     room.asked = 0;
     assert_string_equal(query("raftd", SOA), FOUND);
+    assert_string_equal(query("raftd", ANY), FOUND);
+    assert_string_equal(query("raftd", NS), FOUND);
+    assert_ends("\0\2" IN_TTL_0 "\0\7\5raftd\0");
     assert_string_equal(query("raftd", A), NO_RECORD);
+    assert_string_equal(query("lock.raftd", NS), NO_RECORD);
+    assert_string_equal(query("_TCP.leader.raftd", A), NO_RECORD);
+    assert_string_equal(query("_udp.leader.raftd", A), NO_RECORD);
+    assert_string_equal(query("x.leader.raftd", A), NO_NAME);
     assert_string_equal(query("lock.raftd", A), NO_RECORD);
     assert_string_equal(query("mlock.raftd", A), NO_NAME);
     assert_string_equal(query("_a._tcp.raftd", SRV), NO_NAME);
@@ -188,9 +237,9 @@ static void test_a_value_is_sent_whole_or_not_at_all(void **state)
     assert_string_equal(query("m.lock.raftd", TXT), FOUND);
     assert_int_equal(room.answer.size, DNS_PACKET_MAX);
     room.holder.value.left++;
-    assert_string_equal(query("m.lock.raftd", TXT), NO_RECORD);
+    assert_string_equal(query("m.lock.raftd", TXT), TRUNCATED);
     room.holder.value.left = sizeof value;
-    assert_string_equal(query("m.lock.raftd", TXT), NO_RECORD);
+    assert_string_equal(query("m.lock.raftd", TXT), TRUNCATED);
     assert_string_equal(query("m.lock.raftd", A), FOUND);
 }
 
@@ -262,6 +311,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_records, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_alias_has_no_other_record, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_value_that_names_its_lock_stands_for_the_member,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_answers_without_a_record, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_value_is_sent_whole_or_not_at_all, setup, teardown),
         cmocka_unit_test_setup_teardown(test_odd_packets, setup, teardown),

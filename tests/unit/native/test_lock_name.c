@@ -102,11 +102,38 @@ static void test_the_search_is_bounded(void **state)
     assert_string_equal(found(*state, "aaaaaaaaaaaab"), "too_large");
 }
 
+static void test_the_ends_of_names(void **state)
+{
+    static const char *const names[] = {"db", "db/EU", "db/EU/x.y", "db-us", "z.last"};
+    char name[32];
+
+    assert_false(lock_name_may_end_with(*state, "eu"));
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        hold(*state, names[i]);
+    }
+    while (state_lines(*state) < LOCK_NAME_SCAN_MAX) {
+        (void)snprintf(name, sizeof name, "job/%u", (unsigned)state_lines(*state));
+        hold(*state, name);
+    }
+    assert_true(lock_name_may_end_with(*state, "eu"));
+    assert_true(lock_name_may_end_with(*state, "y"));
+    assert_true(lock_name_may_end_with(*state, "eu.x.y"));
+    assert_true(lock_name_may_end_with(*state, "last"));
+    assert_false(lock_name_may_end_with(*state, "u"));
+    assert_false(lock_name_may_end_with(*state, "us"));
+    assert_false(lock_name_may_end_with(*state, "x"));
+    assert_false(lock_name_may_end_with(*state, "db"));
+    assert_false(lock_name_may_end_with(*state, "a.db.eu"));
+    hold(*state, "one-more");
+    assert_true(lock_name_may_end_with(*state, "us"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_capitals_and_slashes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_search_is_bounded, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_ends_of_names, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
