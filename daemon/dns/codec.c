@@ -65,7 +65,21 @@ void dns_put_name(struct buf *out, const char *name)
     buf_put_u8(out, 0);
 }
 
-/* libevent's text of a name loses a zero byte or a dot within a label. */
+/* libevent would split a label at a dot. As a slash, it still separates the parts of a lock's name. */
+static struct dns_packet without_dots(struct dns_packet packet)
+{
+    size_t left = 0; /* of the label */
+
+    for (size_t i = DNS_HEADER_SIZE; i < packet.size && packet.bytes[i]; i++) {
+        if (left && packet.bytes[i] == '.') {
+            packet.bytes[i] = '/';
+        }
+        left = left ? left - 1 : packet.bytes[i];
+    }
+    return packet;
+}
+
+/* libevent's text of a name ends at a zero byte, and does not show compression. */
 static bool is_faithful(const char *name, const struct dns_packet *packet)
 {
     struct buf labels = BUF_INIT;
@@ -102,12 +116,13 @@ struct evdns_server_request *dns_codec_parse(struct dns_codec *c, struct dns_pac
     if (header[COUNTS_AT] != 0 || header[COUNTS_AT + 1] != 1) {
         return refuse(packet, DNS_ERR_FORMAT);
     }
+    const struct dns_packet plain = without_dots(*packet);
     c->parsed = NULL;
-    if (send(c->fd, packet->bytes, packet->size, 0) < 0) {
+    if (send(c->fd, plain.bytes, plain.size, 0) < 0) {
         return refuse(packet, DNS_ERR_SERVERFAILED);
     }
     (void)event_base_loop(c->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-    if (c->parsed && !is_faithful(c->parsed->questions[0]->name, packet)) {
+    if (c->parsed && !is_faithful(c->parsed->questions[0]->name, &plain)) {
         (void)evdns_server_request_drop(c->parsed);
         c->parsed = NULL;
     }
@@ -116,11 +131,16 @@ struct evdns_server_request *dns_codec_parse(struct dns_codec *c, struct dns_pac
 
 /* If libevent fails, it frees nothing and must not send the answer later, to another client. */
 void dns_codec_write(struct dns_codec *c, struct evdns_server_request *request, int rcode,
-                     struct dns_packet *out)
+                     struct dns_packet *packet)
 {
+    const struct dns_packet query = *packet;
+    size_t name_size = strlen(request->questions[0]->name) + 1;
+
     if (evdns_server_request_respond(request, rcode) != 0) {
         (void)evdns_server_request_drop(request);
     }
-    ssize_t size = recv(c->fd, out->bytes, sizeof out->bytes, 0);
-    out->size = size > 0 ? (size_t)size : 0;
+    ssize_t size = recv(c->fd, packet->bytes, sizeof packet->bytes, 0);
+    packet->size = size > 0 ? (size_t)size : 0;
+    memcpy(packet->bytes + DNS_HEADER_SIZE, query.bytes + DNS_HEADER_SIZE,
+           name_size); /* with its dots */
 }

@@ -27,12 +27,12 @@ struct dns_packet {
 int dns_codec_open(struct dns_codec **out); /* 0, or -errno */
 void dns_codec_close(struct dns_codec *c);  /* NULL is allowed. No request may be open */
 
-/* A request with one question, whose name libevent writes back as it came. Or NULL, and then
+/* A request with one question, in whose name a dot within a label is a slash. Or NULL, and then
  * `packet` is the refusal, or is empty if there is none to send. */
 struct evdns_server_request *dns_codec_parse(struct dns_codec *c, struct dns_packet *packet);
-/* Frees the request. `out` is empty if the answer is lost. */
+/* Frees the request. `packet` is its query, and becomes the answer, or empty if that is lost. */
 void dns_codec_write(struct dns_codec *c, struct evdns_server_request *request, int rcode,
-                     struct dns_packet *out);
+                     struct dns_packet *packet);
 
 /* Appends a name as labels. Each label has 1 to 63 bytes. */
 void dns_put_name(struct buf *out, const char *name);

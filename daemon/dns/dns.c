@@ -34,6 +34,7 @@ struct dns_query {
     LIST_ENTRY(dns_query) link;
     struct dns *dns;
     struct client client;
+    struct dns_packet packet;
     struct evdns_server_request *request;
     struct dns_subject subject;
 };
@@ -104,11 +105,9 @@ static void reply(struct client *c, struct dns_packet *packet)
 
 static void respond(struct dns_query *q, int rcode)
 {
-    struct dns_packet packet;
-
     q->dns->stats.failed += rcode == DNS_ERR_SERVERFAILED;
-    dns_codec_write(q->dns->codec, q->request, rcode, &packet);
-    reply(&q->client, &packet);
+    dns_codec_write(q->dns->codec, q->request, rcode, &q->packet);
+    reply(&q->client, &q->packet);
 }
 
 static void begin(struct dns *d, struct dns_query *q)
@@ -128,15 +127,14 @@ static void begin(struct dns *d, struct dns_query *q)
 static void read_queries(struct dns *d, int fd)
 {
     struct dns_query q = {.dns = d};
-    struct dns_packet packet = {0};
 
-    for (int i = 0; i < DNS_READS_MAX && receive(fd, &q.client, &packet); i++) {
+    for (int i = 0; i < DNS_READS_MAX && receive(fd, &q.client, &q.packet); i++) {
         d->stats.queries++;
-        q.request = dns_codec_parse(d->codec, &packet);
+        q.request = dns_codec_parse(d->codec, &q.packet);
         if (q.request) {
             begin(d, &q);
         } else {
-            reply(&q.client, &packet);
+            reply(&q.client, &q.packet);
         }
     }
 }

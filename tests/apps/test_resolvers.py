@@ -100,7 +100,7 @@ def test_names_above_a_record_exist(node, resolver):
     with resolving(node, resolver) as port:
         for name in ("lock", "eu.lock", "_tcp.db.eu.lock", "_tcp.leader"):
             assert dig(port, f"{name}.raftd") == "NOERROR", name
-        for name in ("db.lock", "u.lock", "_tcp.eu.lock", "_pg._tcp.eu.lock", "x.db.eu.lock"):
+        for name in ("db.lock", "u.lock", "_tcp.eu.lock", "_pg._tcp.eu.lock", "x.db.eu.lock", r"a\.b.lock"):
             assert dig(port, f"{name}.raftd") == "NXDOMAIN", name
         assert dig(port, "raftd", "NS") == "NOERROR NS raftd."
         assert dig(port, "db.eu.lock.raftd") == "NOERROR A 10.0.0.1"

@@ -262,7 +262,9 @@ static void test_odd_packets(void **state)
         ROW(HEADER("\0", "\2") LEADER_A LEADER_A, "80 1 0/0/0"),
         ROW(HEADER("\0", "\1") "\6lead", "80 1 0/0/0"),
         ROW(HEADER("\0", "\1") "\xc0\x0c\0\1\0\1", "80 1 0/0/0"),
-        ROW(HEADER("\0", "\1") "\14leader.raftd\0\0\1\0\1", "80 1 0/0/0"),
+        ROW(HEADER("\0", "\1") "\14leader.raftd\0\0\1\0\1", "80 5 0/0/0"),
+        ROW(HEADER("\0", "\1") "\3a.b\5raftd\0\0\1\0\1", "84 3 0/1/0"),
+        ROW(HEADER("\0", "\1") "\2a\0\5raftd\0\0\1\0\1", "80 1 0/0/0"),
         ROW(HEADER("\0", "\1") "\6leader\7raftd\0x\0\0\1\0\1", "80 1 0/0/0"),
         ROW(HEADER("\0", "\1") "\6leader\5raftd\0\0\1\0\3", "80 5 0/0/0"),
         ROW(HEADER("\0", "\1") LEADER_A "anything", "84 0 1/0/0"),
@@ -277,6 +279,18 @@ static void test_odd_packets(void **state)
         }
     }
     assert_int_equal(room.asked, 1);
+}
+
+static void test_a_dot_within_a_label(void **state)
+{
+    static const char bytes[] = HEADER("\1", "\1") "\5db.eu\4lock\5raftd\0\0\1\0\1";
+
+    (void)state;
+    send_bytes(bytes, sizeof bytes - 1);
+    turn();
+    assert_string_equal(answer(), FOUND);
+    assert_string_equal(room.lock, "db/eu");
+    assert_ends("\5db.eu\4lock\5raftd\0\0\1\0\1\xc0\x0c\0\1" IN_TTL_0 "\0\4\12\0\0\1");
 }
 
 static void test_a_turn_and_the_waiting_queries_are_bounded(void **state)
@@ -317,6 +331,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_answers_without_a_record, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_value_is_sent_whole_or_not_at_all, setup, teardown),
         cmocka_unit_test_setup_teardown(test_odd_packets, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_dot_within_a_label, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_turn_and_the_waiting_queries_are_bounded, setup,
                                         teardown),
         cmocka_unit_test_prestate_setup_teardown(test_hidden_locks, setup, teardown, &room),
