@@ -140,6 +140,7 @@ void etcd_move_leader(struct call *call)
 bool etcd_is_healthy(const struct calls *calls)
 {
     return !calls->leaderless_since && !node_is_removed(calls->config.node) &&
+           !node_is_unwritable(calls->config.node, calls->now) &&
            state_level(node_state(calls->config.node)) >= 2;
 }
 

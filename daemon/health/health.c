@@ -110,7 +110,7 @@ static const char *put_own_disk(const struct health_facts *f, struct buf *out)
     return "";
 }
 
-static void put_disks(const struct health_facts *f, struct buf *out)
+static void put_members(const struct health_facts *f, struct buf *out)
 {
     for (uint32_t i = 0; i < f->members_count; i++) {
         const struct health_member *m = &f->members[i];
@@ -118,6 +118,11 @@ static void put_disks(const struct health_facts *f, struct buf *out)
             buf_put_str(out, "; ");
             put_node(m, out);
             buf_printf(out, ": disk %s", m->disk);
+        }
+        if (m->lag) {
+            buf_put_str(out, "; ");
+            put_node(m, out);
+            buf_printf(out, " %s", m->lag);
         }
     }
 }
@@ -160,18 +165,24 @@ static void put_counts(const struct health_facts *f, uint64_t tolerates, struct 
     put_tolerated(tolerates, out);
 }
 
+/* Returns the reason, unless it was appended. */
+static const char *put_troubles(const struct health_facts *f, struct buf *out)
+{
+    put_silent(f, out);
+    const char *reason = disk_works(f->disk) ? text_of(f->reason) : put_own_disk(f, out);
+    put_members(f, out);
+    return reason;
+}
+
 static struct health judge_led(const struct health_facts *f, struct buf *line)
 {
-    const char *reason = text_of(f->reason);
     struct buf troubles = BUF_INIT;
+    const char *reason = put_troubles(f, &troubles);
     struct health h = {.status = HEALTH_HEALTHY};
 
-    h.tolerates = is_counted(f) && f->reachable > f->need ? f->reachable - f->need : 0;
-    put_silent(f, &troubles);
-    if (!disk_works(f->disk)) {
-        reason = put_own_disk(f, &troubles);
+    if (is_counted(f) && f->reachable > f->need + f->unable + f->low) {
+        h.tolerates = f->reachable - f->need - f->unable - f->low;
     }
-    put_disks(f, &troubles);
     if (!f->moves) {
         put_reason(reason, &troubles);
     }
@@ -197,19 +208,26 @@ static struct health judge_leaderless(const struct health_facts *f, bool quorum,
     buf_put_str(line, !quorum ? "NO QUORUM" : f->is_behind ? "BEHIND" : "NO LEADER");
     if (is_counted(f)) {
         buf_printf(line, ": %" PRIu64 " of %" PRIu64 " voters reachable", f->reachable, f->voters);
+        if (!quorum && f->unable) {
+            buf_printf(line, ", %" PRIu64 " can write", f->reachable - f->unable);
+        }
         if (!quorum) {
             buf_printf(line, ", %" PRIu64 " needed", f->need);
         }
     }
-    put_silent(f, line);
-    put_reason(text_of(f->reason), line);
+    if (!quorum && f->unable) {
+        put_reason(put_troubles(f, line), line);
+    } else {
+        put_silent(f, line);
+        put_reason(text_of(f->reason), line);
+    }
     return (struct health){.status = quorum ? HEALTH_NO_LEADER : HEALTH_NO_QUORUM};
 }
 
 struct health health_judge(const struct health_facts *f, struct buf *line)
 {
     const char *why = outside_text(text_of(f->state));
-    bool quorum = !is_counted(f) || f->reachable >= f->need;
+    bool quorum = !is_counted(f) || f->reachable >= f->need + f->unable;
 
     if (why) {
         put_state(f->state, text_of(f->reason)[0] ? f->reason : why, line);

@@ -21,7 +21,7 @@ enum health_status {
     HEALTH_FRAGILE,    /* the same, but with one or two voters, so no failure is tolerated */
     HEALTH_DEGRADED,   /* the cluster works, but something is wrong */
     HEALTH_NO_LEADER,  /* a quorum answers, but no leader is known, or this node is behind */
-    HEALTH_NO_QUORUM,  /* too few voters answer, so no write is possible */
+    HEALTH_NO_QUORUM,  /* too few voters answer or can write, so no write is possible */
     HEALTH_NOT_MEMBER, /* this node is in no cluster: not yet, or no longer */
     HEALTH_STATUS_COUNT,
 };
@@ -34,6 +34,7 @@ struct health_member {
     bool answers;     /* answers the leader, or this node if there is no leader */
     uint64_t silent_ms;
     const char *disk; /* "ok", "low", "slow", "stalled"; NULL: not known */
+    const char *lag;  /* of a voter that cannot write for it: "is far behind"; NULL: none */
 };
 
 struct health_facts {           /* text may be NULL or "" */
@@ -43,6 +44,8 @@ struct health_facts {           /* text may be NULL or "" */
     bool is_behind; /* this node cannot apply what its leader sends, and `reason` says so */
     bool moves;     /* the leadership is about to move, and `reason` says why */
     uint64_t voters, need, reachable;
+    uint64_t unable; /* reachable voters that cannot write */
+    uint64_t low;    /* those that can, but only from the reserve of their disk */
     const char *disk;
     uint64_t free_bytes, reserve_bytes;
     const struct health_member *members;

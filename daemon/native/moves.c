@@ -122,7 +122,9 @@ static const char *member_trouble(const struct call *call, raft_id id)
         const struct node_member_health *m = &health.members[i];
 
         if (m->id == id && m->answers) {
-            return m->disk == PEER_DISK_STALLED ? "is on a member whose disk hangs" : NULL;
+            return m->ability == RAFT_STALLED   ? "is on a member whose disk hangs"
+                   : raft_can_write(m->ability) ? NULL
+                                                : "is on a member that is far behind";
         }
     }
     return "is on a member that does not answer";

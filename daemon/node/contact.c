@@ -87,3 +87,19 @@ enum peer_disk contact_disk(const struct node *n, raft_id id)
     bool low = peer->hello.disk == PEER_DISK_UNKNOWN && peer->hello.disk_low;
     return low ? PEER_DISK_LOW : peer->hello.disk;
 }
+
+enum raft_ability contact_disk_ability(enum peer_disk disk)
+{
+    return disk == PEER_DISK_STALLED ? RAFT_STALLED : disk == PEER_DISK_LOW ? RAFT_LOW : RAFT_SOUND;
+}
+
+void contact_tell_disks(struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        raft_id id = m->members[i].id;
+
+        raft_set_disk(n->raft, id, contact_disk_ability(contact_disk(n, id)));
+    }
+}

@@ -19,5 +19,7 @@ uint64_t contact_since_answer(const struct node *n, raft_id id, mono_ms now);
 /* For a leader: how long the member has not answered; 0: it answers. */
 uint64_t contact_silent_ms(const struct node *n, raft_id id, mono_ms now);
 enum peer_disk contact_disk(const struct node *n, raft_id id);
+enum raft_ability contact_disk_ability(enum peer_disk disk);
+void contact_tell_disks(struct node *n); /* to the core, before it changes members or hands over */
 
 #endif

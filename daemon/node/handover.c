@@ -219,13 +219,14 @@ static bool has_space(const struct node *n, const struct raft_member *m)
            !peer->hello.disk_low;
 }
 
-static bool answers(const struct node *n, raft_id id, struct raft_peer_view *out)
+static bool can_write(const struct node *n, raft_id id, struct raft_peer_view *out)
 {
     return raft_peer_view(n->raft, id, out) && out->contact &&
-           n->now < out->contact + n->config.raft.election_timeout_ms;
+           n->now < out->contact + n->config.raft.election_timeout_ms &&
+           raft_can_write(raft_ability_to_store(n->raft, id, n->now));
 }
 
-/* Of the voters that answer, the one with the longest log; 0: none. `young`: also those that
+/* Of the voters that can write, the one with the longest log; 0: none. `young`: also those that
  * have not answered this leader yet. */
 static raft_id voter_with_space(const struct node *n, bool young)
 {
@@ -236,7 +237,7 @@ static raft_id voter_with_space(const struct node *n, bool young)
     for (uint32_t i = 0; i < m->members_count; i++) {
         struct raft_peer_view view = {0};
         bool fits = has_space(n, &m->members[i]) &&
-                    (answers(n, m->members[i].id, &view) || (young && view.contact == 0));
+                    (can_write(n, m->members[i].id, &view) || (young && view.contact == 0));
         if (fits && (id == 0 || view.match > longest)) {
             longest = view.match;
             id = m->members[i].id;
@@ -254,7 +255,8 @@ bool handover_finds_space(const struct node *n)
     }
     raft_view_get(n->raft, &view);
     bool soon = n->now + n->config.raft.heartbeat_ms >= n->handover.space_retry_at;
-    return soon && !n->handover.retiring && voter_with_space(n, !view.leader_committed);
+    return soon && !n->handover.retiring && voter_with_space(n, !view.leader_committed) &&
+           !node_is_unwritable(n, n->now);
 }
 
 void handover_space_turn(struct node *n)

@@ -1,5 +1,5 @@
-/* Which members answer, and the state of their disks: by the leader's report, which all members
- * get, or without a leader by this node's own links. */
+/* Which members answer and can write, and the state of their disks: by the leader's report, which
+ * all members get, or without a leader by this node's own links. */
 #include "node/internal.h"
 
 /* ---- By the leader's report ---- */
@@ -25,6 +25,7 @@ static void view_told(const struct node *n, const struct peer_progress *told, mo
             answers = answers && known_find(n, out->id) && known_find(n, out->id)->up;
         }
         out->silent_ms = answers ? 0 : told_silent_ms(n, told->members[i].silent_ms, out->id, now);
+        out->ability = told->members[i].ability;
         if (told->members[i].disk != PEER_DISK_UNKNOWN) {
             out->disk = told->members[i].disk;
         }
@@ -59,6 +60,11 @@ static uint64_t own_silent_ms(const struct node *n, const struct raft_view *view
 
 /* ---- The view that counts ---- */
 
+static enum raft_ability worse(enum raft_ability a, enum raft_ability b)
+{
+    return a > b ? a : b;
+}
+
 void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -86,9 +92,14 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
         } else {
             row->silent_ms =
                 leads ? contact_silent_ms(n, row->id, now) : own_silent_ms(n, &view, row->id, now);
+            row->ability = leads ? raft_ability_to_store(n->raft, row->id, now) : RAFT_SOUND;
         }
         row->answers = row->silent_ms == 0;
-        out->reachable += row->answers && row->role == RAFT_VOTER;
+        row->ability =
+            row->answers ? worse(row->ability, contact_disk_ability(row->disk)) : RAFT_SILENT;
+        if (row->role == RAFT_VOTER) {
+            raft_tally_add(&out->tally, row->ability);
+        }
     }
 }
 
@@ -97,5 +108,16 @@ uint32_t node_voters_reachable(const struct node *n, mono_ms now)
     struct node_health health;
 
     node_health_get(n, now, &health);
-    return health.reachable;
+    return health.tally.reachable;
+}
+
+const char node_unwritable_text[] =
+    "too few voters can store a write: raftctl health names the voters that cannot";
+
+bool node_is_unwritable(const struct node *n, mono_ms now)
+{
+    struct node_health health;
+
+    node_health_get(n, now, &health);
+    return health.tally.reachable >= health.need && health.tally.able < health.need;
 }

@@ -37,6 +37,7 @@
 #include "node/address.h"
 #include "node/formation.h"
 #include "node/handover.h"
+#include "node/probe.h"
 #include "node/outgoing.h"
 #include "node/trim.h"
 #include "node/requests.h"
@@ -66,12 +67,15 @@ struct disk_facts {               /* of our disk, as the caller reports them */
     uint64_t log_used, log_limit; /* see node_set_log_use() */
     struct node_space space;
     enum peer_disk state; /* see node_set_disk() */
+    bool is_stalled;      /* see node_disk() */
 };
 
 struct saving {
     struct node_batch batch;
     uint64_t seq;
     bool under_way;
+    bool is_probe;    /* the batch is empty */
+    mono_ms ended_at; /* of the last batch; 0: there was none */
 };
 
 struct node {

@@ -1,8 +1,5 @@
 #include "node/internal.h"
 
-/* A shorter lag is a slow disk or a burst of writes. */
-enum { LAG_MS = 2000, LAG_TIMEOUTS = 4 };
-
 const char node_behind_text[] =
     "this node hears the leader, but cannot apply its changes in time: check the disk of this "
     "node and that it can connect to the leader, and ask another member";
@@ -42,9 +39,8 @@ static bool has_reached(const struct node *n, const struct raft_view *view, stru
  * behind, and the leader's messages cause the turns, so there is no deadline. */
 void lag_turn(struct node *n)
 {
-    mono_ms timeouts = LAG_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
     struct lag *l = &n->lag;
-    mono_ms due = l->since + (timeouts > LAG_MS ? timeouts : LAG_MS);
+    mono_ms due = l->since + raft_lag_limit(n->config.raft.election_timeout_ms);
     struct raft_view view;
 
     raft_view_get(n->raft, &view);

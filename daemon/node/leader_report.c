@@ -57,6 +57,7 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
     }
     out->members[at].silent_ms = contact_silent_ms(n, id, n->now);
     out->members[at].disk = contact_disk(n, id);
+    out->members[at].ability = raft_ability_to_store(n->raft, id, n->now);
     out->members[at].id = id;
     out->members_count++;
 }

@@ -2,7 +2,7 @@
 node_sources = files(
   # What a node knows of itself and of others, and how it steps the core
   'types.c', 'known.c', 'names.c', 'slowness.c', 'contact.c', 'self.c', 'lag.c', 'output.c', 'refusals.c',
-  'core.c', 'promises.c',
+  'core.c', 'probe.c', 'promises.c',
   # Members: their state, their addresses, the first start, changes of the leader
   'leader_report.c', 'health.c', 'address.c', 'eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c',
   # Requests of clients

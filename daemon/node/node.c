@@ -231,6 +231,7 @@ void node_persisted(struct node *n, uint64_t batch_seq)
     struct raft_event event = {.type = RAFT_EV_PERSISTED,
                                .persisted = {.index = save->last, .entry_term = save->last_term}};
     n->saving.under_way = false;
+    n->saving.ended_at = n->now;
     output_release(n);
     raft_save_done(&n->saving.batch.save);
     core_step(n, &event);
@@ -244,9 +245,9 @@ void node_set_stall_timeout(struct node *n, uint32_t ms)
 
 void node_disk(struct node *n, bool stalled)
 {
-    core_step(n, &(struct raft_event){.type = RAFT_EV_DISK, .disk = {.stalled = stalled}});
+    n->disk.is_stalled = stalled;
+    probe_tell_stall(n);
     hand_on(n);
-    handover_notice(n);
 }
 
 void node_set_space(struct node *n, const struct node_space *space)
@@ -372,6 +373,7 @@ typedef void turn_step(struct node *n);
 
 static turn_step *const steps[] = {
     known_update_lease_base, /* first: leases depend on it, and the membership may have changed */
+    contact_tell_disks,
     formation_turn,
     tick,         /* before requests are sent to a leader whose time is over */
     changes_turn, /* sends changes to the leader, which may be this node */
@@ -380,14 +382,16 @@ static turn_step *const steps[] = {
     invitations_turn,
     handover_retire_turn,
     handover_space_turn,
-    keepalives_turn, /* before leases expire: this node may be the leader */
-    leases_turn,     /* revocations go before the writes that wait */
-    writes_turn,     /* after hand-overs have begun, because these hold writes back */
-    reads_ask,       /* one question for all reads of this turn */
-    flush_core,      /* after all proposals, so they leave in one message */
-    outgoing_turn,   /* after entries, which matter more than snapshots */
+    keepalives_turn,  /* before leases expire: this node may be the leader */
+    leases_turn,      /* revocations go before the writes that wait */
+    writes_turn,      /* after hand-overs have begun, because these hold writes back */
+    reads_ask,        /* one question for all reads of this turn */
+    probe_tell_stall, /* after all proposals */
+    flush_core,       /* after all proposals, so they leave in one message */
+    outgoing_turn,    /* after entries, which matter more than snapshots */
     incoming_turn,
-    trim_turn,     /* before the batch, which deletes the trimmed entries */
+    trim_turn, /* before the batch, which deletes the trimmed entries */
+    probe_turn,
     take_batch,    /* the caller writes it after node_end() */
     apply_turn,    /* after incoming_turn(): a snapshot may replace the state */
     lag_turn,      /* after all that this turn has applied */
@@ -448,6 +452,7 @@ mono_ms node_deadline(const struct node *n)
     deadline = mono_earlier(deadline, handover_deadline(n));
     deadline = mono_earlier(deadline, outgoing_deadline(n));
     deadline = mono_earlier(deadline, bootstrap_deadline(n));
+    deadline = mono_earlier(deadline, probe_deadline(n));
     deadline = mono_earlier(deadline, public_deadline(n));
     return deadline > n->now ? deadline : n->now;
 }

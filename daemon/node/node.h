@@ -41,7 +41,8 @@ struct node_config {
     uint64_t log_away_entries; /* a leader keeps up to this many more for a member that is away */
     uint64_t log_keep_bytes;   /* about as many bytes of them at most; only with keeps_rows */
     uint64_t log_hold_bytes;   /* the same limit for members that answer and still need them */
-    uint32_t piece_bytes_max;  /* of a snapshot, in one message; at least one row */
+    uint32_t probe_ms; /* an empty batch tests a disk that was idle for this long; 0: never */
+    uint32_t piece_bytes_max; /* of a snapshot, in one message; at least one row */
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];
@@ -430,6 +431,7 @@ struct node_member_health {
     bool answers;
     uint64_t silent_ms;  /* since its last answer to any member, as far as known; 0: it answers */
     enum peer_disk disk; /* as it reported last */
+    enum raft_ability ability;
 };
 
 /* How the members of the membership in force are. The leader sees it and reports it to all
@@ -437,13 +439,17 @@ struct node_member_health {
 struct node_health {
     raft_id by;      /* the leader that reported this; 0: this node's own view, without a leader */
     uint64_t age_ms; /* since that leader's report */
-    uint32_t voters, need, reachable;
+    uint32_t voters, need;
+    struct raft_tally tally;
     uint32_t count;
     struct node_member_health members[RAFT_MEMBERS_MAX];
 };
 void node_health_get(const struct node *n, mono_ms now, struct node_health *out);
 /* The number of voters that answer, by the same view. */
 uint32_t node_voters_reachable(const struct node *n, mono_ms now);
+/* A majority answers, but too few of it can store a write. Reads may still work. */
+bool node_is_unwritable(const struct node *n, mono_ms now);
+extern const char node_unwritable_text[];
 
 /* For the simulator, which checks that no request is left behind. */
 uint32_t node_requests_open(const struct node *n); /* writes and reads */

@@ -41,13 +41,18 @@ void requests_refuse(struct node *n, uint64_t token, const char *consequence)
         output_refuse(n, token, -RD_ENO_LEADER, text);
         return;
     }
-    bool quorum = health.reachable >= health.need;
+    if (node_is_unwritable(n, n->now)) {
+        (void)snprintf(output_answer(n, token, -RD_ENO_LEADER)->message, NODE_MESSAGE_SIZE,
+                       "no leader by the deadline: %s; %s", consequence, node_unwritable_text);
+        return;
+    }
+    bool quorum = health.tally.reachable >= health.need;
     struct node_answer *a = output_answer(n, token, quorum ? -RD_ENO_LEADER : -RD_ENO_QUORUM);
 
     (void)snprintf(a->message, sizeof a->message,
                    "no leader by the deadline, %" PRIu32 " of %" PRIu32
                    " voters reachable, %" PRIu32 " needed: %s%s",
-                   health.reachable, health.voters, health.need, consequence,
+                   health.tally.reachable, health.voters, health.need, consequence,
                    quorum ? "" : "; if voters are lost for good: " NODE_RECOVERY_PAGE);
 }
 
@@ -58,7 +63,9 @@ void requests_time_out(struct node *n, uint64_t token, const char *consequence)
     } else {
         output_refuse(n, token, -RD_ETIMEOUT,
                       node_is_behind(n, n->now) ? node_behind_text
-                                                : "no answer from the leader by the deadline");
+                      : node_is_unwritable(n, n->now)
+                          ? node_unwritable_text
+                          : "no answer from the leader by the deadline");
     }
 }
 

@@ -131,6 +131,15 @@ static bool may_pass(const struct node *n, const struct node_task *t, int code)
            (code == -RD_EWOULD_LOSE_QUORUM && n->now < t->asked_at + timeout);
 }
 
+/* A voter that has just come back is behind for a moment. */
+static bool hand_over_may_begin(const struct node *n, const struct node_task *t, int code)
+{
+    bool is_unable = code == -RD_ENOT_CAUGHT_UP || code == -RD_EWOULD_LOSE_QUORUM;
+
+    return code == -RD_ENOT_READY ||
+           (is_unable && n->now < t->asked_at + n->config.raft.election_timeout_ms);
+}
+
 static bool refused_by_core(struct node *n, struct node_task *t)
 {
     char why[PEER_WHY_SIZE];
@@ -151,7 +160,7 @@ static bool hand_over_first(struct node *n, struct node_task *t)
     raft_id target = 0;
     int code = handover_begin(n, &target, why, sizeof why);
 
-    if (code == -RD_ENOT_READY) {
+    if (hand_over_may_begin(n, t, code)) {
         task_retry_soon(n, t);
         return true;
     }
@@ -163,6 +172,20 @@ static bool hand_over_first(struct node *n, struct node_task *t)
     return progress(n, t, PEER_CHANGE_HANDING_OVER, 0, 0);
 }
 
+/* The entry renews no lease, so no release changes anything for it. */
+static void begin_trial(struct node *n, struct node_task *t)
+{
+    static const uint8_t note = STOPWATCH_RENEWED;
+    struct blob *data = blob_copy(&note, 1);
+
+    core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
+                                      .propose = {.data = data, .is_noop = true}});
+    blob_unref(data);
+    rd_assert(n->fx.propose_code == 0); /* the core would have taken a change */
+    t->trial = n->fx.propose_index;
+    task_retry_soon(n, t);
+}
+
 static bool propose(struct node *n, struct node_task *t, const struct raft_change *c)
 {
     if (t->hands_over) {
@@ -171,6 +194,10 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
     core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = c});
     if (n->fx.request_code == -RD_EHAND_OVER) {
         return hand_over_first(n, t);
+    }
+    if (n->fx.lacks_trial && t->trial == RAFT_TRIAL_WANTED) {
+        begin_trial(n, t);
+        return true;
     }
     if (n->fx.request_code) {
         return refused_by_core(n, t);
@@ -181,7 +208,8 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
 
 static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_kind kind)
 {
-    const struct raft_change c = {.kind = kind, .id = t->change.id, .force = t->change.force};
+    const struct raft_change c = {
+        .kind = kind, .id = t->change.id, .force = t->change.force, .trial = t->trial};
 
     return propose(n, t, &c);
 }
@@ -540,7 +568,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     }
     raft_id target = t->change.id;
     int code = handover_begin(n, &target, why, sizeof why);
-    if (code == -RD_ENOT_READY) {
+    if (hand_over_may_begin(n, t, code)) {
         task_retry_soon(n, t);
         return true;
     }
@@ -764,6 +792,7 @@ void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change
                              .change = *change,
                              .asked_at = n->now,
                              .alive_until = alive_until,
+                             .trial = RAFT_TRIAL_WANTED,
                              .leads_in = view.term};
     reply.code = check_ask(n, from, change, &view, &reply);
     if (reply.code) {

@@ -18,6 +18,7 @@ struct node_task {
     raft_id origin; /* the node that asks */
     struct peer_change change;
     enum node_task_state state;
+    raft_index trial;   /* see raft_change */
     raft_term leads_in; /* the term in which this node was asked */
     mono_ms asked_at;
     mono_ms alive_until; /* the origin asks again before this time; if not, the task stops */

@@ -94,8 +94,8 @@ struct peer_hello {
     uint32_t election_timeout_ms;
     /* no space for new data: a leader with a low disk hands over to a voter with space */
     bool disk_low;
-    enum peer_disk disk; /* only shown to users */
-    raft_id survivor;    /* a node of an earlier cluster that still dials the sender; 0: none */
+    enum peer_disk disk;
+    raft_id survivor; /* a node of an earlier cluster that still dials the sender; 0: none */
     char name[PEER_NAME_SIZE];
     char uri[PEER_URI_SIZE];
     char api_url[PEER_URL_SIZE];     /* of its [api] port; "": it has none */
@@ -213,6 +213,8 @@ struct peer_progress {
         /* how long it has not answered; 0: it answers, or the leader does not report it */
         uint64_t silent_ms;
         enum peer_disk disk; /* as it reported to the leader */
+        /* provided that it answers. A leader before 0.4.0 says RAFT_SOUND of all */
+        enum raft_ability ability;
     } members[RAFT_MEMBERS_MAX];
 };
 

@@ -58,7 +58,8 @@ const struct schema node_schemas[] = {
         FIELD("protocol", INTEGER_OR_NULL, "The version of the protocol that this node speaks with it.")
         FIELD("answers", F_BOOLEAN | F_NULL, "True if it answers the leader; without a leader, this node.")
         FIELD("silent_ms", INTEGER_OR_NULL, "How long it has not answered, or 0.")
-        FIELD("disk", STRING_OR_NULL, "The state of its disk: `ok`, `low`, `slow` or `stalled`."))},
+        FIELD("disk", STRING_OR_NULL, "The state of its disk: `ok`, `low`, `slow` or `stalled`.")
+        FIELD("ability", STRING_OR_NULL, "Whether it can store a write. It can if this is `sound` or `low`, and not if it is `behind`, `needs_snapshot`, `stalled` or `silent`."))},
     {"MemberList", "The membership.", FIELDS(
         FIELD("index", F_INTEGER, "The index of the entry with this membership.")
         FIELD("pending", F_BOOLEAN, "True if a later change is not committed yet.")
@@ -109,7 +110,8 @@ const struct schema node_schemas[] = {
         FIELD("quorum.voters", F_INTEGER, "Their number.")
         FIELD("quorum.need", F_INTEGER, "The size of a majority.")
         FIELD("quorum.reachable", F_INTEGER, "How many of them are reachable.")
-        FIELD("quorum.failure_tolerance", F_INTEGER, "How many more are reachable than needed.")
+        FIELD("quorum.able", F_INTEGER, "How many of them can store a write.")
+        FIELD("quorum.failure_tolerance", F_INTEGER, "How many more have the ability `sound` than are needed.")
         FIELD("level", F_INTEGER, "The level of the cluster. Level 2 has key leases and watches.")
         FIELD("keys", F_INTEGER, "The number of keys.")
         FIELD("key_leases", F_INTEGER, "The number of key leases.")

@@ -118,18 +118,14 @@ static uint32_t unheard_voters(const struct raft *r, const struct raft_membershi
     return unheard;
 }
 
-/* Enough voters that answer must be left. */
-static int check_quorum(const struct raft *r, const struct raft_change *c,
+static int check_silent(const struct raft *r, const struct raft_change *c,
                         const struct raft_membership *next, struct raft_reason *why)
 {
-    uint32_t live = peers_live_voters(r, next, r->now);
+    uint32_t live = ability_tally(r, next).reachable;
     uint32_t need = membership_quorum(next);
-    bool shrinks = c->kind != RAFT_CHANGE_PROMOTE;
+    bool shrinks = c->kind == RAFT_CHANGE_DEMOTE || c->kind == RAFT_CHANGE_REMOVE;
 
-    bool keeps_voters = c->kind == RAFT_CHANGE_ADD || c->kind == RAFT_CHANGE_ADDRESS ||
-                        c->kind == RAFT_CHANGE_TAKE_UP;
-
-    if (keeps_voters || live >= need || (shrinks && c->force)) {
+    if (live >= need || (c->force && c->kind != RAFT_CHANGE_PROMOTE)) {
         return 0;
     }
     if (live + unheard_voters(r, next) >= need) {
@@ -142,6 +138,47 @@ static int check_quorum(const struct raft *r, const struct raft_change *c,
                   "the same"
                 : "# of then # voters would answer, # are needed",
         live, membership_voters(next), need);
+}
+
+/* A majority of the new voters has to be able to write. That also holds for a change that keeps
+ * the voters: until it is committed, it blocks the change that would help. Only a new address may
+ * itself bring a voter back. */
+static int check_quorum(const struct raft *r, const struct raft_change *c,
+                        const struct raft_membership *next, struct raft_reason *why)
+{
+    const struct progress *p = peers_find(r, c->id);
+
+    if (c->kind == RAFT_CHANGE_ADDRESS && p &&
+        !progress_heard_within(p, r->config.election_timeout_ms, r->now)) {
+        return 0;
+    }
+    int code = check_silent(r, c, next, why);
+    if (code || c->force) {
+        return code;
+    }
+    code = ability_check(r, next, why);
+    return code ? code : ability_check_low(r, next, why);
+}
+
+/* A disk that hangs shows only when it is written to, and most clusters are idle. */
+static int check_trial(const struct raft *r, const struct raft_change *c,
+                       const struct raft_membership *next, struct raft_reason *why)
+{
+    uint32_t stored = 0, need = membership_quorum(next);
+
+    for (uint32_t i = 0; i < next->members_count; i++) {
+        struct raft_peer_view view = {0};
+
+        (void)raft_peer_view(r, next->members[i].id, &view);
+        stored += next->members[i].role == RAFT_VOTER && view.match >= c->trial;
+    }
+    if (stored >= need || c->force ||
+        membership_voters(next) == membership_voters(raft_in_force(r))) {
+        return 0;
+    }
+    r->fx->lacks_trial = true;
+    return raft_refuse(why, -RD_ENOT_READY, "# voters have stored a trial entry, # are needed",
+                       stored, need, 0);
 }
 
 /* A leader does not remove or demote itself. Its successor does (trap 10). */
@@ -174,6 +211,7 @@ static int change(struct raft *r, const struct raft_change *c, struct raft_reaso
         code = code ? code : check_quorum(r, c, next, why);
         code = code ? code : check_self(r, c, why);
         code = code ? code : check_claims(r, c, why);
+        code = code ? code : check_trial(r, c, next, why);
     }
     if (code == 0) {
         append_membership(r, next);
@@ -188,6 +226,7 @@ void change_request(struct raft *r, const struct raft_change *c)
     struct raft_reason why = {0};
     int code = change_gate(r, &why);
 
+    r->fx->lacks_trial = false;
     code = code ? code : change(r, c, &why);
     effects_refuse(r, code, &why);
 }

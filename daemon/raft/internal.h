@@ -75,6 +75,7 @@ struct progress {
     raft_index session;
     char address[RAFT_ADDRESS_SIZE];
     enum progress_state state;
+    enum raft_ability disk; /* raft_set_disk() */
     raft_index match;       /* the follower has stored the entries up to here */
     raft_index next;        /* first entry to send */
     raft_index probed;      /* PROBE: the entry before the first one sent */
@@ -206,6 +207,7 @@ struct raft {
     uint64_t hard_taken; /* number of the save with the current hard state */
     raft_index untaken;  /* first entry that was not yet handed out to be saved */
     raft_index saved;    /* entries up to here are durable */
+    bool probe_wanted;
 
     /* Memberships: [0] is the newest committed one, the others are not committed. The last is in
      * force */
@@ -221,6 +223,7 @@ struct raft {
     raft_id leader;
     raft_index commit;
     bool disk_stalled;
+    enum raft_ability disk; /* raft_set_disk() */
     uint32_t stall_ms;      /* a leader that commits nothing for this time gives way; 0: never */
     uint32_t takeover_ms;   /* time that the target of the last hand-over may take to lead */
     uint32_t lease_base_ms; /* shortest T of the members */
@@ -344,7 +347,16 @@ void peers_drop_removed(struct raft *r); /* those that know it, or had the time 
 void peers_free(struct raft *r);
 /* The follower that sent this answer; NULL: ignore the answer. */
 struct progress *peers_heard(struct raft *r, const struct raft_msg *m);
-uint32_t peers_live_voters(const struct raft *r, const struct raft_membership *m, mono_ms now);
+
+/* ability.c */
+/* provided that it answers */
+enum raft_ability ability_to_store(const struct raft *r, const struct progress *p, mono_ms now);
+struct raft_tally ability_tally(const struct raft *r, const struct raft_membership *m);
+/* -RD_EWOULD_LOSE_QUORUM if enough voters of `m` answer, but too few can write. Else 0. */
+int ability_check(const struct raft *r, const struct raft_membership *m, struct raft_reason *why);
+/* The same code if `next`, whose majority can write, needs more low disks than are needed now. */
+int ability_check_low(const struct raft *r, const struct raft_membership *next,
+                      struct raft_reason *why);
 
 /* loyalty.c */
 uint32_t loyalty_short_ms(uint32_t timeout_ms);               /* R for this T */

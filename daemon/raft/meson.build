@@ -1,5 +1,5 @@
 raft_sources = files(
-  'change.c', 'claims.c', 'compaction.c', 'effects.c', 'election.c', 'entries.c', 'follower.c',
+  'ability.c', 'change.c', 'claims.c', 'compaction.c', 'effects.c', 'election.c', 'entries.c', 'follower.c',
   'leader.c', 'leader_lease.c', 'log.c', 'loyalty.c', 'membership.c', 'patience.c', 'peers.c', 'progress.c',
   'quorum.c', 'raft.c', 'read.c', 'replication.c', 'role.c', 'save.c', 'snapshot.c', 'stall.c',
   'transfer.c')

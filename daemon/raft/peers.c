@@ -103,19 +103,6 @@ struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
     return p;
 }
 
-uint32_t peers_live_voters(const struct raft *r, const struct raft_membership *m, mono_ms now)
-{
-    uint32_t live = 0;
-
-    for (uint32_t i = 0; i < m->members_count; i++) {
-        const struct progress *p = peers_find(r, m->members[i].id);
-        bool heard = p ? progress_heard_within(p, r->config.election_timeout_ms, now)
-                       : m->members[i].id == r->config.id;
-        live += heard && m->members[i].role == RAFT_VOTER;
-    }
-    return live;
-}
-
 bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out)
 {
     if (r->state != RAFT_LEADER) {

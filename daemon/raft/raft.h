@@ -175,6 +175,7 @@ struct raft_effects {
     int request_code;           /* 0: appended, or begun; else the reason as a code */
     struct raft_reason refusal; /* the reason in words */
     raft_index change_index;    /* CHANGE: of the membership entry */
+    bool lacks_trial;           /* CHANGE: nothing but raft_change.trial is in its way */
     raft_id transfer_target;    /* TRANSFER */
     uint64_t snapshot_seq;      /* SNAPSHOT_SEND: seq of the message; 0: it was not sent */
     /* Only after MESSAGE: a piece of a snapshot that this node needs, or the answer of a
@@ -230,7 +231,10 @@ struct raft_save {
 
 bool raft_save_wanted(const struct raft *r);
 
-/* Does a message wait for this save? False if the only thing left to do is to forget entries. */
+/* Want a save although nothing has changed, because only a write shows that a disk hangs. */
+void raft_save_probe(struct raft *r);
+
+/* Does a message wait for this save? False for a probe, and if it only forgets entries. */
 bool raft_save_promises(const struct raft *r);
 
 /* Takes everything that changed since the last call, with at most `bytes_max` bytes of payload
@@ -353,6 +357,14 @@ struct raft_peer_view {
 };
 /* What the leader knows of a member. False: this node does not lead, or there is no such member. */
 bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out);
+
+/* What a member has said of its disk, this node included: RAFT_SOUND, RAFT_LOW or RAFT_STALLED.
+ * Only a leader keeps that of others, for its term. */
+void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk);
+/* Leader: the ability of a member, provided that it answers. */
+enum raft_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now);
+/* A follower is behind if it needs this long to get what its leader has. */
+mono_ms raft_lag_limit(uint32_t election_timeout_ms);
 
 /* The members that were removed and that the leader still informs of it, by number from 0.
  * False: there are no more. The address is borrowed. */

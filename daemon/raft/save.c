@@ -21,9 +21,14 @@ bool raft_save_promises(const struct raft *r)
     return r->hard_dirty || r->untaken <= r->log.last || r->base_reset;
 }
 
+void raft_save_probe(struct raft *r)
+{
+    r->probe_wanted = true;
+}
+
 bool raft_save_wanted(const struct raft *r)
 {
-    return raft_save_promises(r) || compaction_save_wanted(r);
+    return raft_save_promises(r) || compaction_save_wanted(r) || r->probe_wanted;
 }
 
 static void take_entries(struct raft *r, uint64_t bytes_max, struct raft_save *save)
@@ -53,6 +58,7 @@ bool raft_save_take(struct raft *r, uint64_t bytes_max, struct raft_save *save)
                                .vote = r->vote,
                                .loyal_ms = r->loyal_ms};
     r->saves_taken++;
+    r->probe_wanted = false;
     patience_save_taken(r);
     if (r->hard_dirty) {
         r->hard_dirty = false;

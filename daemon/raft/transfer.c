@@ -74,6 +74,22 @@ static int check_silence(const struct raft *r, const struct progress *p, struct 
                        p->id, r->now - p->contact, heard_window(r));
 }
 
+/* A hand-over to such a voter would hold the writes back, and then fail. */
+static int check_ability(const struct raft *r, const struct progress *p, struct raft_reason *why)
+{
+    static const char *const texts[RAFT_ABILITY_COUNT] = {
+        [RAFT_BEHIND] = "node # has # of # entries, and is far behind: wait until it has caught up",
+        [RAFT_NEEDS_SNAPSHOT] =
+            "node # has # of # entries, and needs a snapshot: wait until it has caught up",
+        [RAFT_STALLED] = "node # has # of # entries, and its disk is stalled: repair it first",
+    };
+    enum raft_ability ability = ability_to_store(r, p, r->now);
+
+    return raft_can_write(ability)
+               ? 0
+               : raft_refuse(why, -RD_ENOT_CAUGHT_UP, texts[ability], p->id, p->match, r->log.last);
+}
+
 static int check_target(const struct raft *r, raft_id id, struct raft_reason *why)
 {
     const struct raft_member *member = membership_find(raft_in_force(r), id);
@@ -88,7 +104,8 @@ static int check_target(const struct raft *r, raft_id id, struct raft_reason *wh
         return raft_refuse(why, -RD_ENO_TARGET, "node # is a learner: only voters can lead", id, 0,
                            0);
     }
-    return check_silence(r, peers_find(r, id), why);
+    int code = check_silence(r, peers_find(r, id), why);
+    return code ? code : check_ability(r, peers_find(r, id), why);
 }
 
 /* A node that has just failed to take over is chosen last, because it may be failing itself. */
@@ -130,6 +147,9 @@ static bool is_better(const struct raft *r, const struct progress *p, const stru
     if (has_failed(r, p->id) != has_failed(r, than->id)) {
         return has_failed(r, than->id);
     }
+    if (p->disk != than->disk) { /* a leader with a low disk would hand over again */
+        return p->disk < than->disk;
+    }
     uint64_t ours = slowness(r, p), theirs = slowness(r, than);
     return ours != theirs ? ours < theirs : p->match > than->match;
 }
@@ -150,7 +170,7 @@ static int choose_target(const struct raft *r, raft_id *out, struct raft_reason 
     const struct progress *best = NULL;
     uint32_t others = membership_voters(m) - 1;
     bool soon = is_young(r) && others > 0;
-    struct raft_reason silent;
+    struct raft_reason silent, unable = {0};
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct progress *p = peers_find(r, m->members[i].id);
@@ -159,9 +179,13 @@ static int choose_target(const struct raft *r, raft_id *out, struct raft_reason 
         }
         int silence = check_silence(r, p, &silent);
         soon = soon || silence == -RD_ENOT_READY;
-        if (silence == 0 && is_better(r, p, best)) {
+        if (silence == 0 && check_ability(r, p, &unable) == 0 && is_better(r, p, best)) {
             best = p;
         }
+    }
+    if (!best && !soon && unable.text) {
+        *why = unable;
+        return -RD_ENOT_CAUGHT_UP;
     }
     if (!best) {
         return raft_refuse(why, soon ? -RD_ENOT_READY : -RD_ENO_TARGET,
@@ -181,6 +205,8 @@ void transfer_request(struct raft *r, raft_id target)
     int code = joins ? 0 : change_gate(r, &why);
     if (code == 0 && !joins) {
         code = target ? check_target(r, target, &why) : choose_target(r, &target, &why);
+        /* This leader still serves reads and renews leases. A successor could not begin to. */
+        code = code ? code : ability_check(r, raft_in_force(r), &why);
     }
     if (code == 0 && !joins) {
         r->transfer =

@@ -96,6 +96,29 @@ struct raft_membership {
     struct raft_tombstone tombstones[RAFT_TOMBSTONES_MAX];
 };
 
+/* Can a member acknowledge a write now? From the best to the worst. ability.c has the rule. */
+enum raft_ability {
+    RAFT_SOUND,
+    RAFT_LOW, /* it can, but only until the reserve of its disk is used up */
+    RAFT_BEHIND,
+    RAFT_NEEDS_SNAPSHOT,
+    RAFT_STALLED, /* its disk hangs, or is full */
+    RAFT_SILENT,
+    RAFT_ABILITY_COUNT,
+};
+
+static inline bool raft_can_write(enum raft_ability ability)
+{
+    return ability <= RAFT_LOW;
+}
+
+struct raft_tally { /* of voters */
+    uint32_t reachable;
+    uint32_t able;  /* raft_can_write() */
+    uint32_t sound; /* only these are a reserve for a failure */
+};
+void raft_tally_add(struct raft_tally *t, enum raft_ability ability);
+
 /* A wanted change. It concerns one server (thesis 4.1). */
 enum raft_change_kind {
     RAFT_CHANGE_ADD = 1, /* always as a learner (thesis 4.2.1) */
@@ -107,12 +130,17 @@ enum raft_change_kind {
     RAFT_CHANGE_COUNT,
 };
 
+#define RAFT_TRIAL_WANTED UINT64_MAX
+
 struct raft_change {
     enum raft_change_kind kind;
     raft_id id;
-    /* PROMOTE: even if it has not caught up. DEMOTE, REMOVE: even if too few voters that answer
-     * are left */
+    /* Even if too few voters could write afterwards. PROMOTE: even if it has not caught up, but
+     * not if too few would answer */
     bool force;
+    /* A change of the voters waits until a majority of the new ones has stored this entry.
+     * 0: it does not wait. RAFT_TRIAL_WANTED: there is no such entry yet */
+    raft_index trial;
     bool auto_promote;               /* ADD: becomes a voter when it has caught up */
     struct uuid store;               /* ADD, TAKE_UP */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS */

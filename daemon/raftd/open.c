@@ -24,7 +24,8 @@ enum {
     HOLD_BYTES = 64 << 20,  /* log entries kept for members that lag: this size, */
     HOLD_TIMES = 8,         /* or this multiple of log_keep_bytes if that is more */
     AWAY_TIMES = 10,        /* multiple of log_keep_entries for members that do not answer */
-    APPLY_MAX = 4096,       /* entries applied per turn */
+    PROBE_MS = 10000,
+    APPLY_MAX = 4096, /* entries applied per turn */
     PEER_QUEUE_BYTES = 32 << 20,
     USER_TIMEOUT_MIN_MS = 2000,
     /* systemd waits this much longer than shutdown_transfer_timeout */
@@ -124,6 +125,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
         .apply_max = APPLY_MAX,
         .batch_bytes_max = BATCH_BYTES,
         .keeps_rows = true,
+        .probe_ms = PROBE_MS,
         .is_prepared = tls_context_is_prepared(s->certs),
         .log_keep_entries = c->log_keep_entries,
         .log_away_entries = c->log_keep_entries * (AWAY_TIMES - 1),

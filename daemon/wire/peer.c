@@ -188,6 +188,11 @@ static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct f
     return 0;
 }
 
+SAME(RAFT_LOW, RAFTD__PEER__ABILITY__ABILITY_LOW);
+SAME(RAFT_BEHIND, RAFTD__PEER__ABILITY__ABILITY_BEHIND);
+SAME(RAFT_NEEDS_SNAPSHOT, RAFTD__PEER__ABILITY__ABILITY_NEEDS_SNAPSHOT);
+SAME(RAFT_STALLED, RAFTD__PEER__ABILITY__ABILITY_STALLED);
+
 static bool member_progress_is_valid(const Raftd__Peer__MemberProgress *m)
 {
     return m->id != 0 && field_is_number(m->match) && field_is_number(m->contact_ms) &&
@@ -228,6 +233,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].contact_ms = members[i].heard ? p->members[i].contact_ms : 0;
         members[i].silent_ms = p->members[i].silent_ms;
         members[i].disk = peer_disk_pack(p->members[i].disk);
+        members[i].ability = (Raftd__Peer__Ability)p->members[i].ability;
         pointers[i] = &members[i];
     }
     raftd__peer__progress__init(&m);
@@ -259,6 +265,8 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
         p->members[i].contact_ms = m->members[i]->heard ? m->members[i]->contact_ms : UINT64_MAX;
         p->members[i].silent_ms = m->members[i]->silent_ms;
         p->members[i].disk = peer_disk_unpack(m->members[i]->disk);
+        uint32_t ability = (uint32_t)m->members[i]->ability;
+        p->members[i].ability = ability < RAFT_SILENT ? (enum raft_ability)ability : RAFT_BEHIND;
     }
     *out = (struct peer_msg){.type = PEER_PROGRESS, .progress = p};
     return 0;

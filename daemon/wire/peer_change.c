@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "wire/peer_internal.h"
 
-#define SAME(ours, theirs) _Static_assert((int)(ours) == (int)(theirs), #ours)
 SAME(PEER_CHANGE_ADD, RAFTD__PEER__CHANGE_KIND__ADD);
 SAME(PEER_CHANGE_PROMOTE, RAFTD__PEER__CHANGE_KIND__PROMOTE);
 SAME(PEER_CHANGE_DEMOTE, RAFTD__PEER__CHANGE_KIND__DEMOTE);

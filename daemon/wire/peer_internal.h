@@ -6,6 +6,9 @@
 #include "wire/field.h"
 #include "wire/peer.h"
 
+/* This value of an enum is sent as it is. */
+#define SAME(ours, theirs) _Static_assert((int)(ours) == (int)(theirs), #ours)
+
 /* An envelope for the caller's body. peer_end() sets its checksum. */
 static inline Raftd__Peer__Envelope peer_envelope(Raftd__Peer__Envelope__BodyCase body)
 {

@@ -14,7 +14,6 @@ _Static_assert(PEER_ENTRIES_MAX *ENTRY_COST_MAX + HEAD_COST_MAX <= FRAME_HEADER_
 _Static_assert(PEER_PAYLOAD_MAX + FRAME_HEAD + FRAME_HEADER_MAX <= FRAME_PEER_MAX,
                "an append fits a frame");
 
-#define SAME(ours, theirs) _Static_assert((int)(ours) == (int)(theirs), #ours)
 SAME(RAFT_MSG_PRE_VOTE, RAFTD__PEER__RAFT_TYPE__PRE_VOTE);
 SAME(RAFT_MSG_PRE_VOTE_REPLY, RAFTD__PEER__RAFT_TYPE__PRE_VOTE_REPLY);
 SAME(RAFT_MSG_VOTE, RAFTD__PEER__RAFT_TYPE__VOTE);

@@ -101,7 +101,7 @@ def test_during_a_change_of_the_membership(make_cluster):
     leader = cluster.leader()
     others = cluster.others(leader)
     others[1].pause()
-    pending = leader.ctl("remove-server", others[0].id, timeout="300ms")
+    pending = leader.ctl("remove-server", others[0].id, "--force", timeout="300ms")  # so it needs no trial
     wait_until(lambda: leader.status()["membership"]["pending"], 5, "the change is in the log")
     others[0].pause()
     assert pending.error == "unknown_outcome", pending

@@ -312,7 +312,8 @@ def test_a_change_that_is_not_committed_is_shown_as_pending(calm):
     others = calm.others(leader)
     before = leader.ok("members")["index"]
     others[1].pause()
-    assert leader.ctl("remove-server", others[0].id, timeout="1s").error == "unknown_outcome"
+    # Without --force, the change would wait for its trial, and never be in the log.
+    assert leader.ctl("remove-server", others[0].id, "--force", timeout="1s").error == "unknown_outcome"
     others[0].pause()
     wait_until(lambda: leader.status()["state"] != "leader", 15, "the leader steps down")
     shown = leader.ok("members")

@@ -24,7 +24,8 @@
  *   tick ID     paused ID     disk ID stall|ok     linkdown ID PEER
  *   gone ID PEER                a hint that the process of this peer has ended
  *   propose ID TEXT             read ID TOKEN
- *   change ID add|take-up|promote|demote|remove ID [auto] [invited] [force]
+ *   change ID add|take-up|promote|demote|remove ID [auto] [invited] [force] [trial=INDEX]
+ *   told ID PEER ok|low|stalled  what it knows of the disk of PEER
  *   transfer ID TARGET|best
  *   removed ID     retire ID
  *   claimed ID MS               a client gets a claim that is valid for MS

@@ -358,6 +358,15 @@ static bool has_word(const struct words *w, const char *word)
     return false;
 }
 
+static void run_told(struct golden *g, const struct words *w)
+{
+    enum raft_ability disk = has_word(w, "stalled") ? RAFT_STALLED
+                             : has_word(w, "low")   ? RAFT_LOW
+                                                    : RAFT_SOUND;
+
+    raft_set_disk(running(g, w->word[1])->raft, core_id(g, w->word[2]), disk);
+}
+
 static void run_change(struct golden *g, const struct words *w)
 {
     struct raft_change c = change_of(g, w->word[2], w->word[3]);
@@ -365,6 +374,7 @@ static void run_change(struct golden *g, const struct words *w)
 
     c.auto_promote = has_word(w, "auto");
     c.force = has_word(w, "force");
+    c.trial = value_of(w, "trial") ? number(value_of(w, "trial")) : 0;
     c.store = has_word(w, "invited") ? membership_invited : c.store;
     golden_step(g, running(g, w->word[1])->id, &e);
 }
@@ -634,6 +644,7 @@ static const struct command commands[] = {
     {"needs", 2, run_needs},         {"held", 3, run_held},
     {"released", 2, run_released},   {"shortest", 3, run_shortest},
     {"stuck", 3, run_stuck},         {"gone", 3, run_gone},
+    {"told", 4, run_told},
 };
 
 static void split(char *line, struct words *w)

@@ -8,7 +8,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
-        'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml'),
+        'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -26,8 +26,8 @@ executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, m
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
 unit_mutants = []
-foreach name : ['node/changes', 'node/contest', 'node/handover', 'node/lag', 'node/leases', 'node/quota', 'node/repeats',
-    'node/transactions', 'state/history', 'state/level_2', 'state/model', 'state/summary']
+foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/handover', 'node/lag', 'node/leases', 'node/quota',
+    'node/repeats', 'node/transactions', 'state/history', 'state/level_2', 'state/model', 'state/summary']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
     name == 'state/model' ? state_test_sources['model'] : [],
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,

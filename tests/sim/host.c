@@ -115,6 +115,7 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
             s, 3 * (uint64_t)config->raft.heartbeat_ms, s->knobs.timeout_ms + 1);
     }
     config->log_hold_bytes = s->knobs.hold_bytes;
+    config->probe_ms = s->seed % 3 ? 0 : 3 * s->knobs.timeout_ms;
     config->piece_bytes_max = s->knobs.piece_bytes;
     config->raft.store = h->store->id;
     config->raft.seed = prng_next(&s->prng);
@@ -371,7 +372,10 @@ static void retired(struct sim *s, struct sim_host *h)
 
 static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
 {
+    struct sim_unable unable;
+
     engine_ask(s, h);
+    ability_note(s, h, &unable);
     struct node_out *out = node_end(h->node);
 
     if (out->fatal == -RD_ECORRUPT && promises_are_broken(h)) {
@@ -383,6 +387,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
         sim_violation(s, h, "the node wants to stop: %s: %s", err_name(out->fatal), out->fatal_why);
     }
     check_turn(s, h);
+    ability_check_turn(s, h, &unable);
     expiry_turn(s, h, out);
     watchers_turn(s, h);
     if (crash_is_due(h, out, was_persisted)) {

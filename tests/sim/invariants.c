@@ -72,4 +72,6 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [30] =
         "If all voters get a hint that the leader is gone, another is elected within 3 R and the "
         "time of a vote, unless the vote is split. The hints of a minority change no term.",
+    [31] = "No change that is accepted without force needs a voter that the leader knows to be "
+           "silent, to have a stalled disk, or to need a snapshot. Only a new address is exempt.",
 };

@@ -167,9 +167,10 @@ static void report(const struct shared *sh, const struct options *o, time_t star
     (void)printf("%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
                  " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
                  " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64
-                 " moves, %" PRIu64 " evictions, %" PRIu64 " recoveries\n",
+                 " moves, %" PRIu64 " evictions, %" PRIu64 " recoveries, %" PRIu64
+                 " memberships of 9 voters\n",
                  t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories,
-                 t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries);
+                 t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest);
     (void)fflush(stdout);
 }
 

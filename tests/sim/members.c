@@ -260,6 +260,7 @@ void members_committed(struct sim *s, const struct sim_host *h, const struct raf
     decode(s, h, e, &raw, m);
     forget_origins(s, &raw);
     trace_members(s, h, m);
+    s->stats.largest += m->voters == RAFT_VOTERS_MAX;
     for (uint32_t i = 0; i < s->proposed_count; i++) {
         struct sim_members *p = &s->proposed[i];
         if (p->over_at == SIM_NEVER && p->index < m->index) {

@@ -1,4 +1,4 @@
-/* The operator: asks random hosts for random changes. The cluster keeps between one and seven
+/* The operator: asks random hosts for random changes. The cluster keeps between one and nine
  * voters and can always continue, because the operator knows from the model which data
  * directories are lost. */
 #include "sim.h"

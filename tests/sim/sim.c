@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crc.h"
+
 static const struct sim *current; /* for the line a failed assertion prints */
 
 void sim_where(char *text, unsigned text_size)
@@ -191,7 +193,7 @@ static void setup_knobs(struct sim *s)
     bool is_long = sim_chance(s, 30000);
 
     k->hosts = sim_chance(s, 650000) ? (sim_chance(s, 500000) ? 3 : 5)
-                                     : (uint32_t)sim_range(s, 1, SIM_HOSTS_MAX + 1);
+                                     : (uint32_t)sim_range(s, 1, SIM_HOSTS_USUAL + 1);
     k->timeout_ms = timeouts[sim_range(s, 0, 4)];
     k->bounded_clocks = !sim_chance(s, 100000);
     k->notice = sim_chance(s, 600000);
@@ -246,12 +248,23 @@ static void setup_founders(struct sim *s)
         return;
     }
     k->hosts = sim_chance(s, 600000) ? (uint32_t)sim_range(s, 4, 6)
-                                     : (uint32_t)sim_range(s, 2, SIM_HOSTS_MAX + 1);
+                                     : (uint32_t)sim_range(s, 2, SIM_HOSTS_USUAL + 1);
     k->founders = (uint32_t)sim_range(s, 1, 1U << k->hosts);
     if (sim_chance(s, 500000)) { /* the usual case: three */
         k->founders |= (uint32_t)sim_range(s, 1, 1U << k->hosts);
     }
     s->final_steps = 2;
+}
+
+/* One seed in 40 has as many hosts as a cluster may have voters. With changes, one may be spare. */
+static void setup_largest(struct sim *s)
+{
+    uint64_t dice = hash64_mix(s->seed, SIM_HOSTS_MAX) % 80;
+
+    if (dice < 2 && !s->hunt) {
+        s->knobs.hosts = SIM_HOSTS_MAX;
+        s->knobs.founders = (1U << (SIM_HOSTS_MAX - (dice && s->knobs.churn))) - 1;
+    }
 }
 
 static void add_founder(struct sim *s, raft_id id)
@@ -291,6 +304,7 @@ static void setup(struct sim *s)
 {
     setup_knobs(s);
     setup_founders(s);
+    setup_largest(s);
     setup_hosts(s);
     for (uint32_t i = 0; i < s->knobs.clients; i++) {
         sim_push(s, SIM_EV_CLIENT, sim_range(s, 0, s->knobs.think_max), 0)->number = i;

@@ -20,10 +20,11 @@
 #include "vdisk.h"
 
 enum {
-    SIM_HOSTS_MAX = 7,
-    SIM_KEYS = 6,       /* "k0".. ; the last one takes the marks of deletions */
-    SIM_PLAIN_KEYS = 9, /* then "l6".., which only the owners of leases write */
-    SIM_ALL_KEYS = 12,  /* then "m/1".., of the contestants */
+    SIM_HOSTS_MAX = RAFT_VOTERS_MAX,
+    SIM_HOSTS_USUAL = 7, /* at most, except in a few seeds */
+    SIM_KEYS = 6,        /* "k0".. ; the last one takes the marks of deletions */
+    SIM_PLAIN_KEYS = 9,  /* then "l6".., which only the owners of leases write */
+    SIM_ALL_KEYS = 12,   /* then "m/1".., of the contestants */
     SIM_WATCHERS = 4,
     SIM_CLIENTS_MAX = 8,
     SIM_OPEN_MAX = 64,
@@ -426,7 +427,7 @@ struct sim_stats {
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
     uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
-        wins, moves, evictions, recoveries;
+        wins, moves, evictions, recoveries, largest;
 };
 
 struct sim_options {
@@ -529,7 +530,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 30 };
+enum { SIM_INVARIANTS = 31 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */
@@ -648,6 +649,17 @@ void outcome_committed(struct sim *s, const struct sim_host *h, const struct sim
                        const struct sim_members *after);
 void outcome_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
                     const struct node_answer *a);
+
+/* ---- ability.c: the voters that a change needs ---- */
+
+struct sim_unable {               /* what a leader knows before it decides */
+    raft_index membership;        /* in force; 0: the host does not lead */
+    uint32_t hosts;               /* one bit for each that cannot write */
+    uint8_t parts[SIM_HOSTS_MAX]; /* of each host in that membership */
+};
+void ability_note(struct sim *s, struct sim_host *h,
+                  struct sim_unable *out); /* before node_end() */
+void ability_check_turn(struct sim *s, const struct sim_host *h, const struct sim_unable *known);
 
 /* ---- states.c: the rows of the state, written after the log ---- */
 

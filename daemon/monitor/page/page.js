@@ -153,7 +153,7 @@ function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms
   put($("term"), `Term ${term}` + (since ? `, since ${clock(began.at_ms, false)}` : ""));
   put($("lease"), lease_ms ? `Lease: ${duration(lease_ms)} left`
                            : leader ? `Heard ${duration(leader_contact_ms)} ago` : "");
-  put($("quorum"), `${quorum.reachable} of ${quorum.voters}`, quorum.reachable < quorum.need ? "figure bad" : "figure");
+  put($("quorum"), `${quorum.reachable} of ${quorum.voters}`, quorum.able < quorum.need ? "figure bad" : "figure");
   put($("need"), quorum.voters ? `A majority is ${quorum.need}` : "");
 }
 

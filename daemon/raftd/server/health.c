@@ -104,7 +104,7 @@ static void log_silence(const struct server *s, const struct server_silence *sil
     log_warning("raft", "a member does not answer", LOG_U64("id", silence->id),
                 LOG_STR("name", node_member_name(s->node, silence->id)),
                 LOG_U64("silent_ms", s->now - silence->since),
-                LOG_U64("voters_reachable", now->reachable), LOG_U64("voters", now->voters),
+                LOG_U64("voters_reachable", now->tally.reachable), LOG_U64("voters", now->voters),
                 LOG_U64("voters_needed", now->need));
 }
 
@@ -139,28 +139,38 @@ static void put_missing(const struct server *s, const struct node_health *now, s
 {
     for (uint32_t i = 0; i < now->count; i++) {
         const struct node_member_health *row = &now->members[i];
-        if (row->answers || row->role != RAFT_VOTER) {
+        if (raft_can_write(row->ability) || row->role != RAFT_VOTER) {
             continue;
         }
         buf_printf(out, "%s%" PRIu32, out->size ? ", " : "", row->id);
         if (node_member_name(s->node, row->id)[0]) {
             buf_printf(out, " (%s)", node_member_name(s->node, row->id));
         }
-        buf_put_str(out, " for ");
-        human_duration(out, row->silent_ms);
+        if (row->answers) {
+            buf_put_str(out, row->ability == RAFT_STALLED ? " with a stalled disk" : " far behind");
+        } else {
+            buf_put_str(out, " for ");
+            human_duration(out, row->silent_ms);
+        }
     }
 }
 
 static void log_lost(const struct server *s, const struct node_health *now)
 {
+    bool is_silence = now->tally.reachable < now->need;
     struct buf missing = BUF_INIT;
 
     put_missing(s, now, &missing);
-    log_error("raft", "the quorum is lost: too few voters answer, nothing can be written",
-              LOG_U64("voters_reachable", now->reachable), LOG_U64("voters_needed", now->need),
-              LOG_U64("voters", now->voters), LOG_STR("missing", buf_str(&missing)),
-              LOG_STR("do", "start the missing nodes, or repair the network; if they are lost for "
-                            "good: man raftd-recovery"));
+    log_error(
+        "raft",
+        is_silence ? "the quorum is lost: too few voters answer, nothing can be written"
+                   : "the quorum is lost: too few voters can store a write",
+        LOG_U64("voters_reachable", now->tally.reachable), LOG_U64("voters_needed", now->need),
+        LOG_U64("voters", now->voters), LOG_STR("missing", buf_str(&missing)),
+        LOG_STR("do", is_silence
+                          ? "start the missing nodes, or repair the network; if they are lost for "
+                            "good: man raftd-recovery"
+                          : "repair the disks of these nodes, or wait until they have caught up"));
     buf_done(&missing);
 }
 
@@ -171,11 +181,11 @@ static void note_quorum(struct server *s, const struct node_public *p,
     uint32_t patience =
         LOOKS_PER_TIMEOUT * (s->known_leader ? LOST_TIMEOUTS : LOST_TIMEOUTS_AT_START);
 
-    if (p->role == 0 || s->draining || now->reachable >= now->need) {
+    if (p->role == 0 || s->draining || now->tally.able >= now->need) {
         if (h->quorum_is_logged && p->leader) {
-            log_notice("raft", "the quorum is back", LOG_U64("voters_reachable", now->reachable),
-                       LOG_U64("voters", now->voters),
-                       LOG_U64("lost_ms", s->now - h->quorum_missing));
+            log_notice(
+                "raft", "the quorum is back", LOG_U64("voters_reachable", now->tally.reachable),
+                LOG_U64("voters", now->voters), LOG_U64("lost_ms", s->now - h->quorum_missing));
             h->quorum_is_logged = false;
         }
         h->quorum_missing = h->quorum_is_logged ? h->quorum_missing : 0;

@@ -121,7 +121,7 @@ uint64_t show_overview_mark(void *server)
     uint64_t mark = hash64(health.by, own, sizeof own);
     for (uint32_t i = 0; i < health.count; i++) {
         const struct node_member_health *m = &health.members[i];
-        const uint64_t row[] = {m->answers, m->disk, net_is_connected(s->net, m->id)};
+        const uint64_t row[] = {m->ability, m->disk, net_is_connected(s->net, m->id)};
 
         mark = hash64(mark, row, sizeof row);
     }

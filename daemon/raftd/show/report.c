@@ -46,6 +46,11 @@ static void put_leader(struct jw *j, const struct node_public *p, const struct r
 
 static void put_answers(struct jw *j, const struct report_member *m)
 {
+    static const char *const abilities[RAFT_ABILITY_COUNT] = {
+        [RAFT_SOUND] = "sound",     [RAFT_LOW] = "low",
+        [RAFT_BEHIND] = "behind",   [RAFT_NEEDS_SNAPSHOT] = "needs_snapshot",
+        [RAFT_STALLED] = "stalled", [RAFT_SILENT] = "silent"};
+
     if (m->answers == REPORT_NOT_KNOWN) {
         jw_null(j, "answers");
         jw_null(j, "silent_ms");
@@ -54,6 +59,7 @@ static void put_answers(struct jw *j, const struct report_member *m)
         jw_u64(j, "silent_ms", m->silent_ms);
     }
     jw_str(j, "disk", m->disk);
+    jw_str(j, "ability", m->answers == REPORT_NOT_KNOWN ? NULL : abilities[m->ability]);
 }
 
 static void put_member(struct jw *j, const struct report_member *m)
@@ -157,8 +163,9 @@ static void put_progress(struct jw *j, const struct report_status *s)
     jw_object(j, "quorum");
     jw_u64(j, "voters", s->voters);
     jw_u64(j, "need", s->need);
-    jw_u64(j, "reachable", s->reachable);
-    jw_u64(j, "failure_tolerance", s->reachable > s->need ? s->reachable - s->need : 0);
+    jw_u64(j, "reachable", s->tally.reachable);
+    jw_u64(j, "failure_tolerance", s->tally.sound > s->need ? s->tally.sound - s->need : 0);
+    jw_u64(j, "able", s->tally.able);
     jw_object_end(j);
 }
 

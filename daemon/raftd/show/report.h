@@ -36,7 +36,8 @@ struct report_member {
     uint64_t match_index, lag, contact_ms; /* or REPORT_UNKNOWN */
     enum report_answer answers;            /* the leader; without a leader, this node */
     uint64_t silent_ms;                    /* how long it has not answered; 0: it answers */
-    const char *disk;                      /* as it reports; NULL: not known */
+    enum raft_ability ability;
+    const char *disk; /* as it reports; NULL: not known */
     bool connected;
     char trouble[REPORT_TROUBLE_SIZE]; /* why there is no link; "": there is one */
 };
@@ -99,7 +100,8 @@ struct report_status {
     uint64_t history_max_bytes;
     raft_index digest_index;
     uint64_t digest;
-    uint32_t voters, need, reachable;
+    uint32_t voters, need;
+    struct raft_tally tally;
     struct report_health health;
     /* as committed; the numbers above are of the membership in force */
     struct report_members members;

@@ -60,6 +60,7 @@ static void view_health(const struct node_health *health, struct report_member *
         if (row->id == out->id) {
             out->answers = row->answers ? REPORT_YES : REPORT_NO;
             out->silent_ms = row->silent_ms;
+            out->ability = row->ability;
             /* a silent member's disk may have changed */
             out->disk = row->answers ? peer_disk_text(row->disk) : NULL;
         }
@@ -284,6 +285,15 @@ static bool leadership_moves(const struct server *s, const struct node_public *p
            (p->state == NODE_LEADER && p->leader == s->config->node_id && !p->is_leader);
 }
 
+/* It is no fault that a learner catches up. */
+static const char *lag_text(const struct node_member_health *m)
+{
+    static const char *const texts[RAFT_ABILITY_COUNT] = {
+        [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
+
+    return m->role == RAFT_VOTER ? texts[m->ability] : NULL;
+}
+
 static void judge(const struct server *s, const struct node_health *now, struct report_status *out)
 {
     const struct node_public *p = &out->public;
@@ -299,7 +309,9 @@ static void judge(const struct server *s, const struct node_health *now, struct 
                                  .moves = leadership_moves(s, p),
                                  .voters = now->voters,
                                  .need = now->need,
-                                 .reachable = untold ? HEALTH_UNKNOWN : now->reachable,
+                                 .reachable = untold ? HEALTH_UNKNOWN : now->tally.reachable,
+                                 .unable = now->tally.reachable - now->tally.able,
+                                 .low = now->tally.able - now->tally.sound,
                                  .disk = out->disk_state,
                                  .free_bytes = out->free_bytes,
                                  .reserve_bytes = out->reserve_bytes,
@@ -311,7 +323,8 @@ static void judge(const struct server *s, const struct node_health *now, struct 
                                             .name = node_member_name(s->node, now->members[i].id),
                                             .answers = now->members[i].answers,
                                             .silent_ms = now->members[i].silent_ms,
-                                            .disk = peer_disk_text(now->members[i].disk)};
+                                            .disk = peer_disk_text(now->members[i].disk),
+                                            .lag = lag_text(&now->members[i])};
     }
     out->health.verdict = health_judge(&facts, &line);
     (void)snprintf(out->health.line, sizeof out->health.line, "%s", buf_str(&line));
@@ -326,7 +339,7 @@ static void view_verdict(const struct server *s, struct report_status *out)
     node_health_get(s->node, s->now, &now);
     out->voters = now.voters;
     out->need = now.need;
-    out->reachable = now.reachable;
+    out->tally = now.tally;
     out->health.by = now.by;
     out->health.age_ms = now.by ? now.age_ms : REPORT_UNKNOWN;
     judge(s, &now, out);

@@ -28,7 +28,7 @@ HEALTH = re.compile(r"leader, fence (\d+), may act for (\d+) ms")
 class Setting(NamedTuple):
     """What all clients of a history share."""
     history: History
-    nodes: Callable[[type[Entrance]], list[Node]]  # that have this entrance now
+    nodes: Callable[[], list[Node]]  # that serve clients now
     patience_s: float                              # for an answer
     value_size: int = 0
     pace_s: float = PACE_S
@@ -66,9 +66,9 @@ class Client(threading.Thread, abc.ABC):
     def connected(self) -> Entrance:
         if not self.entrance:
             kind = random.choice(self.kinds)
-            nodes = self.setting.nodes(kind) if self.slot is None else self.setting.nodes(Socket)[self.slot:][:1]
-            if not (nodes := [node for node in nodes if node in self.setting.nodes(kind)]):
-                raise ConnectionError("no node has this entrance")
+            nodes = self.setting.nodes() if self.slot is None else self.setting.nodes()[self.slot:][:1]
+            if not nodes:
+                raise ConnectionError("no node serves this client")
             self.entrance = kind(random.choice(nodes), self.setting.patience_s)
         return self.entrance
 

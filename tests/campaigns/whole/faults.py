@@ -241,10 +241,14 @@ def other_version(scene: Scene) -> bool:
 
 # ---- Disks ----
 
+def has_traced(node: Node, sign: str) -> bool:
+    return sign in (node.dir / f"{THREADS[JOURNAL]}.strace").read_text()
+
+
 def delayed_syncs(scene: Scene, delay: str, sign: str) -> bool:
     """`sign` is in the output of strace when a sync was delayed."""
     with scene.victim() as node, at_syncs(node, f"delay_enter={delay}", JOURNAL):
-        return scene.hold(lambda: sign in (node.dir / f"{THREADS[JOURNAL]}.strace").read_text())
+        return scene.hold(lambda: has_traced(node, sign))
 
 
 def slow_disk(scene: Scene) -> bool:
@@ -320,9 +324,25 @@ def invite(scene: Scene) -> bool:
     return change_to(scene, [*scene.hosts.members, new], lambda: None)
 
 
+def hung_change(scene: Scene) -> bool:
+    """A voter is demoted while the disk of another one hangs, and is promoted again. Of three voters, the leader has
+    to refuse that."""
+    hosts, voters = scene.hosts, scene.hosts.members
+    with scene.victim() as sick, at_syncs(sick, "delay_enter=1000s", JOURNAL):
+        other = scene.random.choice([node for node in voters if node is not sick])
+        landed = scene.repeat(lambda: has_traced(sick, "fdatasync("), 0.05)
+        for _ in range(3 if landed else 0):
+            scene.note([other], f"is to be demoted: {command(scene, 'demote', member_id=other.id)}")
+        time.sleep(4 * hosts.layout.election_timeout_ms / 1000)  # a leader goes on for 3 T after the last question
+        if any((status := hosts.status(node)) and status["quorum"]["voters"] == 2 for node in voters):
+            hosts.cluster.complaints.append(f"n{other.id} was demoted, so writes need the hung disk of n{sick.id}")
+    return change_to(scene, voters, lambda: command(scene, "promote", member_id=other.id)) and landed
+
+
 FAULTS: dict[str, Callable[[Scene], bool]] = {
     "leader alone": partition(alone, leader_share=1), "halves": partition(halves), "bridge": partition(bridge),
     "one-way": partition(one_way, match=f"tcp dport {PEER_PORT}"), "refused port": refuse, "resets": reset,
     "kill": kill, "kill all": kill_all, "freeze": freeze, "hand-over": hand_over, "rolling restart": rolling_restart,
     "slow disk": slow_disk, "hung disk": hung_disk, "full disk": full_disk,
-    "add": add, "remove": remove, "replace": replace, "invite": invite, "other version": other_version}
+    "add": add, "remove": remove, "replace": replace, "invite": invite, "hung change": hung_change,
+    "other version": other_version}

@@ -11,7 +11,7 @@ from certs import Certs
 from harness import BUILD, SLOWDOWN, Cluster, Node, new_network, wait_until
 from small_disk import SmallDisk, put_data_on
 
-from .entrances import FAILURES, Entrance, Grpc, Socket
+from .entrances import FAILURES, Socket
 from .history import History
 
 PEER_PORT, API_PORT = 7400, 2379
@@ -104,10 +104,6 @@ class Hosts:
             shutil.rmtree(node.data, ignore_errors=True)
 
     # ---- Asking ----
-
-    def offering(self, kind: type[Entrance]) -> list[Node]:
-        """Release 0.2.0 has no gRPC."""
-        return [node for node in self.serving if kind is not Grpc or node.build == BUILD]
 
     def ask(self, node: Node, command: str, patience: float = 1, **request: Any) -> Any:
         """The result, or None after any failure."""

@@ -12,7 +12,7 @@ TLS_SHARE = 0.5
 ELECTION_TIMEOUTS_MS = (150, 150, 400)
 VOTERS = range(3, 7)
 # A round has at most one of these. The number is what it adds to the voters.
-CHANGES = {"add": 1, "invite": 1, "remove": -1, "replace": 0, "other version": 0}
+CHANGES = {"add": 1, "invite": 1, "remove": -1, "replace": 0, "hung change": 0, "other version": 0}
 
 
 class Fault(NamedTuple):
@@ -48,7 +48,7 @@ def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS)) -> Pl
     nodes = voters = chance.choice([3, 3, 5])
     is_mixed = chance.random() < MIXED_SHARE and may_mix
     old_nodes = tuple(chance.sample(range(1, nodes + 1), chance.randrange(1, nodes))) if is_mixed else ()
-    impossible = "invite" if is_mixed else "other version"  # 0.2.0 has no invitations
+    impossible = "hung change" if is_mixed else "other version"  # a leader of 0.3.0 does not refuse it
     rounds = []
     for number in range(ROUNDS):
         possible = [name for name in names if name != impossible and voters + CHANGES.get(name, 0) in VOTERS]

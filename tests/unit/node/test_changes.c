@@ -473,6 +473,7 @@ static void one_change_at_a_time(void **state)
     rig_grow(&g, 4, 3);
     rig_run(&g, 300);
     g.drop = drop_all_appends;
+    first.force = true; /* so that it is appended without a trial */
     rig_change(&g, 1, 1, &first, 20000);
     rig_run(&g, 10);
     rig_change(&g, 2, 2, &second, 20000);

@@ -444,7 +444,7 @@ static void a_membership_that_is_not_committed_comes_first(void **state)
 
     settle(&g, 3, 3);
     g.disk_held[2] = g.disk_held[3] = true;
-    struct peer_change demote = {.kind = PEER_CHANGE_DEMOTE, .id = 3};
+    struct peer_change demote = {.kind = PEER_CHANGE_DEMOTE, .id = 3, .force = true};
     rig_change(&g, 1, 1, &demote, 10000);
     rig_run(&g, 5);
     assert_code(hand_over(&g, 1, 2), -RD_ECHANGE_PENDING);

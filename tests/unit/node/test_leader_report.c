@@ -350,7 +350,7 @@ static void a_stopped_member_is_silent_on_every_node(void **state)
     for (raft_id id = 1; id <= 3; id++) {
         struct node_health h = health_of(&g, id);
         assert_int_equal(h.by, leader);
-        assert_int_equal(h.reachable, 3);
+        assert_int_equal(h.tally.reachable, 3);
         assert_in_range(h.age_ms, 0, 600);
     }
     g.stopped[frozen] = true;
@@ -362,7 +362,7 @@ static void a_stopped_member_is_silent_on_every_node(void **state)
         }
         struct node_health h = health_of(&g, id);
         assert_int_equal(h.by, leader);
-        assert_int_equal(h.reachable, 2);
+        assert_int_equal(h.tally.reachable, 2);
         assert_true(row_of(&h, leader).answers && row_of(&h, follower).answers);
         assert_false(row_of(&h, frozen).answers);
         assert_in_range(row_of(&h, frozen).silent_ms, g.now - since, g.now - since + 150);
@@ -376,7 +376,7 @@ static void a_stopped_member_is_silent_on_every_node(void **state)
     g.stopped[frozen] = false;
     rig_run(&g, 600);
     for (raft_id id = 1; id <= 3; id++) {
-        assert_int_equal(health_of(&g, id).reachable, 3);
+        assert_int_equal(health_of(&g, id).tally.reachable, 3);
     }
     rig_done(&g);
 }
@@ -402,11 +402,11 @@ static void a_new_leader_uses_its_earlier_knowledge(void **state)
     assert_int_equal(rig_leader(&g), 2);
     struct node_health h = health_of(&g, 2);
     assert_int_equal(h.by, 2);
-    assert_int_equal(h.reachable, 3);
+    assert_int_equal(h.tally.reachable, 3);
     rig_run(&g, 1200); /* two election timeouts */
     h = health_of(&g, 2);
     assert_int_equal(h.by, 2);
-    assert_int_equal(h.reachable, 2);
+    assert_int_equal(h.tally.reachable, 2);
     assert_false(row_of(&h, 3).answers);
     g.drop = NULL;
     rig_done(&g);
@@ -433,7 +433,7 @@ static void the_next_leader_knows_how_long_a_member_is_silent(void **state)
     struct node_health h = health_of(&g, next);
     assert_int_not_equal(h.by, leader);
     assert_int_not_equal(h.by, 0);
-    assert_int_equal(h.reachable, 3);
+    assert_int_equal(h.tally.reachable, 3);
     assert_in_range(row_of(&h, frozen).silent_ms, g.now - since, g.now - since + 150);
     assert_in_range(row_of(&h, leader).silent_ms, g.now - second, g.now - second + 150);
     rig_done(&g);
@@ -462,7 +462,7 @@ static void the_report_of_an_older_leader_is_enough(void **state)
     node_message(g.nodes[follower], leader, &msg);
     struct node_health h = health_of(&g, follower);
     assert_int_equal(h.by, leader);
-    assert_int_equal(h.reachable, 2);
+    assert_int_equal(h.tally.reachable, 2);
     assert_false(row_of(&h, frozen).answers);
     assert_int_equal(row_of(&h, frozen).disk, PEER_DISK_UNKNOWN);
     rig_done(&g);

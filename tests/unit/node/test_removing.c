@@ -227,6 +227,7 @@ static void an_uncommitted_removal_does_not_count(void **state)
     rig_grow(&g, 4, 4);
     rig_run(&g, 300);
     g.drop = drop_all_appends;
+    c.force = true; /* so that it is appended without a trial */
     rig_change(&g, 1, 1, &c, 20000);
     rig_run(&g, 10);
     assert_null(rig_member(&g, 1, 4));

@@ -155,9 +155,9 @@ static void only_answers_of_the_current_session_count(void **state)
     assert_peer(&g, 0, 0);
     acknowledge(&g, 2, 5, 5);
     assert_peer(&g, 5, g.now);
-    assert_int_equal(peers_live_voters(g.r, raft_membership(g.r), g.now), 1);
+    assert_int_equal(ability_tally(g.r, raft_membership(g.r)).reachable, 1);
     assert_int_equal(ask(&g, RAFT_CHANGE_PROMOTE, 2, false), 0);
-    assert_int_equal(peers_live_voters(g.r, raft_membership(g.r), g.now), 2);
+    assert_int_equal(ability_tally(g.r, raft_membership(g.r)).reachable, 2);
     rig_done(&g);
 }
 

@@ -55,6 +55,7 @@ static struct report_members sample_members(void)
                                        .lag = REPORT_UNKNOWN,
                                        .contact_ms = REPORT_UNKNOWN,
                                        .answers = REPORT_NO,
+                                       .ability = RAFT_SILENT,
                                        .silent_ms = 1200,
                                        .trouble = "refused"};
     return m;
@@ -95,7 +96,7 @@ static struct report_status sample_leader(void)
         .digest = 0x1f,
         .voters = 3,
         .need = 2,
-        .reachable = 3,
+        .tally = {3, 3, 3},
         .health = {.verdict = {.status = HEALTH_HEALTHY, .tolerates = 1},
                    .line = "healthy: 3 voters",
                    .by = 1},
@@ -131,47 +132,49 @@ static void test_status_of_a_leader(void **state)
 
     (void)state;
     report_status(&out, &s);
-    expect(&out,
-           "{\"schema\":\"raftd/1\",\"version\":\"" RAFTD_VERSION "\","
-           "\"cluster\":{\"id\":\"abababababababababababababababab\",\"name\":\"prod\"},"
-           "\"node\":{\"id\":1,\"name\":\"n1\",\"store_id\":\"01010101010101010101010101010101\","
-           "\"address\":\"10.0.0.1:7400\",\"listen\":null,\"only_local\":false,\"uri\":\"amqp://"
-           "one\",\"http\":[],\"api\":[],\"api_url\":null,\"dns\":[],"
-           "\"protocol\":{\"min\":4,\"max\":4}},"
-           "\"state\":\"leader\",\"is_leader\":true,\"role\":\"voter\",\"reason\":null,"
-           "\"term\":7,\"fence\":7,\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\","
-           "\"uri\":\"amqp://one\"},\"lease_remaining_ms\":390,\"leader_contact_ms\":0,"
-           "\"health\":{\"status\":\"healthy\",\"summary\":\"healthy: 3 voters\",\"tolerates\":1,"
-           "\"told_by\":1,\"age_ms\":0},"
-           "\"commit_index\":20,\"applied_index\":20,\"first_index\":1,\"last_index\":21,"
-           "\"revision\":9,\"membership\":{\"index\":1,\"pending\":false},"
-           "\"digest\":{\"index\":20,\"value\":\"000000000000001f\"},"
-           "\"quorum\":{\"voters\":3,\"need\":2,\"reachable\":3,\"failure_tolerance\":1},"
-           "\"level\":2,\"keys\":5,\"key_leases\":4,\"key_watches\":3,"
-           "\"abandoned_locks\":0,\"flapping_locks\":0,"
-           "\"history\":{\"oldest_revision\":7,\"changes\":6,\"bytes\":500,\"max_bytes\":4096},"
-           "\"members\":[{\"id\":1,\"name\":\"n1\",\"address\":\"10.0.0.1:7400\","
-           "\"uri\":\"amqp://one\",\"role\":\"voter\",\"auto_promote\":false,\"invited\":false,"
-           "\"store_id\":\"01010101010101010101010101010101\",\"match_index\":21,\"lag\":0,"
-           "\"contact_ms\":0,\"connected\":true,\"trouble\":null,\"version\":\"0.1.0\","
-           "\"protocol\":2,\"answers\":true,\"silent_ms\":0,\"disk\":\"ok\"},"
-           "{\"id\":2,\"name\":null,\"address\":\"10.0.0.2:7400\",\"uri\":null,"
-           "\"role\":\"learner\",\"auto_promote\":true,\"invited\":false,\"store_id\":null,\"match_"
-           "index\":null,"
-           "\"lag\":null,"
-           "\"contact_ms\":null,\"connected\":false,\"trouble\":\"refused\",\"version\":null,"
-           "\"protocol\":null,\"answers\":false,\"silent_ms\":1200,\"disk\":null}],"
-           "\"tls\":{\"cert_not_after\":\"2027-01-01T00:00:00Z\",\"cert_expires_in_s\":86400,"
-           "\"ca_not_after\":\"2026-12-30T00:00:00Z\",\"ca_expires_in_s\":-86400,\"https\":false,"
-           "\"api_https\":false,"
-           "\"optional\":false},"
-           "\"disk\":{\"state\":\"ok\",\"log_commit_p99_us\":410,\"log_bytes\":4096,"
-           "\"state_bytes\":100,\"log_commit_p50_us\":210,\"free_bytes\":7000,"
-           "\"reserve_bytes\":8000,\"format\":1,\"state_used_bytes\":90,"
-           "\"state_max_bytes\":2097152},"
-           "\"process\":{\"rss_bytes\":5000000,\"fds\":12,\"uptime_ms\":1500},"
-           "\"lease_cgroups\":[{\"path\":\"/a\",\"leases\":1,\"trouble\":null},"
-           "{\"path\":\"/b\",\"leases\":0,\"trouble\":\"why\"}]}");
+    expect(
+        &out,
+        "{\"schema\":\"raftd/1\",\"version\":\"" RAFTD_VERSION "\","
+        "\"cluster\":{\"id\":\"abababababababababababababababab\",\"name\":\"prod\"},"
+        "\"node\":{\"id\":1,\"name\":\"n1\",\"store_id\":\"01010101010101010101010101010101\","
+        "\"address\":\"10.0.0.1:7400\",\"listen\":null,\"only_local\":false,\"uri\":\"amqp://"
+        "one\",\"http\":[],\"api\":[],\"api_url\":null,\"dns\":[],"
+        "\"protocol\":{\"min\":4,\"max\":4}},"
+        "\"state\":\"leader\",\"is_leader\":true,\"role\":\"voter\",\"reason\":null,"
+        "\"term\":7,\"fence\":7,\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\","
+        "\"uri\":\"amqp://one\"},\"lease_remaining_ms\":390,\"leader_contact_ms\":0,"
+        "\"health\":{\"status\":\"healthy\",\"summary\":\"healthy: 3 voters\",\"tolerates\":1,"
+        "\"told_by\":1,\"age_ms\":0},"
+        "\"commit_index\":20,\"applied_index\":20,\"first_index\":1,\"last_index\":21,"
+        "\"revision\":9,\"membership\":{\"index\":1,\"pending\":false},"
+        "\"digest\":{\"index\":20,\"value\":\"000000000000001f\"},"
+        "\"quorum\":{\"voters\":3,\"need\":2,\"reachable\":3,\"failure_tolerance\":1,\"able\":3},"
+        "\"level\":2,\"keys\":5,\"key_leases\":4,\"key_watches\":3,"
+        "\"abandoned_locks\":0,\"flapping_locks\":0,"
+        "\"history\":{\"oldest_revision\":7,\"changes\":6,\"bytes\":500,\"max_bytes\":4096},"
+        "\"members\":[{\"id\":1,\"name\":\"n1\",\"address\":\"10.0.0.1:7400\","
+        "\"uri\":\"amqp://one\",\"role\":\"voter\",\"auto_promote\":false,\"invited\":false,"
+        "\"store_id\":\"01010101010101010101010101010101\",\"match_index\":21,\"lag\":0,"
+        "\"contact_ms\":0,\"connected\":true,\"trouble\":null,\"version\":\"0.1.0\","
+        "\"protocol\":2,\"answers\":true,\"silent_ms\":0,\"disk\":\"ok\",\"ability\":\"sound\"},"
+        "{\"id\":2,\"name\":null,\"address\":\"10.0.0.2:7400\",\"uri\":null,"
+        "\"role\":\"learner\",\"auto_promote\":true,\"invited\":false,\"store_id\":null,\"match_"
+        "index\":null,"
+        "\"lag\":null,"
+        "\"contact_ms\":null,\"connected\":false,\"trouble\":\"refused\",\"version\":null,"
+        "\"protocol\":null,\"answers\":false,\"silent_ms\":1200,\"disk\":null,\"ability\":"
+        "\"silent\"}],"
+        "\"tls\":{\"cert_not_after\":\"2027-01-01T00:00:00Z\",\"cert_expires_in_s\":86400,"
+        "\"ca_not_after\":\"2026-12-30T00:00:00Z\",\"ca_expires_in_s\":-86400,\"https\":false,"
+        "\"api_https\":false,"
+        "\"optional\":false},"
+        "\"disk\":{\"state\":\"ok\",\"log_commit_p99_us\":410,\"log_bytes\":4096,"
+        "\"state_bytes\":100,\"log_commit_p50_us\":210,\"free_bytes\":7000,"
+        "\"reserve_bytes\":8000,\"format\":1,\"state_used_bytes\":90,"
+        "\"state_max_bytes\":2097152},"
+        "\"process\":{\"rss_bytes\":5000000,\"fds\":12,\"uptime_ms\":1500},"
+        "\"lease_cgroups\":[{\"path\":\"/a\",\"leases\":1,\"trouble\":null},"
+        "{\"path\":\"/b\",\"leases\":0,\"trouble\":\"why\"}]}");
 }
 
 /* A fresh node: what it does not know is null, and nothing else is missing. */
@@ -210,7 +213,7 @@ static void test_status_of_an_unconfigured_node(void **state)
         "\"commit_index\":0,\"applied_index\":0,\"first_index\":0,\"last_index\":0,"
         "\"revision\":0,\"membership\":{\"index\":0,\"pending\":false},"
         "\"digest\":{\"index\":0,\"value\":\"0000000000000000\"},"
-        "\"quorum\":{\"voters\":0,\"need\":0,\"reachable\":0,\"failure_tolerance\":0},"
+        "\"quorum\":{\"voters\":0,\"need\":0,\"reachable\":0,\"failure_tolerance\":0,\"able\":0},"
         "\"level\":1,\"keys\":0,\"key_leases\":0,\"key_watches\":0,"
         "\"abandoned_locks\":0,\"flapping_locks\":0,"
         "\"history\":{\"oldest_revision\":null,\"changes\":0,\"bytes\":0,\"max_bytes\":0},"
@@ -228,9 +231,9 @@ static void test_failure_tolerance_never_wraps(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    s.reachable = 1;
+    s.tally = (struct raft_tally){1, 1, 1};
     report_status(&out, &s);
-    assert_non_null(strstr(buf_str(&out), "\"reachable\":1,\"failure_tolerance\":0}"));
+    assert_non_null(strstr(buf_str(&out), "\"reachable\":1,\"failure_tolerance\":0,\"able\":1}"));
     buf_done(&out);
 }
 

@@ -183,7 +183,7 @@ static void test_leader_reports(void **state)
     expect_has(status,
                "\"state\":\"leader\",\"is_leader\":true,\"role\":\"voter\",\"reason\":null");
     expect_has(status, "\"quorum\":{\"voters\":1,\"need\":1,\"reachable\":1,"
-                       "\"failure_tolerance\":0}");
+                       "\"failure_tolerance\":0,\"able\":1}");
     expect_has(status, "\"lag\":0,\"contact_ms\":0,\"connected\":true");
     expect_has(status, "\"disk\":{\"state\":\"ok\"");
     assert_null(strstr(status, "\"rss_bytes\":0"));
