@@ -6,10 +6,12 @@
  * address into the membership when all other members report it, so an address that works for one
  * of them is not replaced. If the new address belonged to another member, the two exchange their
  * addresses. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/units.h"
 #include "node/internal.h"
 
 /* After PATIENCE_MIN_MS without a link, another address is tried. For the most likely address
@@ -387,5 +389,43 @@ void address_turn(struct node *n)
             core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = &c});
             return; /* one change at a time */
         }
+    }
+}
+
+/* ---- Addresses in changes ---- */
+
+const struct raft_member *address_owner(const struct node *n, const struct peer_change *change)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (uint32_t i = 0; i < m->members_count; i++) {
+        if (m->members[i].id != change->id &&
+            units_same_address(m->members[i].address, change->address)) {
+            return &m->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* The host was probably rebuilt, and the new node has another id. */
+void address_taken_text(const struct node *n, const struct raft_member *owner, raft_id id,
+                        char why[PEER_WHY_SIZE])
+{
+    if (membership_is_invitation(&owner->store)) {
+        (void)snprintf(why, PEER_WHY_SIZE,
+                       "node %" PRIu32
+                       " is invited at %.138s; to withdraw that, first run: raftctl "
+                       "remove-server %" PRIu32,
+                       owner->id, owner->address, owner->id);
+    } else if (contact_silent_ms(n, owner->id, n->now) == 0) {
+        (void)snprintf(why, PEER_WHY_SIZE,
+                       "%.138s is the address of node %" PRIu32 ", not of node %" PRIu32,
+                       owner->address, owner->id, id);
+    } else {
+        (void)snprintf(why, PEER_WHY_SIZE,
+                       "%.138s is the address of node %" PRIu32
+                       ", which does not answer; if it is gone, "
+                       "first run: raftctl remove-server %" PRIu32,
+                       owner->address, owner->id, owner->id);
     }
 }

@@ -44,5 +44,10 @@ void address_tell(const struct node *n, struct peer_hello *hello);
 /* `mark`, mixed with what address_tell() adds */
 uint64_t address_mark(const struct node *n, uint64_t mark);
 void address_turn(struct node *n); /* also corrects the membership, if this node leads */
+/* Another member at the address of this change, however it is spelled. NULL: none. */
+const struct raft_member *address_owner(const struct node *n, const struct peer_change *change);
+/* Why node `id` cannot have the address of that member, and what to do. */
+void address_taken_text(const struct node *n, const struct raft_member *owner, raft_id id,
+                        char why[PEER_WHY_SIZE]);
 
 #endif

@@ -223,9 +223,11 @@ static bool may_bootstrap(struct node *n, uint64_t token, const struct raft_view
         output_refuse(n, token, -RD_ENOT_READY, "another bootstrap is under way");
     } else if (m->members_count > 0 || view->last > 0 || uuid_is_set(&view->cluster)) {
         bool alone = m->members_count == 1 && membership_is_voter(m, n->config.raft.id);
+        /* the first entry has added it, and no list: it has run bootstrap before */
+        bool founded = self_member(n) && self_member(n)->session == 1 && !n->config.founders_count;
         (void)snprintf(why, sizeof why, "this node is in a cluster of %" PRIu32 " members already",
                        m->members_count);
-        output_refuse(n, token, alone ? 0 : -RD_EALREADY_MEMBER, why);
+        output_refuse(n, token, alone || founded ? 0 : -RD_EALREADY_MEMBER, why);
     } else if (n->config.founders_count > 0) {
         output_refuse(n, token, -RD_ENOT_READY,
                       "a cluster forms here from the member list of the configuration");

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/units.h"
 #include "node/internal.h"
 
 /* ---- The table ---- */
@@ -137,8 +138,9 @@ void names_note_change(struct node *n, const struct peer_change *change)
     const struct raft_member *member = membership_find(raft_membership(n->raft), change->id);
 
     if (change->kind == PEER_CHANGE_INVITE && member && membership_is_invitation(&member->store) &&
-        strcmp(member->address, change->address) == 0 && !name_of(&n->names, member)) {
+        units_same_address(member->address, change->address) && !name_of(&n->names, member)) {
         enter(&n->names, member, 0, change->name);
+        n->out.hello_first = true;
     }
 }
 
@@ -210,6 +212,45 @@ void node_name_refusal(const struct node *n, const char *name, char why[NODE_MES
                        "no member has the name '%s': raftctl members shows the names and ids",
                        name);
     }
+}
+
+/* ---- The name of an invitation ---- */
+
+enum { LEARN_TIMEOUTS = 2 }; /* election timeouts for which a new leader waits for unknown names */
+
+/* The member with that name; or the same invitation, if it has another name. 0: none. */
+static raft_id rival_of(const struct node *n, const struct peer_change *change)
+{
+    const struct raft_member *own = membership_find(raft_membership(n->raft), change->id);
+    const struct peer_name *name = name_of(&n->names, own);
+    raft_id ids[RAFT_MEMBERS_MAX];
+
+    if (own && (name || !membership_is_invitation(&own->store))) {
+        bool is_open = membership_is_invitation(&own->store);
+        return is_open && strcmp(name->text, change->name) != 0 ? own->id : 0;
+    }
+    return members_named(n, change->name, ids) ? ids[0] : 0;
+}
+
+int names_check_change(const struct node *n, const struct peer_change *change,
+                       char why[PEER_WHY_SIZE])
+{
+    raft_id ids[RAFT_MEMBERS_MAX];
+
+    if (change->kind != PEER_CHANGE_INVITE || !change->name[0]) {
+        return 0;
+    }
+    raft_id rival = rival_of(n, change);
+    if (!rival) {
+        mono_ms until = n->led_since + LEARN_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+        return n->now < until && members_named(n, "", ids) ? -RD_ENOT_READY : 0;
+    }
+    (void)snprintf(why, PEER_WHY_SIZE,
+                   "node %" PRIu32 " has the name '%s' already: choose another name and address, "
+                   "or first run: raftctl remove-server %" PRIu32,
+                   rival, node_member_name(n, rival), rival);
+    /* a pending change may be undone, or may free the name */
+    return core_may_change(n) ? -RD_EALREADY_MEMBER : -RD_ENOT_READY;
 }
 
 /* ---- Bytes: the number of rows, the rows, and a sum that includes format and cluster ---- */

@@ -32,6 +32,10 @@ struct names {
 void names_turn(struct node *n);
 /* Enters the name in a change if that is an invitation in force. A name that is known stays. */
 void names_note_change(struct node *n, const struct peer_change *change);
+/* On the leader: may an invitation have its name? 0, also for other changes; -RD_ENOT_READY: it is
+ * not known yet; or -RD_EALREADY_MEMBER and the reason. */
+int names_check_change(const struct node *n, const struct peer_change *change,
+                       char why[PEER_WHY_SIZE]);
 /* Fills in what our hello tells of this member. */
 void names_tell(const struct node *n, const struct raft_member *member, struct peer_binding *out);
 

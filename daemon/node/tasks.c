@@ -149,7 +149,11 @@ static bool refused_by_core(struct node *n, struct node_task *t)
         task_retry_soon(n, t);
         return true;
     }
-    core_reason_text(n, &n->fx.refusal, why, sizeof why);
+    if (code == -RD_ETOO_LARGE && t->change.replaces) {
+        core_no_place_text(n, t->change.replaces, why);
+    } else {
+        core_reason_text(n, &n->fx.refusal, why, sizeof why);
+    }
     return refuse(n, t, code, "%s", why);
 }
 
@@ -269,37 +273,13 @@ static bool add_dialled(struct node *n, struct node_task *t, const struct peer_h
     return propose(n, t, &c);
 }
 
-/* The id of a member at this address. Dialling would fail with a less clear message, or not at
- * all if it is our own address. */
-static const struct raft_member *member_at(const struct raft_membership *m, const char *address)
-{
-    for (uint32_t i = 0; i < m->members_count; i++) {
-        if (strcmp(m->members[i].address, address) == 0) {
-            return &m->members[i];
-        }
-    }
-    return NULL;
-}
-
-/* The host was probably rebuilt, and the new node has another id. */
 static bool refuse_taken_address(struct node *n, struct node_task *t,
                                  const struct raft_member *other)
 {
-    if (membership_is_invitation(&other->store)) {
-        return refuse(n, t, -RD_EINVALID,
-                      "node %" PRIu32 " is invited at %s; to withdraw that, first run: raftctl "
-                      "remove-server %" PRIu32,
-                      other->id, other->address, other->id);
-    }
-    if (contact_silent_ms(n, other->id, n->now) == 0) {
-        return refuse(n, t, -RD_EINVALID,
-                      "%s is the address of node %" PRIu32 ", not of node %" PRIu32, other->address,
-                      other->id, t->change.id);
-    }
-    return refuse(n, t, -RD_EINVALID,
-                  "%s is the address of node %" PRIu32 ", which does not answer; if it is gone, "
-                  "first run: raftctl remove-server %" PRIu32,
-                  other->address, other->id, other->id);
+    char why[PEER_WHY_SIZE];
+
+    address_taken_text(n, other, t->change.id, why);
+    return refuse(n, t, -RD_EINVALID, "%s", why);
 }
 
 static bool add_dial(struct node *n, struct node_task *t)
@@ -318,7 +298,7 @@ static bool add_dial(struct node *n, struct node_task *t)
                       " is not committed yet, the commit index is %" PRIu64 ": try again",
                       raft_membership(n->raft)->index, view.commit);
     }
-    const struct raft_member *other = member_at(raft_membership(n->raft), t->change.address);
+    const struct raft_member *other = address_owner(n, &t->change);
     if (other) {
         return refuse_taken_address(n, t, other);
     }
@@ -417,7 +397,7 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
     struct raft_view view;
 
     raft_view_get(n->raft, &view);
-    if (strcmp(member->address, t->change.address) != 0) {
+    if (!units_same_address(member->address, t->change.address)) {
         return refuse(n, t, -RD_EALREADY_MEMBER,
                       "node %" PRIu32 " is a member already, at %s: use another id, or set-address "
                       "if it has moved",
@@ -451,7 +431,7 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
 /* Nothing is dialled, because the node does not run yet. */
 static bool add_invitation(struct node *n, struct node_task *t)
 {
-    const struct raft_member *other = member_at(raft_membership(n->raft), t->change.address);
+    const struct raft_member *other = address_owner(n, &t->change);
     struct raft_change c = {.kind = RAFT_CHANGE_ADD,
                             .id = t->change.id,
                             .auto_promote = !t->change.learner,
@@ -462,7 +442,9 @@ static bool add_invitation(struct node *n, struct node_task *t)
         return refuse_taken_address(n, t, other);
     }
     memcpy(c.address, t->change.address, sizeof c.address);
-    return propose(n, t, &c);
+    bool goes_on = propose(n, t, &c);
+    names_note_change(n, &t->change); /* before the entry leaves: a successor needs the name */
+    return goes_on;
 }
 
 static bool turn_add(struct node *n, struct node_task *t)
@@ -470,6 +452,7 @@ static bool turn_add(struct node *n, struct node_task *t)
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_member *member = membership_find(m, t->change.id);
     raft_id replaces = t->change.replaces;
+    char why[PEER_WHY_SIZE];
 
     if (replaces && !membership_find(m, replaces) && !membership_tombstone(m, replaces, NULL)) {
         return refuse(n, t, -RD_ENOT_FOUND,
@@ -479,6 +462,14 @@ static bool turn_add(struct node *n, struct node_task *t)
     if (!member && t->state == NODE_TASK_BEGUN) {
         return refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
                       t->change.id);
+    }
+    int code = names_check_change(n, &t->change, why);
+    if (code == -RD_ENOT_READY) {
+        task_retry_soon(n, t);
+        return true;
+    }
+    if (code) {
+        return refuse(n, t, code, "%s", why);
     }
     if (member) {
         names_note_change(n, &t->change);
@@ -530,7 +521,7 @@ static bool turn_address(struct node *n, struct node_task *t)
     if (member && strcmp(member->address, t->change.address) == 0) {
         return done_when_committed(n, t, m->index, member->role);
     }
-    const struct raft_member *other = member_at(m, t->change.address);
+    const struct raft_member *other = address_owner(n, &t->change);
     /* if it does not work, the two exchange their addresses */
     if (other && address_works(n, other)) {
         return refuse(n, t, -RD_EINVALID, "node %" PRIu32 " is reached at %s", other->id,

@@ -84,7 +84,8 @@ static int refuses_add(const struct raft_membership *m, const struct raft_change
         return raft_refuse(why, -RD_EALREADY_MEMBER, "node # is a member already", c->id, 0, 0);
     }
     if (m->members_count == RAFT_MEMBERS_MAX) {
-        return raft_refuse(why, -RD_ETOO_LARGE, "# members are the most a cluster can have",
+        return raft_refuse(why, -RD_ETOO_LARGE,
+                           "# members are the most a cluster can have: remove one of them first",
                            RAFT_MEMBERS_MAX, 0, 0);
     }
     if (c->auto_promote && membership_voters(m) == RAFT_VOTERS_MAX) {

@@ -1,4 +1,5 @@
 """raftctl invite: its certificates, what it refuses, and what the members say about its lines."""
+import concurrent.futures
 import json
 import os
 import re
@@ -6,6 +7,7 @@ import ssl
 import subprocess
 
 import pytest
+from admin_socket import AdminSocket
 from harness import RAFTCTL, ROOT, SLOWDOWN, wait_until
 
 TIMEOUT = f"election_timeout = {int(400 * SLOWDOWN) + 1}ms"
@@ -148,6 +150,36 @@ def test_an_open_invitation_gets_another_line(first):
     works(first, "invite", node.name, node.address, "--replace", invited["id"])
     assert members(first)["web2"]["id"] != invited["id"]
     assert "was withdrawn" in join_fails(node, saved.read_text())
+
+
+def test_one_of_two_invitations_with_the_same_name_succeeds(first):
+    grow(first)
+    for name in ("a", "b", "c", "d"):
+        addresses = [host(first.cluster).address for _ in range(2)]
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            runs = [pool.submit(run, first, "invite", name, address) for address in addresses]
+        assert sorted(done.result().returncode for done in runs) == [0, 1]
+        assert [m["name"] for m in first.ok("members")["members"]].count(name) == 1
+
+
+def test_replace_server_says_how_to_make_room(make_cluster):
+    cluster = make_cluster(9).formed()
+    leader = cluster.leader()
+    old, new = cluster.others(leader)[0], cluster.add_node()
+    replace = ("replace-server", old.id, new.id, new.address)
+    answer = leader.ctl(*replace, timeout="30s")
+    assert answer.error == "too_large" and f"run raftctl demote {old.id}, then repeat" in answer.message, answer
+    leader.ok("demote", old.id)
+    with AdminSocket(leader.sock) as connection:
+        for number in range(100, 122):
+            connection.send(("invite", {"member_id": number, "address": f"{cluster.address}:{number}",
+                                        "learner": True, "timeout_ms": 20000}))
+            while "role" not in (reply := connection.reply())[2]:
+                assert reply[0] == 0, reply
+    assert "remove one of them first" in leader.ctl("add-server", new.id, new.address, timeout="30s").message
+    assert f"run raftctl remove-server {old.id}, then repeat" in leader.ctl(*replace, timeout="30s").message
+    leader.ok("remove-server", old.id)
+    leader.ok(*replace, timeout="30s")
 
 
 def test_nothing_is_removed_if_the_new_voter_would_be_the_tenth(first):

@@ -223,6 +223,21 @@ static void bootstrap_makes_one_voter_and_may_be_repeated(void **state)
     rig_done(&g);
 }
 
+static void only_the_founder_may_repeat_bootstrap_after_growth(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    for (raft_id id = 1; id <= 2; id++) {
+        node_begin(g.nodes[id], g.now, 0);
+        node_bootstrap(g.nodes[id], 100 + id, g.now + 1000);
+        assert_code(rig_wait(&g, 100 + id), id == 1 ? 0 : -RD_EALREADY_MEMBER);
+    }
+    assert_int_equal(raft_membership(node_raft(g.nodes[1]))->members_count, 3);
+    rig_done(&g);
+}
+
 static void bootstrap_is_refused_where_it_would_fork(void **state)
 {
     (void)state;
@@ -275,6 +290,7 @@ int main(void)
         cmocka_unit_test(a_founder_that_lacks_its_data_forms_no_cluster),
         cmocka_unit_test(a_node_in_a_cluster_founds_no_other),
         cmocka_unit_test(bootstrap_makes_one_voter_and_may_be_repeated),
+        cmocka_unit_test(only_the_founder_may_repeat_bootstrap_after_growth),
         cmocka_unit_test(bootstrap_is_refused_where_it_would_fork),
     };
 

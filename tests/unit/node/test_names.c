@@ -195,13 +195,26 @@ static void an_id_that_is_used_again_inherits_no_name(void **state)
     rig_done(&g);
 }
 
-static void invite(struct rig *g, raft_id via, const char *name)
+static struct peer_change invitation(raft_id id, const char *name)
 {
-    struct peer_change change = rig_add(4);
+    struct peer_change change = rig_add(id);
 
     change.kind = PEER_CHANGE_INVITE;
     (void)snprintf(change.name, sizeof change.name, "%s", name);
-    assert_code(rig_do(g, via, &change), 0);
+    return change;
+}
+
+static const struct node_answer *try_invite(struct rig *g, raft_id via, raft_id id,
+                                            const char *name)
+{
+    const struct peer_change change = invitation(id, name);
+
+    return rig_do(g, via, &change);
+}
+
+static void invite(struct rig *g, raft_id via, const char *name)
+{
+    assert_code(try_invite(g, via, 4, name), 0);
 }
 
 static void an_invitation_has_a_name_until_the_node_brings_its_own(void **state)
@@ -227,6 +240,97 @@ static void an_invitation_has_a_name_until_the_node_brings_its_own(void **state)
     rig_run(&g, 2000);
     assert_name(&g, 1, 4, "n4");
     assert_name(&g, 3, 4, "n4");
+    rig_done(&g);
+}
+
+static void grow_with_two_spare_hosts(struct rig *g)
+{
+    grow(g, 5, 3);
+    rig_kill(g, 4);
+    rig_kill(g, 5);
+}
+
+static void of_two_invitations_with_one_name_one_is_refused(void **state)
+{
+    (void)state;
+    struct peer_change first = invitation(4, "web"), second = invitation(5, "web");
+    struct rig g;
+
+    grow_with_two_spare_hosts(&g);
+    rig_change(&g, 1, 101, &first, 5000);
+    rig_change(&g, 2, 102, &second, 5000);
+    assert_code(rig_wait(&g, 101), 0);
+    assert_code(rig_wait(&g, 102), -RD_EALREADY_MEMBER);
+    assert_says(rig_answer(&g, 102), "node 4 has the name 'web' already");
+    assert_code(try_invite(&g, 3, 4, "web"), 0);
+    assert_code(try_invite(&g, 3, 4, "other"), -RD_EALREADY_MEMBER);
+    assert_code(try_invite(&g, 3, 5, "n1"), -RD_EALREADY_MEMBER);
+    assert_code(try_invite(&g, 3, 5, "n2"), -RD_EALREADY_MEMBER);
+    assert_null(rig_member(&g, 1, 5));
+    rig_done(&g);
+}
+
+static void an_address_is_taken_in_each_spelling(void **state)
+{
+    (void)state;
+    struct peer_change change = invitation(5, "other");
+    struct rig g;
+
+    grow_with_two_spare_hosts(&g);
+    invite(&g, 1, "web");
+    (void)snprintf(change.address, sizeof change.address, "H4:7400");
+    assert_says(rig_do(&g, 1, &change), "node 4 is invited at h4:7400");
+    change = invitation(4, "web");
+    change.address[0] = 'H';
+    assert_code(rig_do(&g, 1, &change), 0);
+    rig_done(&g);
+}
+
+static void the_name_leaves_the_leader_before_the_entry(void **state)
+{
+    (void)state;
+    const struct peer_change change = invitation(4, "web");
+    struct rig g;
+
+    grow_with_two_spare_hosts(&g);
+    node_begin(g.nodes[1], g.now, 0);
+    node_change(g.nodes[1], 101, &change, g.now + 1000);
+    const struct node_out *out = node_end(g.nodes[1]);
+    for (int turn = 0; turn < 3 && !rig_member(&g, 1, 4); turn++) {
+        node_out_clear(g.nodes[1]);
+        node_begin(g.nodes[1], g.now, 0);
+        out = node_end(g.nodes[1]);
+    }
+    assert_name(&g, 1, 4, "web");
+    assert_true(out->hello_first);
+    node_out_clear(g.nodes[1]);
+    rig_done(&g);
+}
+
+/* No running member knows the name of node 3. */
+static raft_id elect_without_a_name(struct rig *g)
+{
+    grow_with_two_spare_hosts(g);
+    rig_kill(g, 3);
+    rig_kill(g, 2);
+    rig_restart(g, 1);
+    rig_restart(g, 2);
+    return rig_leader(g);
+}
+
+static void a_new_leader_waits_for_unknown_names_but_not_for_ever(void **state)
+{
+    (void)state;
+    const struct peer_change change = invitation(4, "n3");
+    struct rig g;
+
+    rig_change(&g, elect_without_a_name(&g), 101, &change, 5000);
+    rig_run(&g, 100);
+    rig_restart(&g, 3);
+    assert_code(rig_wait(&g, 101), -RD_EALREADY_MEMBER);
+    rig_done(&g);
+
+    assert_code(try_invite(&g, elect_without_a_name(&g), 4, "web"), 0);
     rig_done(&g);
 }
 
@@ -289,6 +393,10 @@ int main(void)
         cmocka_unit_test(what_others_tell_has_to_fit_and_the_member_wins),
         cmocka_unit_test(an_id_that_is_used_again_inherits_no_name),
         cmocka_unit_test(an_invitation_has_a_name_until_the_node_brings_its_own),
+        cmocka_unit_test(of_two_invitations_with_one_name_one_is_refused),
+        cmocka_unit_test(an_address_is_taken_in_each_spelling),
+        cmocka_unit_test(the_name_leaves_the_leader_before_the_entry),
+        cmocka_unit_test(a_new_leader_waits_for_unknown_names_but_not_for_ever),
         cmocka_unit_test(corrupt_bytes_only_lose_the_names),
         cmocka_unit_test(a_refusal_says_what_is_wrong_with_the_name),
     };
