@@ -252,8 +252,7 @@ static int wait_to_start(struct exec *x, struct ctl_error *e)
         if (code && !holder_may_pass(code)) {
             return code;
         }
-        bool is_down = code == -RD_EDAEMON && !x->holder.lock.lease;
-        if (x->tries_once && (is_down || x->unfit || (has_to_wait(x) && x->holder.is_taken))) {
+        if (x->tries_once && (x->unfit || (has_to_wait(x) && x->holder.is_taken))) {
             return waited_enough(x, e);
         }
         guard_place(x);

@@ -135,8 +135,8 @@ static void waits_for_leadership(void **state)
     fake_kill();
     expect("exec --wait-timeout 50ms true", 125, "", "waiting for raftd: ");
     expect("lock m --wait-timeout 50ms true", 125, "", "waiting for raftd: ");
-    expect("exec --wait-timeout 0 --timeout 1h true", 125, "", "no raftd at ");
-    expect("lock m --wait-timeout 0 --timeout 1h true", 125, "", "no raftd at ");
+    expect("exec --wait-timeout 0 --timeout 50ms true", 125, "", "no raftd at ");
+    expect("lock m --wait-timeout 0 --timeout 50ms true", 125, "", "no raftd at ");
 }
 
 static void not_in_a_batch(void **state)
