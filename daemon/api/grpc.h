@@ -14,6 +14,7 @@ enum {
     GRPC_WINDOW = 1 << 20,
     GRPC_STREAMS_MIN = 4096, /* that a connection may have at once */
     GRPC_RESETS = 10000,     /* in a second: Go resets a stream after each wait for a lock */
+    GRPC_GLITCHES = 1000000, /* in a second: each frame that follows a refusal counts as one */
     GRPC_GOODBYE_MS = 100,   /* from the notice of a stop, until no more calls are taken */
 };
 

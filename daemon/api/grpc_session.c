@@ -124,6 +124,10 @@ static int on_stream_closed(nghttp2_session *h2, int32_t id, uint32_t code, void
     return 0;
 }
 
+/* NULL if the library at run time is too old to have this limit. */
+static void set_glitch_rate_limit(nghttp2_option *option, uint64_t burst, uint64_t rate)
+    __attribute__((weakref("nghttp2_option_set_glitch_rate_limit")));
+
 void sessions_init(struct grpc *g)
 {
     rd_assert(nghttp2_session_callbacks_new(&g->callbacks) == 0);
@@ -139,6 +143,9 @@ void sessions_init(struct grpc *g)
     nghttp2_option_set_no_http_messaging(g->option, 1);
     nghttp2_option_set_no_closed_streams(g->option, 1);
     nghttp2_option_set_stream_reset_rate_limit(g->option, GRPC_RESETS, GRPC_RESETS);
+    if (set_glitch_rate_limit) {
+        set_glitch_rate_limit(g->option, GRPC_GLITCHES, GRPC_GLITCHES);
+    }
 }
 
 /* ---- nghttp2's memory ---- */

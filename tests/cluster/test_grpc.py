@@ -140,3 +140,14 @@ def test_a_million_cancelled_watches_leave_nothing(api_node):
         before = anonymous_bytes(api_node)
         churn(100)
         assert anonymous_bytes(api_node) - before < MIB
+
+
+def test_refused_puts_do_not_end_the_connection(make_cluster):
+    """A newer nghttp2 counts the frames that were on their way to a stream when it was refused."""
+    node = make_cluster(1, api=True, options=CALM).formed()[1]
+    with Connection(node.api) as c:
+        for _ in range(60):
+            stream = c.new_stream()
+            c.send(begin(stream, "KV/Put") + data(stream, prefixed(bytes(3 * MIB))[:MIB]))
+            assert c.next(stream) == Status(3, "etcdserver: request is too large")
+        c.ok("KV/Put", PUT)
