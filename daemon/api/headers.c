@@ -5,94 +5,145 @@
 #include <strings.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/units.h"
 
-#define CONDITIONS                                                                                 \
-    "PUT and DELETE of /v1/keys/KEY take If-Match: \"REVISION\" or If-None-Match: *, and no "      \
-    "other header is a condition"
-#define WHOLE "send the whole value"
+#define CONDITIONS "only PUT and DELETE of /v1/keys/KEY take conditions: If-Match and If-None-Match"
+#define SEPARATORS ", \t"
 
-static const struct {
-    const char *name;     /* with a final '-': each name that begins so */
-    const char *harmless; /* the one value that passes; may be NULL */
-    const char *advice;
-} refused[] = {
-    {"If", NULL, CONDITIONS},
-    {"If-", NULL, CONDITIONS},
-    {"Range", NULL, WHOLE},
-    {"Content-Range", NULL, WHOLE},
-    {"X-Update-Range", NULL, WHOLE},
-    {"Content-Encoding", "identity", "send the body without compression"},
-    {"X-HTTP-Method", NULL, "use that method itself"},
-    {"X-HTTP-Method-Override", NULL, "use that method itself"},
-    {"X-Method-Override", NULL, "use that method itself"},
-};
-
-/* The ETag of a key is its mod_revision in quotes. 0: the text is something else. */
-static uint64_t revision_of(const char *etag)
+static bool is_named(const struct http_field *h, const char *name)
 {
-    size_t size = strlen(etag);
+    return (h->name[0] | ' ') == (name[0] | ' ') && strcasecmp(h->name, name) == 0;
+}
+
+/* ---- Conditions ---- */
+
+/* The ETag of a key is its mod_revision in quotes, which a shell may have removed. 0: no key has
+ * this tag. */
+static uint64_t revision_of(const char *tag, size_t size)
+{
+    const size_t quote = size > 1 && tag[0] == '"' && tag[size - 1] == '"';
     char digits[24];
     uint64_t revision;
 
-    if (size < 2 || size > sizeof digits || etag[0] != '"' || etag[size - 1] != '"') {
+    if (size >= sizeof digits) {
         return 0;
     }
-    (void)snprintf(digits, sizeof digits, "%.*s", (int)size - 2, etag + 1);
+    (void)snprintf(digits, sizeof digits, "%.*s", (int)(size - 2 * quote), tag + quote);
     return units_parse_number(digits, 1, INT64_MAX, &revision) ? 0 : revision;
 }
 
-/* False: the header is no condition that raftd has. */
-static bool is_condition(const struct http_field *h, uint64_t *revision)
+/* Adds to `tags`, because several headers of one name are one list. A weak tag counts only for
+ * If-None-Match (RFC 9110, 13.1). Some clients put the * into quotes. */
+static const char *take_tags(const char *list, bool takes_weak, struct admin_tags *tags)
 {
-    *revision = strcasecmp(h->name, "If-Match") == 0 ? revision_of(h->value) : 0;
-    return *revision || (strcasecmp(h->name, "If-None-Match") == 0 && strcmp(h->value, "*") == 0);
-}
+    tags->is_given = true;
+    while (*(list += strspn(list, SEPARATORS))) {
+        list += takes_weak && strncmp(list, "W/", 2) == 0 ? 2 : 0;
+        const char *quote = list + strcspn(list, "\"" SEPARATORS);
+        const char *end = *quote == '"' ? strchr(quote + 1, '"') : NULL;
+        const size_t size = end ? (size_t)(end + 1 - list) : strcspn(list, SEPARATORS);
+        const uint64_t revision = revision_of(list, size);
 
-/* NULL: the header does no harm. */
-static const char *advice_against(const struct http_field *h)
-{
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
-        if ((h->name[0] | ' ') != (refused[i].name[0] | ' ')) {
-            continue;
+        if (revision && tags->count == ADMIN_TAGS_MAX) {
+            return "list at most 8 revisions";
         }
-        size_t size = strlen(refused[i].name);
-        if (strncasecmp(h->name, refused[i].name, size + (refused[i].name[size - 1] != '-')) == 0) {
-            const char *harmless = refused[i].harmless;
-
-            return harmless && (!h->value[0] || strcasecmp(h->value, harmless) == 0)
-                       ? NULL
-                       : refused[i].advice;
+        if (revision) {
+            tags->revisions[tags->count++] = revision;
         }
+        tags->is_any |= (size == 1 && *list == '*') || strncmp(list, "\"*\"", 3) == 0;
+        list += size;
     }
     return NULL;
 }
+
+static struct admin_conditions *conditions_of(struct admin_request *r)
+{
+    r->conditions = r->conditions ? r->conditions : mem_zalloc(sizeof *r->conditions);
+    return r->conditions;
+}
+
+/* ---- The body and the method ---- */
+
+/* Clients also name character sets in Content-Encoding. Those leave the body as it is. */
+static bool has_coding(const char *list)
+{
+    static const char *const codings[] = {
+        "aes128gcm", "aws-chunked", "base64", "br",  "bzip2",        "compress", "dcb", "dcz",
+        "deflate",   "exi",         "gzip",   "lz4", "pack200-gzip", "snappy",   "xz",  "zstd"};
+
+    while (*(list += strspn(list, SEPARATORS ";"))) {
+        list += strncasecmp(list, "x-", 2) == 0 ? 2 : 0;
+        const size_t size = strcspn(list, SEPARATORS ";");
+
+        for (size_t i = 0; i < sizeof codings / sizeof *codings; i++) {
+            if (size == strlen(codings[i]) && strncasecmp(list, codings[i], size) == 0) {
+                return true;
+            }
+        }
+        list += size;
+    }
+    return false;
+}
+
+static bool is_whole(const char *range, size_t size)
+{
+    char whole[64];
+
+    (void)snprintf(whole, sizeof whole, "bytes 0-%zu/%zu", size - 1, size);
+    return strcasecmp(range, size ? whole : "bytes */0") == 0;
+}
+
+static bool overrides_method(const struct http_field *h, enum http_method method)
+{
+    static const char *const verbs[] = {
+        [HTTP_POST] = "POST", [HTTP_PUT] = "PUT", [HTTP_DELETE] = "DELETE"};
+
+    return (is_named(h, "X-HTTP-Method-Override") || is_named(h, "X-HTTP-Method") ||
+            is_named(h, "X-Method-Override")) &&
+           strcasecmp(h->value, verbs[method]) != 0;
+}
+
+/* ---- A request ---- */
 
 /* Returns the advice if the header is refused. */
-static const char *take(const struct http_field *h, struct admin_request *conditional)
+static const char *take(struct http_request *r, const struct http_field *h,
+                        struct admin_request *conditional)
 {
-    uint64_t revision;
+    const size_t size = http_body(r)->size;
 
-    if (!conditional || !is_condition(h, &revision)) {
-        return advice_against(h);
+    if (is_named(h, "If-Match")) {
+        return conditional ? take_tags(h->value, false, &conditions_of(conditional)->match)
+                           : CONDITIONS;
     }
-    if (conditional->if_revision_set) {
-        return "give only one of If-Match, If-None-Match and if_revision";
+    if (!h->value[0]) {
+        return NULL;
     }
-    conditional->if_revision_set = true;
-    conditional->if_revision = revision;
-    return NULL;
+    if (is_named(h, "If-None-Match") && conditional) {
+        return take_tags(h->value, true, &conditions_of(conditional)->none_match);
+    }
+    if (is_named(h, "If") || (is_named(h, "If-None-Match") && strchr(h->value, '*'))) {
+        return CONDITIONS;
+    }
+    if (is_named(h, "Content-Encoding") && size > 0 && has_coding(h->value)) {
+        return "send the body without compression";
+    }
+    if (is_named(h, "Content-Range") && http_method(r) == HTTP_PUT && !is_whole(h->value, size)) {
+        return "send the whole value";
+    }
+    return overrides_method(h, http_method(r)) ? "use that method itself" : NULL;
 }
 
 int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why)
 {
+    const enum http_method method = http_method(r);
     struct http_field h = {0};
 
-    if (http_method(r) == HTTP_GET || !http_wants_body(r)) {
+    if (method != HTTP_POST && method != HTTP_PUT && method != HTTP_DELETE) {
         return 0;
     }
     while (http_header_next(r, &h)) {
-        const char *advice = take(&h, conditional);
+        const char *advice = take(r, &h, conditional);
 
         if (advice) {
             buf_printf(why, "raftd cannot honour the header '%.30s: %.30s': %s", h.name, h.value,

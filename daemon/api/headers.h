@@ -7,7 +7,7 @@
 #include "native/native.h"
 
 /* Checks a POST, PUT or DELETE, and passes all other requests. If-Match and If-None-Match become
- * the `if_revision` of `conditional`; if that is NULL, they are refused.
+ * conditions of `conditional`. If that is NULL, If-Match and `If-None-Match: *` are refused.
  * Returns 0, or -RD_EINVALID with the reason appended to `why`. */
 int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why);
 

@@ -36,9 +36,10 @@ static const struct {
     struct http_parameter described;
 } headers[] = {
     {V1_IF_REVISION, {"If-Match", HTTP_STRING,
-     "As if_revision, with the ETag of the key. A conflict then has the status 412.", HTTP_IN_HEADER, false}},
+     "A condition: the key has one of these ETags. `*`: the key exists. A conflict then has the status 412.", HTTP_IN_HEADER, false}},
     {V1_IF_REVISION, {"If-None-Match", HTTP_STRING,
-     "Only `*`, which means if_revision=0. A conflict then has the status 412.", HTTP_IN_HEADER, false}},
+     "A condition: the key has none of these ETags. `*`: the key does not exist. A conflict then has "
+     "the status 412.", HTTP_IN_HEADER, false}},
     {V1_AFTER, {"Last-Event-ID", HTTP_STRING,
      "The id of the last event that the client has. It replaces `after`.", HTTP_IN_HEADER, false}},
 };
@@ -326,12 +327,11 @@ static int refuse_parameters_in_body(const struct route *route, struct http_requ
 
 static int read_headers(const struct route *route, struct exchange *x, struct v1_query *out)
 {
-    bool had_revision = out->request.if_revision_set;
     struct buf why = BUF_INIT;
     int code =
         headers_read(x->request, route->parameters & P(IF_REVISION) ? &out->request : NULL, &why);
 
-    x->has_precondition = out->request.if_revision_set && !had_revision;
+    x->has_precondition = out->request.conditions != NULL;
     x->has_etag = has_etag(route);
     code = code ? v1_query_refuse(out, code, "%s", buf_str(&why)) : 0;
     buf_done(&why);

@@ -137,12 +137,25 @@ static void write_now(struct call *call)
     call_check_leases(call, write_txn);
 }
 
+static void write_after_tags(struct call *call)
+{
+    if (!call_failed(call)) {
+        native_write_unless(call, objects, write_now);
+    }
+}
+
+/* The state chooses among several revisions of If-Match, so it must not lag. */
 static void write_key(struct call *call)
 {
     const struct blob *lock = native_request(call)->lock;
+    const struct admin_conditions *conditions = native_request(call)->conditions;
 
     if (may_use_keys(call, false) && (!lock || contestant_begin(call, lock->data, lock->size))) {
-        native_write_unless(call, objects, write_now);
+        if (conditions && conditions->match.count > 1) {
+            call_read(call, write_after_tags);
+        } else {
+            native_write_unless(call, objects, write_now);
+        }
     }
 }
 

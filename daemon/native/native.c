@@ -43,6 +43,7 @@ struct call *native_call(struct entrance *entrance, const struct method *method,
     own->request = *request;
     own->options = *options;
     request->key = request->value = request->from = request->lock = request->cgroup = NULL;
+    request->conditions = NULL;
     call->lease = request->lease;
     call->timeout_ms = request->timeout_ms;
     return call;

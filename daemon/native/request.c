@@ -128,6 +128,58 @@ struct state_op native_grant(const struct admin_request *r)
     return (struct state_op){.type = STATE_OP_GRANT, .lease = r->lease, .ttl_s = r->ttl_ms / 1000};
 }
 
+static void require(const struct blob *key, enum state_relation relation, uint64_t revision,
+                    struct state_txn *txn)
+{
+    txn->compares[txn->compares_count++] =
+        (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
+                               .key = key->data,
+                               .key_size = (uint16_t)key->size,
+                               .relation = relation,
+                               .number = revision};
+}
+
+/* All compares have to hold, so only one revision of If-Match can become one: the key's own, if it
+ * is listed. The others are older, and a key never gets such a revision again. */
+static uint64_t revision_to_match(const struct admin_request *r, const struct state *state)
+{
+    const struct admin_tags *tags = &r->conditions->match;
+    struct state_kv kv;
+
+    if (tags->count > 1 && state_get(state, r->key->data, r->key->size, &kv)) {
+        for (size_t i = 0; i < tags->count; i++) {
+            if (tags->revisions[i] == kv.mod_revision) {
+                return kv.mod_revision;
+            }
+        }
+    }
+    return tags->count ? tags->revisions[0] : INT64_MAX; /* no key has that one */
+}
+
+static void require_revisions(const struct admin_request *r, const struct state *state,
+                              struct state_txn *txn)
+{
+    const struct admin_conditions *c = r->conditions;
+
+    if (r->if_revision_set) {
+        require(r->key, STATE_EQUAL, r->if_revision, txn);
+    }
+    if (!c) {
+        return;
+    }
+    if (c->match.is_any) {
+        require(r->key, STATE_NOT_EQUAL, 0, txn);
+    } else if (c->match.is_given) {
+        require(r->key, STATE_EQUAL, revision_to_match(r, state), txn);
+    }
+    if (c->none_match.is_any) {
+        require(r->key, STATE_EQUAL, 0, txn);
+    }
+    for (size_t i = 0; i < c->none_match.count; i++) {
+        require(r->key, STATE_NOT_EQUAL, c->none_match.revisions[i], txn);
+    }
+}
+
 int native_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
                struct buf *out)
 {
@@ -144,13 +196,7 @@ int native_txn(const struct admin_request *r, enum state_op_type type, const str
         txn.ops[txn.ops_count++] = native_grant(r);
     }
     txn.ops[txn.ops_count++] = op;
-    if (r->if_revision_set) {
-        txn.compares[txn.compares_count++] =
-            (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
-                                   .key = op.key,
-                                   .key_size = op.key_size,
-                                   .number = r->if_revision};
-    }
+    require_revisions(r, state, &txn);
     if (r->lock) { /* a key that holds a lock does so until it is deleted or loses its lease */
         const struct state_kv holder = lock_holder(state, r->lock);
 

@@ -21,6 +21,8 @@ void admin_request_done(struct admin_request *r)
     blob_unref(r->lock);
     blob_unref(r->cgroup);
     r->key = r->value = r->from = r->lock = r->cgroup = NULL;
+    mem_free(r->conditions);
+    r->conditions = NULL;
 }
 
 void admin_reply_done(struct admin_reply *r)

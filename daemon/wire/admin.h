@@ -34,6 +34,19 @@ struct admin_run { /* of `raftctl once` */
     bool retry, not_started;
 };
 
+enum { ADMIN_TAGS_MAX = 8 };
+
+/* The revisions that an If-Match or If-None-Match of HTTP lists. The protocol does not carry them. */
+struct admin_tags {
+    bool is_given, is_any; /* is_any: each revision is listed */
+    uint8_t count;
+    uint64_t revisions[ADMIN_TAGS_MAX];
+};
+
+struct admin_conditions {
+    struct admin_tags match, none_match;
+};
+
 struct admin_request {
     /* Chosen by the client and returned in the reply; requests may be pipelined. */
     uint64_t id;
@@ -41,11 +54,11 @@ struct admin_request {
     uint32_t timeout_ms;
     struct blob *key;   /* NULL: none */
     struct blob *value; /* NULL when none */
-    bool if_revision_set, fence_set, after_set;
+    bool if_revision_set, fence_set, after_set, stale;
     uint64_t if_revision;
+    struct admin_conditions *conditions; /* owned; NULL: none */
     uint64_t fence;
-    struct blob *lock; /* the fence is that of its holder; NULL: the fence is a term */
-    bool stale;
+    struct blob *lock;  /* the fence is that of its holder; NULL: the fence is a term */
     uint64_t limit;     /* list; 0: all */
     struct blob *from;  /* list: no key before this one; NULL: from the first */
     bool keys_only;     /* list */

@@ -1,4 +1,5 @@
 """raftd's own paths on the [api] port: keys, leases, errors, users and limits."""
+import functools
 import json
 import socket
 import subprocess
@@ -120,27 +121,63 @@ def test_conditions_in_headers(api_node):
             assert error(given(header, request)) == (412, "conflict"), (header, request)
     assert error(given(f"If-Match: {etag}", "PUT keys/new")) == (412, "conflict")
     assert error(given(f"If-Match: {etag}", "PUT keys/k?fence=99")) == (409, "stale_fence")
-    assert error(given(f"If-Match: {etag}", "PUT keys/k?if_revision=0")) == (400, "invalid")
+    assert error(given(f"If-Match: {etag}", "PUT keys/k?if_revision=0")) == (412, "conflict")
     assert given('If-Match: "999"', "GET keys/k?raw").text == given("Range: bytes=1-", "GET keys/k?raw").text == "one"
     second = given(f"If-Match: {etag}", "PUT keys/k", b"two")
     assert [given(f"If-Match: {tag}", "DELETE keys/k").status for tag in (etag, second.headers["ETag"])] == [412, 200]
     assert given("Content-Encoding: identity", "PUT keys/k").status == 200
 
 
+def status_of(node, request, headers, body="v"):
+    length = "" if "Transfer-Encoding" in headers else f"Content-Length: {len(body)}\r\n"
+    text = f"{request} HTTP/1.1\r\nConnection: close\r\n{length}{headers}\r\n\r\n{body}"
+    return int(exchange(node, text.encode("latin-1")).split()[1])
+
+
+CONDITIONS = [  # NOW is the revision of the key. Does it hold if the key exists, and if it does not?
+    ("If-Match: *", True, False), ("If-Match: NOW", True, False), ('If-Match: "1", "x,y",\t"NOW"', True, False),
+    ('If-Match: "999"\r\nIf-Match: "NOW"', True, False), ('If-Match: "998", "999"', False, False),
+    ('If-Match: W/"NOW"', False, False), ('If-Match: "x,NOW,*,y"', False, False), ('If-Match: "0"', False, False),
+    ("If-Match:", False, False), ('If-Match: ""', False, False), ('If-Match: "', False, False),
+    (f'If-Match: "{"2" * 30}"', False, False), ('If-None-Match: "999", "x", W/', True, True),
+    ('If-None-Match: "999", W/"NOW"', False, True), ('If-None-Match: "*"', False, True),
+    ('If-Match: *\r\nIf-None-Match: "999"', True, False), ("If-Match: *\r\nIf-None-Match: *", False, False)]
+
+
+def test_lists_of_tags_are_conditions(make_cluster):
+    cluster = make_cluster(3, api=True, options=CALM).formed()
+    client, follower = Client(cluster.leader().api), cluster.others(cluster.leader())[0]
+    for method in ("PUT", "DELETE"):
+        for header, *outcomes in CONDITIONS:
+            for exists, holds in zip((True, False), outcomes):
+                now = ok(client, "PUT keys/k", b"old")["revision"]
+                if not exists:
+                    ok(client, "DELETE keys/k")
+                before = ok(client, "GET keys")
+                status = status_of(follower, f"{method} /v1/keys/k", header.replace("NOW", str(now)))
+                assert status == (200 if holds else 412), (method, header, exists)
+                assert (ok(client, "GET keys") != before) == (holds and (exists or method == "PUT"))
+
+
+def test_a_write_ignores_headers_that_change_nothing(api_node):
+    date, client = "Thu, 01 Jan 1970 00:00:00 GMT", Client(api_node.api)
+    for header in ("Content-Encoding: UTF-8", "Content-Encoding: identity, binary", "content-encoding: \xff",
+                   f"If-Modified-Since: {date}", f"If-Unmodified-Since: {date}", 'If-Range: "9"', "Range: bytes=2-3",
+                   'If-None-Match: "x"', "Content-Range: bytes 0-1/2", "X-HTTP-Method-Override: OWN"):
+        assert status_of(api_node, "PUT /v1/keys/k", header.replace("OWN", "put"), "ab") == 200, header
+        assert ask(client, "GET keys/k?raw").text == "ab"
+        assert status_of(api_node, "DELETE /v1/keys/k", header.replace("OWN", "DELETE"), "") == 200, header
+        assert status_of(api_node, "POST /v3/kv/put", header.replace("OWN", "POST"), '{"key":"aw=="}') == 200, header
+    assert status_of(api_node, "DELETE /v1/keys/k", "Content-Encoding: gzip", "") == 200
+
+
 NOT_HONOURED = [
-    "If-Match: *", "If-Match: 2", 'If-Match: "0"', 'If-Match: ""', 'If-Match: "', 'If-Match: W/"2"', "If-Match:",
-    'If-Match: "2", "3"', f'If-Match: "{"2" * 30}"', 'If-Match: "2"\r\nIf-Match: "9"', 'If-Match : "9"',
-    'If-None-Match: "2"', "If-Unmodified-Since: Thu, 01 Jan 1970 00:00:00 GMT", 'If-Range: "9"', 'If: (["9"])',
-    "Content-Range: bytes 2-3/4", "Range: bytes=2-3", "Content-Encoding: gzip", "content-encoding: \xff",
-    "Content-Encoding: identity\r\nContent-Encoding: br", "X-HTTP-Method-Override: DELETE", "Content-Length: 1"]
+    'If-Match : "9"', 'If: (["9"])', "Content-Encoding: gzip", "content-encoding: UTF-8, X-GZIP",
+    "Content-Encoding: identity\r\nContent-Encoding: br", "X-HTTP-Method-Override: PATCH", "Content-Length: 1"]
 
 
 def test_a_write_refuses_what_it_would_ignore(api_node):
-    def status(request, headers, body="v"):
-        length = "" if "Transfer-Encoding" in headers else f"Content-Length: {len(body)}\r\n"
-        text = f"{request} HTTP/1.1\r\nConnection: close\r\n{length}{headers}\r\n\r\n{body}"
-        return int(exchange(api_node, text.encode("latin-1")).split()[1])
-
+    status = functools.partial(status_of, api_node)
     client = Client(api_node.api)
     lease = ok(client, "POST locks/k?ttl=1h")["lease"]
     ok(client, "PUT keys/k")
@@ -150,8 +187,11 @@ def test_a_write_refuses_what_it_would_ignore(api_node):
               f"DELETE /v1/locks/k?lease={lease}", "POST /v3/kv/put", "POST /v3/kv/deleterange", "POST /v3/kv/txn"]
     for request in of_keys + others:
         body = '{"key":"aw=="}' if "/v3/" in request else "{}"
-        for header in NOT_HONOURED + ["If-None-Match: *", 'If-Match: "2"'] * (request in others):
+        for header in NOT_HONOURED + ["If-None-Match: *", 'If-Match: "2"', "If-Match: *"] * (request in others):
             assert status(request, header, body) == 400, (request, header)
+    for part in ("2-3/4", "0-1/4", "0-1/*"):
+        assert status("PUT /v1/keys/k", f"Content-Range: bytes {part}", "ab") == 400, part
+    assert status("PUT /v1/keys/k", "If-Match: " + ", ".join(f'"{n}"' for n in range(1, 10))) == 400
     for coding in ("gzip, chunked", "identity"):
         assert status("PUT /v1/keys/k", f"Transfer-Encoding: {coding}", "1\r\nv\r\n0\r\n\r\n") == 400, coding
     assert status("PUT /v1/keys/k#1?if_revision=0", "Host: x") == 400
