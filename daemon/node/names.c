@@ -225,9 +225,11 @@ static raft_id rival_of(const struct node *n, const struct peer_change *change)
     const struct peer_name *name = name_of(&n->names, own);
     raft_id ids[RAFT_MEMBERS_MAX];
 
-    if (own && (name || !membership_is_invitation(&own->store))) {
-        bool is_open = membership_is_invitation(&own->store);
-        return is_open && strcmp(name->text, change->name) != 0 ? own->id : 0;
+    if (own && !membership_is_invitation(&own->store)) {
+        return 0;
+    }
+    if (name) {
+        return strcmp(name->text, change->name) != 0 ? change->id : 0;
     }
     return members_named(n, change->name, ids) ? ids[0] : 0;
 }
