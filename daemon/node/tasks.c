@@ -621,25 +621,6 @@ void tasks_handed_over(struct node *n, const struct handover_end *end)
 
 /* ---- Being asked, and time ---- */
 
-bool change_is_sound(const struct peer_change *c)
-{
-    switch (c->kind) {
-    case PEER_CHANGE_ADD:
-        return c->id != 0 && c->address[0] && c->replaces != c->id;
-    case PEER_CHANGE_INVITE:
-        return c->id != 0 && c->address[0] && c->replaces == 0;
-    case PEER_CHANGE_ADDRESS:
-        return c->id != 0 && c->address[0];
-    case PEER_CHANGE_PROMOTE:
-    case PEER_CHANGE_DEMOTE:
-    case PEER_CHANGE_REMOVE:
-        return c->id != 0;
-    case PEER_CHANGE_TRANSFER:
-        return true;
-    }
-    return false;
-}
-
 static struct node_task *task_find(const struct node *n, raft_id origin,
                                    const struct peer_change *change)
 {

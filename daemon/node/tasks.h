@@ -35,7 +35,6 @@ struct tasks {
     uint32_t count, capacity;
 };
 
-bool change_is_sound(const struct peer_change *c); /* does it have all that its kind needs? */
 void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change);
 void tasks_turn(struct node *n);
 /* A connection to this peer failed. */

@@ -59,3 +59,22 @@ void peer_msg_done(struct peer_msg *m)
         break;
     }
 }
+
+bool change_is_sound(const struct peer_change *c)
+{
+    switch (c->kind) {
+    case PEER_CHANGE_ADD:
+        return c->id != 0 && c->address[0] && c->replaces != c->id;
+    case PEER_CHANGE_INVITE:
+        return c->id != 0 && c->address[0] && c->replaces == 0;
+    case PEER_CHANGE_ADDRESS:
+        return c->id != 0 && c->address[0];
+    case PEER_CHANGE_PROMOTE:
+    case PEER_CHANGE_DEMOTE:
+    case PEER_CHANGE_REMOVE:
+        return c->id != 0;
+    case PEER_CHANGE_TRANSFER:
+        return true;
+    }
+    return false;
+}

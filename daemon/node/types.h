@@ -247,6 +247,7 @@ struct peer_change {
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS, INVITE: host:port */
     char name[PEER_NAME_SIZE];       /* INVITE: of the node */
 };
+bool change_is_sound(const struct peer_change *c); /* does it have all that its kind needs? */
 
 enum peer_change_step {
     PEER_CHANGE_DIALLING = 1,
