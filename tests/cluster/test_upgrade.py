@@ -4,6 +4,7 @@ The releases are built from the history of the repository. An upgrade restarts o
 load, and a downgrade does the same. No request may fail, and no write may be lost.
 """
 import contextlib
+import pathlib
 import subprocess
 from typing import NamedTuple
 
@@ -62,7 +63,12 @@ def with_each(chosen):
 each_version = with_each(VERSIONS)
 first_version = with_each(VERSIONS[:1])  # 0.1.0 has no leases, no journal, and no comments behind values
 later_versions = with_each(VERSIONS[1:])
+LEVEL_1_FOUNDERS = VERSIONS[:2]  # later releases found a cluster at level 2
 second_version = with_each(VERSIONS[1:2])  # 0.2.0 has leases, but no marks and no invitations
+
+
+def founding_level(old: pathlib.Path) -> int:
+    return 1 if old.name in {version.commit for version in LEVEL_1_FOUNDERS} else 2
 
 
 def make_old(nodes, old):
@@ -249,7 +255,7 @@ def test_founders_of_two_versions(make_cluster, old, old_founder):
     make_old(cluster, BUILD)
     cluster[old_founder].build = old
     cluster.formed()
-    level = 2 if old_founder != 1 and PROTOCOLS[old.name] >= 4 else 1
+    level = 2 if old_founder != 1 and PROTOCOLS[old.name] >= 4 else founding_level(old)
     assert cluster[2].status()["level"] == level
     assert ("level 1" in cluster[2].run("status", text=True).stdout) == (level == 1)
     assert cluster[old_founder].ok("put", "k", "v")["revision"] == level
@@ -288,7 +294,7 @@ def test_a_wrong_lease_keeps_level_1(make_cluster, old):
     assert node.status()["level"] == 1
 
 
-@each_version
+@with_each(LEVEL_1_FOUNDERS)
 def test_up_and_down_and_then_to_level_2(make_cluster, old):
     cluster = make_cluster(3)
     make_old(cluster, old)
@@ -536,9 +542,10 @@ def test_both_versions_use_a_data_directory(make_cluster, old):
     assert node.ok("get", "k")["value"] == "3"
     node.stop()
     found = check(node)
-    assert found["ok"] and found["format"] == 1
+    assert found["ok"] and found["format"] == founding_level(old)
     assert f"raftctl {found['used_by']}" in node.run("--version", text=True).stdout
-    assert "format    1, last used by raftd " in node.run("check", "--data-dir", node.data, text=True).stdout
+    assert (f"format    {founding_level(old)}, last used by raftd "
+            in node.run("check", "--data-dir", node.data, text=True).stdout)
     node.build = old
     assert node.ok("check", "--data-dir", node.data)["ok"]
 
