@@ -1,8 +1,9 @@
 /* environment.c - reads the variables RAFTD_SECTION_KEY.
  *
  * Other programs set variables with this prefix, too. So an unknown name is never an error, and a
- * variable is not even checked if the file or -o sets its option. */
+ * variable is no error either if the file or -o sets its option. */
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -74,17 +75,78 @@ static void take_list(struct load *l, const struct option *o, const char *value)
     mem_free(text);
 }
 
-static void take(struct load *l, const struct option *o, const char *value)
+static void take_value(struct load *l, const struct option *o, const char *value)
 {
-    const size_t row = (size_t)(o - option_table);
-
-    if (l->options[row].given) {
-        l->config.origins[row].hides_variable = !l->config.origins[row].is_variable;
-    } else if (o->flags & OPTION_REPEATABLE) {
+    if (o->flags & OPTION_REPEATABLE) {
         take_list(l, o, value);
     } else {
         warn_of_quotes(l, o, value);
         load_value(l, o, value, (struct place){.variable = o});
+    }
+}
+
+/* Does `b` have each value that `a` has for this option, in any order? */
+static bool is_within(const struct option *o, const struct config *a, const struct config *b)
+{
+    struct buf wanted = BUF_INIT, text = BUF_INIT;
+    bool is_found = true;
+
+    for (uint32_t i = 0; is_found && i < option_lines(o, a); i++) {
+        wanted.size = 0;
+        option_print(o, a, i, &wanted);
+        is_found = false;
+        for (uint32_t k = 0; !is_found && k < option_lines(o, b); k++) {
+            text.size = 0;
+            option_print(o, b, k, &text);
+            is_found = strcmp(buf_str(&wanted), buf_str(&text)) == 0;
+        }
+    }
+    buf_done(&wanted);
+    buf_done(&text);
+    return is_found;
+}
+
+/* The warning has no values, because they may be secrets. */
+static void warn_if_other(struct load *l, const struct option *o, const char *value, int line)
+{
+    struct load *trial = mem_zalloc(sizeof *trial);
+    struct buf errors = BUF_INIT, why = BUF_INIT;
+
+    trial->errors = &errors;
+    trial->config = l->config;
+    take_value(trial, o, value);
+    if (errors.size || !is_within(o, &trial->config, &l->config) ||
+        !is_within(o, &l->config, &trial->config)) {
+        buf_printf(
+            &why,
+            "the variable is ignored, because %s:%d sets another value; remove one of the two",
+            l->path, line);
+    }
+    load_warning(l, o, (struct place){.variable = o}, &why);
+    buf_done(&why);
+    buf_done(&errors);
+    mem_free(trial);
+}
+
+/* raftctl exec tells its child the id of the node, with that of the cluster. */
+static bool is_from_raftctl(const struct option *o)
+{
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): nothing changes the environment */
+    return o == option_find("node", "id") && getenv("RAFTD_CLUSTER_ID");
+}
+
+static void take(struct load *l, const struct option *o, const char *value)
+{
+    const size_t row = (size_t)(o - option_table);
+    struct config_origin *origin = &l->config.origins[row];
+
+    if (!l->options[row].given) {
+        take_value(l, o, value);
+        return;
+    }
+    origin->hides_variable = !origin->is_variable;
+    if (origin->line && !origin->is_override && !l->options[row].refused && !is_from_raftctl(o)) {
+        warn_if_other(l, o, value, origin->line);
     }
 }
 

@@ -13,8 +13,9 @@ const char *node_config_path(const struct invocation *inv);
 /* Loads that file as raftd does. 0, or a negative code and the error. */
 int node_config_load(const struct invocation *inv, struct config *out, struct ctl_error *e);
 
-/* Makes an error of the lines that config_load() wrote to `errors`. Returns its code. */
-int node_config_fail(struct buf *errors, struct ctl_error *e);
+/* config_load() for a command: the warnings go to stderr, and the first error to `e`. */
+int node_config_read(const char *path, const char *const *overrides, uint32_t overrides_count,
+                     struct config *out, struct ctl_error *e);
 
 /* Lets `ctl` use the admin socket of `c`, which it borrows. --socket wins, and so does
  * RAFTCTL_SOCKET unless --config is given. */

@@ -129,19 +129,14 @@ void plan_conflict(struct settings_plan *p, const char *name, const struct setti
 
 int plan_check(struct settings_plan *p, struct ctl_error *e)
 {
-    struct buf errors = BUF_INIT;
-
     if (p->conflicts.size) {
         return ctl_fail(e, -RD_ECONFLICT,
                         "%s: %s. Delete or correct what is named here, and repeat the command",
                         p->path, buf_str(&p->conflicts));
     }
     /* As overrides, the changes do not move the lines that an error names. */
-    int code = config_load(p->exists ? p->path : "/dev/null", (const char *const *)p->changes,
-                           p->changes_count, &p->config, &errors, NULL);
-    code = code ? node_config_fail(&errors, e) : 0;
-    buf_done(&errors);
-    return code;
+    return node_config_read(p->exists ? p->path : "/dev/null", (const char *const *)p->changes,
+                            p->changes_count, &p->config, e);
 }
 
 static void count_cb(void *arg, const struct config_option_info *info)

@@ -88,6 +88,41 @@ static void the_file_and_overrides_win(void **state)
     assert_int_equal(c.api_listen.count, 0);
 }
 
+static void a_variable_that_the_file_contradicts_gets_a_warning(void **state)
+{
+    static const char text[] = "[node]\nid=1\n[admin]\nsocket=/a\n[http]\nlisten=a:1\nlisten=a:2\n"
+                               "[raft]\nelection_timeout=2s\n";
+    static const struct {
+        const char *name, *value;
+        bool warns;
+    } rows[] = {
+        {"RAFTD_ADMIN_SOCKET", "/secret", true},
+        {"RAFTD_ADMIN_SOCKET", "/a", false},
+        {"RAFTD_NODE_ID", "9", true},
+        {"RAFTD_NODE_ID", "secret", true},
+        {"RAFTD_HTTP_LISTEN", "a:2, a:1", false},
+        {"RAFTD_HTTP_LISTEN", "a:1", true},
+        {"RAFTD_HTTP_LISTEN", "a:1 a:2 a:3", true},
+        {"RAFTD_HTTP_LISTEN", "none", true},
+        {"RAFTD_RAFT_ELECTION_TIMEOUT", "2000ms", false},
+        {"RAFTD_RAFT_ELECTION_TIMEOUT", "3s", true},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        VARIABLES(rows[i].name, rows[i].value);
+        struct loaded l = load_text(text);
+        assert_string_equal(l.errors, "");
+        assert_int_equal(*l.warnings != 0, rows[i].warns);
+        assert_int_equal(strstr(l.warnings, rows[i].name) != NULL, rows[i].warns);
+        assert_null(strstr(l.warnings, "secret"));
+        loaded_done(&l);
+    }
+    VARIABLES("RAFTD_NODE_ID", "9", "RAFTD_CLUSTER_ID", "066cd6673cb30c2c8460b34c6eb4397d");
+    assert_warns(text, "");
+    assert_int_equal(load_good(text, NULL).node_id, 1);
+}
+
 static void errors_name_the_variable(void **state)
 {
     (void)state;
@@ -148,7 +183,6 @@ static void misspelt_names_get_the_nearest(void **state)
 static void variables_of_other_programs_change_nothing(void **state)
 {
     static const char *const rows[][2] = {
-        {"RAFTD_NODE_ID", "9"},
         {"RAFTD_CLUSTER_ID", "066cd6673cb30c2c8460b34c6eb4397d"},
         {"RAFTD_MEMBER", "2"},
         {"RAFTD_MEMBER_NAME", "b"},
@@ -238,6 +272,7 @@ int main(void)
         cmocka_unit_test(a_variable_lists_several_values),
         cmocka_unit_test(empty_variables_are_not_set),
         cmocka_unit_test(the_file_and_overrides_win),
+        cmocka_unit_test(a_variable_that_the_file_contradicts_gets_a_warning),
         cmocka_unit_test(errors_name_the_variable),
         cmocka_unit_test(later_errors_have_the_same_places),
         cmocka_unit_test(misspelt_names_get_the_nearest),
