@@ -200,13 +200,48 @@ static bool is_field_at(const char *body, const char *at, size_t size)
     return (at == body || strchr("?&{,\"'\n", at[-1])) && (*after == '=' || *after == ':');
 }
 
-const char *v1_query_named_in(const char *body, unsigned allowed)
+/* Is this the whole JSON value at `at`? */
+static bool is_json_value(const char *at, const char *text)
+{
+    const bool is_quoted = *at == '"';
+    const size_t size = strcspn(at + is_quoted, is_quoted ? "\"\\" : ",} \t\r\n");
+
+    at += is_quoted;
+    return size == strlen(text) && memcmp(at, text, size) == 0 && (!is_quoted || at[size] == '"');
+}
+
+/* Is the field at `at` null, or does the query have the same value? */
+static bool adds_nothing(const char *at, const char *name, const char *query)
+{
+    struct buf key = BUF_INIT, asked = BUF_INIT, value = BUF_INIT;
+    const char *after = at + strlen(name);
+    bool is_asked = false, is_same = false;
+
+    while (!is_asked && http_query_next(&query, &key, &asked)) {
+        is_asked = strcmp(buf_str(&key), name) == 0;
+    }
+    if (*after == '=') {
+        is_same = is_asked && http_query_next(&at, &key, &value) && value.size == asked.size &&
+                  memcmp(buf_str(&value), buf_str(&asked), value.size) == 0;
+    } else if (*after == '"' && after[1 + strspn(after + 1, " \t\r\n")] == ':') {
+        after = strchr(after, ':') + 1;
+        after += strspn(after, " \t\r\n");
+        is_same = *after != '"' && is_json_value(after, "null");
+        is_same = is_same || (is_asked && is_json_value(after, buf_str(&asked)));
+    }
+    buf_done(&key);
+    buf_done(&asked);
+    buf_done(&value);
+    return is_same;
+}
+
+const char *v1_query_named_in(const char *body, const char *query, unsigned allowed)
 {
     for (enum v1_parameter p = 0; p < V1_PARAMETERS; p++) {
         const char *name = parameters[p].name;
 
         for (const char *at = body; allowed & 1U << p && (at = strstr(at, name)) != NULL; at++) {
-            if (is_field_at(body, at, strlen(name))) {
+            if (is_field_at(body, at, strlen(name)) && !adds_nothing(at, name, query)) {
                 return name;
             }
         }

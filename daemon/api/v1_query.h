@@ -38,8 +38,9 @@ struct http_parameter v1_query_describe(enum v1_parameter parameter);
 int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
 /* `allowed` has a bit for each parameter. Another one is refused: it may be a misspelt condition. */
 int v1_query_read(const char *query, unsigned allowed, struct v1_query *out);
-/* One of these parameters that the text names, as a form or JSON does. NULL: none. */
-const char *v1_query_named_in(const char *body, unsigned allowed);
+/* One of these parameters that the text names, as a form or JSON does, with a value that is
+ * neither null nor that of the query. NULL: none. */
+const char *v1_query_named_in(const char *body, const char *query, unsigned allowed);
 int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

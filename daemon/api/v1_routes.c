@@ -318,7 +318,7 @@ static int read_value(struct http_request *r, struct v1_query *out)
 static int refuse_parameters_in_body(const struct route *route, struct http_request *r,
                                      struct v1_query *out)
 {
-    const char *name = v1_query_named_in(buf_str(http_body(r)), route->parameters);
+    const char *name = v1_query_named_in(buf_str(http_body(r)), http_query(r), route->parameters);
 
     return name ? v1_query_refuse(out, -RD_EINVALID,
                                   "DELETE reads no body: put %s after a ? in the path", name)

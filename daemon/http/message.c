@@ -213,12 +213,46 @@ static bool is_clean(const char *line, size_t size)
     return !has_control && line[0] != ' ' && line[0] != '\t';
 }
 
+/* The size of a line without its end and the blanks before that. */
+static size_t text_size(const char *line, size_t size)
+{
+    while (size > 0 && isspace((uint8_t)line[size - 1])) {
+        size--;
+    }
+    return size;
+}
+
+/* http-parser refuses blanks after the version, a tab after Content-Length, and a repeat of that
+ * header. None of them leaves the end of the request in doubt, so it does not get them. */
+static size_t parse_head_line(struct http_message *m, const char *line, size_t size)
+{
+    static const char name[] = "Content-Length:";
+    const size_t end = text_size(line, size);
+    const bool is_length =
+        m->lines > 1 && end >= sizeof name && strncasecmp(line, name, sizeof name - 1) == 0;
+    const char *first = is_length ? message_header(m, "Content-Length") : NULL;
+
+    if (first) {
+        const size_t begin = sizeof name - 1 + strspn(line + sizeof name - 1, " \t");
+
+        if (strlen(first) == end - begin && memcmp(first, line + begin, end - begin) == 0) {
+            return size;
+        }
+    }
+    if ((is_length || m->lines == 1) && isblank((uint8_t)line[end])) {
+        const size_t at = parse(m, line, end);
+
+        return at < end ? at : end + parse(m, "\r\n", 2);
+    }
+    return parse(m, line, size);
+}
+
 static enum http_problem read_head_line(struct http_message *m, const char *line, size_t size)
 {
     if (!is_clean(line, size)) {
         return HTTP_MALFORMED;
     }
-    size_t at = parse(m, line, size);
+    size_t at = parse_head_line(m, line, size);
     if (m->parser->http_errno) {
         return problem_of_head(m, line, size, at);
     }

@@ -430,6 +430,13 @@ static void refuse_path(struct monitor_call *call)
     monitor_reply_error(call, 404, "not_found", text);
 }
 
+/* Elsewhere, a check could take the answer for one about that lock. */
+static bool may_name_lock(const struct monitor_route *route, const char *path)
+{
+    return route->run == run_history || strcmp(path, "/") == 0 || strcmp(path, "/metrics") == 0 ||
+           strcmp(path, "/v1/status") == 0;
+}
+
 void monitor_routes_run(struct monitor_call *call)
 {
     if (http_is_gone(call->request)) {
@@ -442,7 +449,8 @@ void monitor_routes_run(struct monitor_call *call)
         refuse_path(call);
     } else if (method >= HTTP_POST || method == HTTP_OTHER) {
         monitor_reply_error(call, 405, "invalid", "this is read-only: GET, HEAD, OPTIONS");
-    } else if (route->run != run_history && http_query_has(call->request, "lock")) {
+    } else if (!may_name_lock(route, http_path(call->request)) &&
+               http_query_has(call->request, "lock")) {
         monitor_reply_error(call, 400, "invalid",
                             "this path takes no ?lock=: ask " LOCK_PATH "/NAME whether the lock "
                             "is held through this node");

@@ -35,6 +35,9 @@ static void bodies_end_where_the_client_means(void **state)
         {POST "\r\nN", ""},
         {"POST / HTTP/1.0\nContent-Length:5 \n\nhelloN", "hello"},
         {POST "Connection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 2\r\n\r\nhiN", "hi"},
+        {POST "Content-Length: 2\r\nX: y\r\ncontent-length:\t2 \r\n\r\nhiN", "hi"},
+        {POST "Content-Length:\t12\t\r\nContent-Length: 12\r\n\r\n0123456789abN", "0123456789ab"},
+        {"POST / HTTP/1.1 \r\nContent-Length: 2\r\n\r\nhiN", "hi"},
         {POST "Content-Lengthy: 5\r\n\r\nN", ""},
         {CHUNKED "2;a=b\r\n\r\n\r\n00A \r\n0123456789\r\n0\r\na: b\r\n\r\nN", "\r\n0123456789"},
         {POST "transfer-encoding:\tCHUNKED \r\n\r\n1\r\na\r\n0\r\n\r\nN", "a"},
@@ -60,6 +63,11 @@ static void forms_that_a_proxy_might_read_otherwise_are_refused(void **state)
         enum http_problem problem;
     } rows[] = {
         {POST "Content-Length: 1\r\nContent-Length: 2\r\n\r\n", HTTP_AMBIGUOUS},
+        {POST "Content-Length: 1\r\nContent-Length: 10\t\r\n\r\n", HTTP_AMBIGUOUS},
+        {POST "Content-Length: 10\r\nContent-Length: 1\r\n\r\n", HTTP_AMBIGUOUS},
+        {POST "Content-Length: 1\r\nContent-Length: \r\n\r\n", HTTP_AMBIGUOUS},
+        {POST "Content-Length: 1\t1\t\r\n\r\n", HTTP_AMBIGUOUS},
+        {"POST / \r\n\r\n", HTTP_MALFORMED},
         {POST "Content-Length: 1, 1\r\n\r\n", HTTP_AMBIGUOUS},
         {POST "Content-Length: +1\r\n\r\n", HTTP_AMBIGUOUS},
         {POST "Content-Length:\r\n\r\n", HTTP_AMBIGUOUS},
