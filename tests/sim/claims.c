@@ -102,6 +102,16 @@ static uint32_t hand_overs_before(const struct sim *s, raft_term term)
     return count;
 }
 
+/* The batch under way is empty, and nothing waits behind it: without the probe, the leader would
+ * not know of its disk. */
+static bool only_probes(const struct sim_host *h, const struct raft_view *v)
+{
+    const struct raft_save *save = &h->batch->save;
+
+    return !save->hard_set && !save->first && !save->base_set && v->hard_saved &&
+           v->saved == v->last;
+}
+
 static void check_numbers(struct sim *s, struct sim_host *h, const struct raft_view *v,
                           uint32_t claim, uint32_t lease)
 {
@@ -120,7 +130,7 @@ static void check_numbers(struct sim *s, struct sim_host *h, const struct raft_v
     if (v->claims_after > now + s->knobs.timeout_ms + hand_overs_before(s, v->term)) {
         sim_violation(s, h, "trap 51: may not claim for %llu ms", (ull)(v->claims_after - now));
     }
-    if (lease > 0 && h->stalled) {
+    if (lease > 0 && h->stalled && !only_probes(h, v)) {
         sim_violation(s, h, "trap 44: a lease of %u ms while its disk hangs", lease);
     }
     if (lease > 0 && (v->transfer_sent || s->handed_over[v->term])) {

@@ -119,12 +119,12 @@ static bool reports_addresses(const struct sim_host *h)
     return h->protocol >= PEER_PROTOCOL_ADDRESSES;
 }
 
-/* An upgraded leader learns no address from a member of the first release (docs/upgrading.md). */
+/* A leader learns no address from a member of the first release (docs/upgrading.md). */
 bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h)
 {
     const struct sim_members *now = members_now(s);
     const struct sim_host *first = leader(s);
-    const bool needs_report = first && first != h && reports_addresses(first);
+    const bool needs_report = first && first != h;
     bool is_alone = true;
 
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
@@ -132,7 +132,7 @@ bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h)
 
         if (members_has(now, other) && other != h) {
             is_alone = false;
-            if ((!needs_report || reports_addresses(other)) &&
+            if ((!needs_report || other == first || reports_addresses(other)) &&
                 (dials(s, other, h) || dials(s, h, other))) {
                 return false;
             }
