@@ -105,12 +105,22 @@ static bool is_same_process(const struct peer_hello *a, const struct peer_hello 
            uuid_equal(&a->store, &b->store);
 }
 
+/* By all hellos, because the last one may vouch for the sender of an earlier one. */
+static void judge_promises(struct node *n)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct peer_hello *hello = &n->known.items[i].hello;
+        if (admission_trusts_memory(n, hello->id)) {
+            promises_judge(n, hello);
+        }
+    }
+}
+
 void node_hello(struct node *n, const struct peer_hello *hello)
 {
     struct node_peer *peer = known_find(n, hello->id);
 
     refusals_forget(n, hello->id);
-    promises_judge(n, hello);
     if (!peer) {
         peer = known_add(n);
     }
@@ -129,4 +139,5 @@ void node_hello(struct node *n, const struct peer_hello *hello)
         }
         known_update_lease_base(n);
     }
+    judge_promises(n);
 }

@@ -99,12 +99,17 @@ static void note_offer(struct node *n, const struct raft_msg *m)
     }
 }
 
+/* A Raft message of the process whose hello this node has. */
+static bool is_from_process(const struct node *n, raft_id from, const struct peer_msg *msg)
+{
+    return msg->type == PEER_RAFT && msg->raft.from == from && !promises_is_late(n, from, msg);
+}
+
 static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
 {
     switch (msg->type) {
     case PEER_RAFT:
-        if (msg->raft.from == from && !promises_is_late(n, from, msg)) {
-            promises_note(n, &msg->raft);
+        if (is_from_process(n, from, msg)) {
             contact_heard(n, from);
             slowness_note(n, &msg->raft);
             note_offer(n, &msg->raft);
@@ -215,7 +220,10 @@ bool node_message(struct node *n, raft_id from, struct peer_msg *msg)
 {
     bool believed = msg->type != PEER_RAFT || raft_believes(n->raft, &msg->raft);
 
-    if (believed) {
+    if (believed && is_from_process(n, from, msg)) {
+        promises_note(n, &msg->raft); /* it binds the sender, whether or not that is a member */
+    }
+    if (believed && admission_trusts(n, from)) {
         deliver(n, from, msg);
         hand_on(n); /* now, because a snapshot's piece is borrowed from the message */
     }

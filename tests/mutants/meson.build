@@ -8,7 +8,8 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
-        'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml'),
+        'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
+        'identity.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -26,7 +27,8 @@ executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, m
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
 unit_mutants = []
-foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/formation', 'node/handover', 'node/lag', 'node/leases',
+foreach name : ['node/ability', 'node/admission', 'node/refusals',
+                'node/changes', 'node/contest', 'node/formation', 'node/handover', 'node/lag', 'node/leases',
     'node/names', 'node/quota', 'node/repeats', 'node/transactions', 'state/history', 'state/level_2', 'state/model',
     'state/summary']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',

@@ -16,7 +16,8 @@ import tomllib
 HERE = pathlib.Path(__file__).resolve().parent
 DAEMON = HERE.parents[1] / "daemon"
 TABLES = ("mutants.toml", "level-2.toml", "contest.toml", "lag.toml", "journal.toml", "stopwatches.toml",
-          "early.toml", "ties.toml", "history.toml", "streams.toml", "attack.toml", "quota.toml", "ability.toml")
+          "early.toml", "ties.toml", "history.toml", "streams.toml", "attack.toml", "quota.toml", "ability.toml",
+          "identity.toml")
 
 
 def mutants():
