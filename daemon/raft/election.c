@@ -86,6 +86,11 @@ static void ask_again(struct raft *r, raft_id from)
     role_ask_vote(r, voter, RAFT_MSG_VOTE, r->term, false);
 }
 
+static void give_way(struct raft *r)
+{
+    r->election_deadline = mono_later(r->election_deadline, r->now + patience_for_candidate(r));
+}
+
 void election_on_pre_vote(struct raft *r, const struct raft_msg *m)
 {
     bool granted = m->term > r->term && is_free_to_vote(r, m) && candidate_is_up_to_date(r, m) &&
@@ -99,8 +104,7 @@ void election_on_pre_vote(struct raft *r, const struct raft_msg *m)
     if (gives_way && (r->state == RAFT_FOLLOWER || r->state == RAFT_PRE_CANDIDATE)) {
         /* The candidate is about to ask for votes. To stand against it now would only split
          * them. */
-        mono_ms wait = r->now + r->config.election_timeout_ms / 4 + patience_for_questions(r);
-        r->election_deadline = r->election_deadline > wait ? r->election_deadline : wait;
+        give_way(r);
     }
     reply_vote(r, m, RAFT_MSG_PRE_VOTE_REPLY, granted);
     ask_again(r, m->from);
@@ -114,6 +118,9 @@ void election_on_vote(struct raft *r, const struct raft_msg *m)
             return;
         }
         role_follow(r, m->term, 0, "a candidate is in term #", m->term);
+        if (loyalty_hurries(r)) { /* also if it refuses: its own turn would depose the winner */
+            give_way(r);
+        }
     }
     /* A new vote may break a lease also in the current term, because this voter may have learned
      * the term from any node. An earlier vote is only repeated. */
@@ -132,6 +139,7 @@ void election_on_vote(struct raft *r, const struct raft_msg *m)
         }
         role_timer_wait(
             r, patience_vote_began(r)); /* refused votes do not reset the timer (trap 25) */
+        loyalty_on_vote(r);
     }
     reply_vote(r, m, RAFT_MSG_VOTE_REPLY, granted);
 }
@@ -218,7 +226,7 @@ void election_on_reply(struct raft *r, const struct raft_msg *m)
         !membership_is_voter(raft_in_force(r), m->from)) {
         return;
     }
-    if (pre && m->reject) {
+    if (m->reject) {
         loyalty_on_refusal(r);
     }
     claims_delay(r, m->hold_ms);

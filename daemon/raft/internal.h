@@ -325,6 +325,7 @@ bool patience_is_tried(const struct raft *r); /* a vote takes longer than an ele
 mono_ms patience_for_answers(const struct raft *r); /* to a pre-vote */
 /* Time until a candidate that won the pre-vote asks for votes: it stores its own vote first. */
 mono_ms patience_for_questions(const struct raft *r);
+mono_ms patience_for_candidate(const struct raft *r);
 /* for entries to be stored by others; at least one election timeout */
 mono_ms patience_for_entries(const struct raft *r);
 /* This node asked for votes, or gave one. Returns the time for the vote. */
@@ -368,7 +369,8 @@ bool loyalty_refuses(const struct raft *r, const struct raft_msg *m);
 uint32_t loyalty_rest(const struct raft *r);
 bool loyalty_hurries(const struct raft *r); /* it may stand early, and T has not passed yet */
 void loyalty_on_gone(struct raft *r, raft_id peer);
-void loyalty_on_refusal(struct raft *r); /* of this node's pre-vote */
+void loyalty_on_refusal(struct raft *r); /* of this node's request for a pre-vote or vote */
+void loyalty_on_vote(struct raft *r);    /* this node has given one */
 
 /* leader_lease.c */
 uint32_t lease_ms(const struct raft *r);      /* from the send time of an answered message */

@@ -60,11 +60,9 @@ uint32_t loyalty_rest(const struct raft *r)
 
 /* ---- Standing early ---- */
 
-/* In a later term an election is under way, or a hand-over. */
 bool loyalty_hurries(const struct raft *r)
 {
-    return is_released(r) && r->term == r->heard.term &&
-           r->now < r->heard.at + r->config.election_timeout_ms;
+    return is_released(r) && r->now < r->heard.at + r->config.election_timeout_ms;
 }
 
 static uint32_t voters_before(const struct raft *r)
@@ -78,27 +76,42 @@ static uint32_t voters_before(const struct raft *r)
     return count;
 }
 
-/* All voters get their hints at about the same time, so they take turns. */
+/* A node that refuses votes does not vote for itself either. */
+static void stand_after(struct raft *r, mono_ms wait)
+{
+    if (loyalty_hurries(r)) {
+        r->election_deadline =
+            mono_earlier(r->election_deadline, mono_later(r->now, short_end(r)) + wait);
+    }
+}
+
+/* All voters get their hints at about the same time, so they take turns. In a later term an
+ * election is under way, or a hand-over. */
 void loyalty_on_gone(struct raft *r, raft_id peer)
 {
     if (peer != r->heard.leader || peer == r->gone) {
         return;
     }
     r->gone = peer;
-    if (loyalty_hurries(r)) {
-        mono_ms turn = voters_before(r) * loyalty_short_ms(r->config.election_timeout_ms) / 2;
-
-        r->election_deadline =
-            mono_earlier(r->election_deadline, mono_later(r->now, short_end(r)) + turn);
+    if (r->term == r->heard.term) {
+        stand_after(r, voters_before(r) * loyalty_short_ms(r->config.election_timeout_ms) / 2);
     }
 }
 
-/* The other voter may get its hint a moment later. */
+/* A voter that refuses a pre-vote may get its hint a moment later. One that refuses a vote may have
+ * given it to a rival. Then the other votes get the time to arrive, and a winner to be heard. */
 void loyalty_on_refusal(struct raft *r)
 {
-    if (loyalty_hurries(r)) {
-        mono_ms again = r->now + loyalty_short_ms(r->config.election_timeout_ms);
+    mono_ms votes = r->state == RAFT_CANDIDATE ? patience_for_questions(r) : 0;
 
-        r->election_deadline = mono_earlier(r->election_deadline, again);
+    stand_after(r, loyalty_short_ms(r->config.election_timeout_ms) + votes);
+}
+
+/* Its candidate may have won already, and a rival that stood now would depose it. The wait is
+ * short, because after a split vote the rival may be the only one that can win. */
+void loyalty_on_vote(struct raft *r)
+{
+    if (loyalty_hurries(r)) {
+        r->vote_until = mono_later(r->vote_until, r->now + patience_for_candidate(r));
     }
 }

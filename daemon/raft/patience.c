@@ -98,6 +98,12 @@ mono_ms patience_for_questions(const struct raft *r)
     return patience_for_answers(r) + (mono_ms)r->patience.save_ms * 3 / 2;
 }
 
+/* How long a node keeps out of the way of another node's campaign. */
+mono_ms patience_for_candidate(const struct raft *r)
+{
+    return r->config.election_timeout_ms / 4 + patience_for_questions(r);
+}
+
 /* The other candidate may be unable to win, and ask again and again. So this node gives way only
  * for a few rounds, and then has one whole round of its own. */
 bool patience_gives_way(struct raft *r)

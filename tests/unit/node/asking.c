@@ -98,3 +98,21 @@ bool drop_memberships(struct rig *g, raft_id from, raft_id to, const struct peer
     }
     return holds;
 }
+
+struct blob *rig_put(const char *key, const char *value)
+{
+    struct state_txn *txn = mem_zalloc(sizeof *txn);
+    struct buf out = BUF_INIT;
+
+    txn->ops_count = 1;
+    txn->ops[0] = (struct state_op){.type = STATE_OP_PUT,
+                                    .key = (const uint8_t *)key,
+                                    .key_size = (uint16_t)strlen(key),
+                                    .value = (const uint8_t *)value,
+                                    .value_size = (uint32_t)strlen(value)};
+    assert_int_equal(state_txn_encode(txn, &out), 0);
+    struct blob *bytes = blob_copy(out.data, out.size);
+    buf_done(&out);
+    mem_free(txn);
+    return bytes;
+}

@@ -469,7 +469,7 @@ static void deliver(struct rig *g, raft_id id)
 
     for (uint32_t i = 0; i < g->queue_count; i++) {
         struct rig_flight *f = &g->queue[i];
-        if (f->to != id) {
+        if (f->to != id || g->links[f->from][id].held) {
             g->queue[kept++] = *f;
         } else if (is_heard(g, f->from, id)) {
             node_message(g->nodes[id], f->from, &f->msg);
@@ -571,18 +571,23 @@ static void wake_all(struct rig *g)
     }
 }
 
+void rig_step(struct rig *g)
+{
+    g->now++;
+    for (raft_id id = 1; id <= g->count; id++) {
+        if (runs(g, id) && is_due(g, id)) {
+            turns(g, id);
+        }
+    }
+}
+
 void rig_run(struct rig *g, mono_ms duration)
 {
     mono_ms end = g->now + duration;
 
     wake_all(g);
     while (g->now < end) {
-        g->now++;
-        for (raft_id id = 1; id <= g->count; id++) {
-            if (runs(g, id) && is_due(g, id)) {
-                turns(g, id);
-            }
-        }
+        rig_step(g);
     }
 }
 
@@ -614,24 +619,6 @@ raft_id rig_leader(struct rig *g)
     }
     fail_msg("no leader within 10 s");
     return 0;
-}
-
-struct blob *rig_put(const char *key, const char *value)
-{
-    struct state_txn *txn = mem_zalloc(sizeof *txn);
-    struct buf out = BUF_INIT;
-
-    txn->ops_count = 1;
-    txn->ops[0] = (struct state_op){.type = STATE_OP_PUT,
-                                    .key = (const uint8_t *)key,
-                                    .key_size = (uint16_t)strlen(key),
-                                    .value = (const uint8_t *)value,
-                                    .value_size = (uint32_t)strlen(value)};
-    assert_int_equal(state_txn_encode(txn, &out), 0);
-    struct blob *bytes = blob_copy(out.data, out.size);
-    buf_done(&out);
-    mem_free(txn);
-    return bytes;
 }
 
 void rig_write(struct rig *g, raft_id id, uint64_t token, const char *key, const char *value,

@@ -17,7 +17,7 @@
 #include "node/node.h"
 #include "raft/membership.h"
 
-enum { RIG_NODES_MAX = 7, RIG_ANSWERS_MAX = 1024, RIG_QUEUE_MAX = 4096 };
+enum { RIG_NODES_MAX = 9, RIG_ANSWERS_MAX = 1024, RIG_QUEUE_MAX = 4096 };
 enum { RIG_FIRST_REVISION = 1 }; /* of a new cluster, before any write */
 
 struct rig_flight {
@@ -27,6 +27,7 @@ struct rig_flight {
 
 struct rig_link { /* a connection from one node to another */
     bool up;
+    bool held; /* its messages wait */
     char address[RAFT_ADDRESS_SIZE];
     mono_ms dial_at; /* no attempt before this time */
 };
@@ -92,6 +93,7 @@ void rig_keep_for_away(uint64_t entries); /* after rig_keep() */
 raft_load_cb rig_no_load;                 /* these nodes store nothing on a disk */
 /* Runs turns, delivers all messages, and lets the time pass. */
 void rig_run(struct rig *g, mono_ms duration);
+void rig_step(struct rig *g); /* one millisecond, with turns only for input and deadlines */
 /* Runs until all running members follow one leader, and returns it. Fails the test after 10 s. */
 raft_id rig_leader(struct rig *g);
 struct blob *rig_put(const char *key, const char *value);
