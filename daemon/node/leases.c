@@ -9,6 +9,7 @@ enum {
     ADOPT_MAX = 8192,    /* timers that a new leader sets in one turn */
     LOGGED_MAX = 8192,   /* ids in one entry */
     GRACE_TIMEOUTS = 2,  /* for a client to find the new leader */
+    READING_SHARE = 4,   /* of the term's age, between two readings of a stopwatch */
 };
 static const mono_ms REVOKING = UINT64_MAX;        /* as a timer: the revocation is in the log */
 static const uint64_t ROUNDS = UINT64_C(1) << 63U; /* tokens below it belong to reads.c */
@@ -45,9 +46,8 @@ static mono_ms expiry_from(const struct state_lease *lease, mono_ms start)
 /* A lease that the leader before this one had not let expire gets at least the grace. */
 static mono_ms inherited_expiry(const struct node *n, const struct state_lease *lease)
 {
-    const struct stopwatch_start *start = stopwatch_of(n, lease);
     mono_ms grace = GRACE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
-    mono_ms idle = start ? n->leases.watched - start->at : 0;
+    mono_ms idle = stopwatch_shows(n, lease, n->leases.watched);
     mono_ms used = mono_earlier(idle > grace ? idle - grace : 0, lease->ttl_s * 1000);
 
     return expiry_from(lease, n->leases.since) - (lease->ended ? 0 : used);
@@ -86,7 +86,10 @@ static bool follow_term(struct node *n)
         l->counts = true;
         l->since = lease_clock(n);
         l->watched = n->stopwatches.clock;
+        l->read_at = l->since;
+        l->read_to = state_index(n->state);
         l->unseen = state_leases(n->state) > 0;
+        l->unread = stopwatches_first_unread(n);
     }
     return term != 0;
 }
@@ -237,6 +240,18 @@ static void put_renewals(const struct node *n, struct buf *out)
     }
 }
 
+static void propose_note(struct node *n, const struct buf *payload)
+{
+    struct blob *data = blob_copy(payload->data, payload->size);
+
+    core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
+                                      .propose = {.data = data, .is_noop = true}});
+    blob_unref(data);
+    if (n->fx.propose_code == 0) { /* else a hand-over holds it back */
+        n->leases.logged = n->fx.propose_index;
+    }
+}
+
 /* Without space, one short entry clears all stopwatches, and this term needs no further one. */
 static void log_renewals(struct node *n)
 {
@@ -255,12 +270,38 @@ static void log_renewals(struct node *n)
         payload->size = 0;
         buf_put_u8(payload, STOPWATCH_GIVEN_UP);
     }
-    struct blob *data = blob_copy(payload->data, payload->size);
-    core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
-                                      .propose = {.data = data, .is_noop = true}});
-    blob_unref(data);
-    if (n->fx.propose_code == 0) { /* else a hand-over holds it back */
-        l->logged = n->fx.propose_index;
+    propose_note(n, payload);
+}
+
+/* Ever more rarely, but before the last ones are trimmed from the log. */
+static bool readings_are_due(const struct node *n)
+{
+    const struct leases *l = &n->leases;
+    mono_ms passed = lease_clock(n) - l->read_at;
+    bool are_far_back = state_index(n->state) - l->read_to > n->trim.entries / 2;
+
+    return passed >= n->config.raft.heartbeat_ms &&
+           (are_far_back || passed >= (l->read_at - l->since) / READING_SHARE);
+}
+
+/* A reading must not follow an entry that clears its stopwatch, so it waits until that is applied.
+ * If it cannot be logged, the next one makes up for it. */
+static void log_readings(struct node *n)
+{
+    struct leases *l = &n->leases;
+    struct buf *payload = &n->scratch;
+
+    if (!l->counts || l->logged > state_index(n->state) || !readings_are_due(n)) {
+        return;
+    }
+    payload->size = 0;
+    l->unread = stopwatches_put_readings(n, l->unread, payload);
+    if (payload->size > 0 && proposals_have_room(n, payload->size)) {
+        propose_note(n, payload);
+    }
+    if (l->unread == 0) {
+        l->read_at = lease_clock(n);
+        l->read_to = mono_later(l->logged, state_index(n->state));
     }
 }
 
@@ -277,6 +318,7 @@ void leases_turn(struct node *n)
     adopt_some(n);
     revoke_expired(n);
     log_renewals(n);
+    log_readings(n);
 }
 
 static void answer_item(struct node *n, struct peer_lease *item)
@@ -406,7 +448,8 @@ mono_ms leases_deadline(const struct node *n)
     if (!l->counts || state_leases(n->state) == 0) {
         return UINT64_MAX;
     }
-    mono_ms latest =
-        lease_clock(n) + (l->unseen || l->has_to_log ? 0 : n->config.raft.heartbeat_ms);
+    bool reads_on = l->unread && l->logged <= state_index(n->state) && readings_are_due(n);
+    bool has_work = l->unseen || l->has_to_log || reads_on;
+    mono_ms latest = lease_clock(n) + (has_work ? 0 : n->config.raft.heartbeat_ms);
     return mono_earlier(revocation_due(l), latest) + l->paused_ms;
 }

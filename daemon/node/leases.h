@@ -31,8 +31,11 @@ struct leases {
     struct lease_ask *asks; /* in order of arrival */
     uint32_t asks_count, asks_capacity;
     uint64_t round;
-    raft_index logged; /* the last entry with renewals. The next one waits until it is applied */
-    bool has_to_log;   /* an answer waits for an entry that can be proposed now */
+    raft_index logged;  /* the last entry with renewals or readings. The next one waits for it */
+    bool has_to_log;    /* an answer waits for an entry that can be proposed now */
+    mono_ms read_at;    /* all stopwatches were logged last at this time, */
+    raft_index read_to; /* up to this entry; 0: a member gets a later snapshot */
+    uint64_t unread;    /* the next readings begin with this id */
 };
 
 void leases_begin(struct node *n, mono_ms gap); /* a turn begins, so long after the last one */

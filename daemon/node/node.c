@@ -72,6 +72,7 @@ int node_restore_entry(struct node *n, const struct raft_entry *entry)
     int code = raft_restore_entry(n->raft, entry);
     if (code == 0) {
         level_note(n, entry);
+        stopwatches_restore(n, entry);
     }
     return code;
 }
@@ -83,6 +84,7 @@ void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
     formation_init(n, fresh_cluster);
     trim_forget_after(n, n->checkpoint.index);
     raft_view_get(n->raft, &n->found);
+    stopwatches_resume(n);
     raft_start(n->raft, now);
     n->hello_mark = hello_mark(n);
     node_public_get(n, now, &n->seen);

@@ -229,6 +229,7 @@ static void begin(struct node *n, struct node_outgoing *o)
         o->again_at = n->now + n->config.raft.heartbeat_ms;
         return;
     }
+    n->leases.read_to = 0; /* the snapshot has no stopwatches */
     o->begun = true;
     o->all_sent = false;
     o->sent = o->acked = o->acked_seq = 0;

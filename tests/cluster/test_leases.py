@@ -2,6 +2,7 @@
 import re
 import time
 
+import pytest
 from harness import CALM, ELECTION_TIMEOUT_S, wait_until
 from key_watches import KeyWatch
 
@@ -75,6 +76,29 @@ def test_a_lease_ends_during_frequent_hand_overs(trio):
         return trio[2].ok("renew-lease", lease) and is_gone(trio[3], "abandoned")
     wait_until(has_ended, 30, "the lease that is not renewed expires")
     assert trio[3].ok("get", "renewed")["lease"] == lease
+
+
+@pytest.mark.parametrize("size, all_crash", [(1, False), (3, False), (3, True)])
+def test_a_lease_ends_although_each_leader_crashes(make_cluster, size, all_crash):
+    """Each leader lasts for a quarter of the TTL, by its own count of the renewed lease's time."""
+    cluster = make_cluster(size).formed()
+    ttl_ms = 8000 * ELECTION_TIMEOUT_S
+    lease = cluster[1].ok("put", "renewed", "v", "--ttl", f"{ttl_ms:g}ms")["lease"]
+    cluster[1].ok("put", "abandoned", "v", "--ttl", f"{ttl_ms:g}ms")
+    for _ in range(10):
+        leader = cluster.leader()
+        leader.ok("renew-lease", lease)
+        wait_until(lambda node=leader: node.ok("leases", lease)["leases"][0]["remaining_ms"] < 0.75 * ttl_ms, 30,
+                   "a quarter of the TTL passes")
+        if is_gone(leader, "abandoned"):
+            break
+        victims = list(cluster) if all_crash else [leader]
+        for node in victims:
+            node.kill()
+        for node in victims:
+            node.start()
+    assert is_gone(cluster.leader(), "abandoned")
+    assert cluster[1].ok("get", "renewed")["lease"] == lease
 
 
 def test_many_leases_and_many_keys(make_cluster):

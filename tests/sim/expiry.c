@@ -207,6 +207,7 @@ void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view 
         if ((led && term == h->view.term) || (v->state == RAFT_LEADER && term == v->term)) {
             rd_assert(raft_entries(h->node->raft, i, 1, UINT64_MAX, &e) == 1);
             check_entry(s, h, &e, before, &wrote);
+            h->expiry.read_at = expiry_read_noop(&e).as_of ? h->expiry.ran : h->expiry.read_at;
             blob_unref(e.data);
         }
     }
@@ -226,10 +227,55 @@ struct sim_noop expiry_read_noop(const struct raft_entry *e)
     noop.clears = noop.starts || note == STOPWATCH_RENEWED ? 0 : UINT8_MAX;
     for (uint32_t at = 1; note == STOPWATCH_RENEWED && at < e->data->size; at += 8) {
         struct cursor id = cursor_over(e->data->data + at, e->data->size - at);
+        uint64_t word = cursor_u64(&id);
 
-        noop.clears |= (uint8_t)(1U << cursor_u64(&id));
+        if (word <= STATE_LEASE_ID_MAX) {
+            noop.clears |= (uint8_t)(1U << word);
+        } else if (at == 1) {
+            noop.as_of = word & STATE_LEASE_ID_MAX;
+        } else {
+            rd_assert((word & STATE_LEASE_ID_MAX) <= SIM_LEASE_IDS);
+            noop.idle[word & STATE_LEASE_ID_MAX] = cursor_u64(&id) & STATE_LEASE_ID_MAX;
+            at += 8;
+        }
     }
     return noop;
+}
+
+static mono_ms time_read(const struct sim_expiry *x, const struct sim_lease *lease)
+{
+    const struct sim_reading *r = &x->readings[lease->id];
+
+    return r->granted == lease->granted ? r->idle + (x->led - r->at) * 4 / 5 : 0;
+}
+
+static void read_entry(const struct sim *s, struct sim_expiry *x, raft_index index)
+{
+    const struct sim_noop *noop = &s->commits[index - 1].noop;
+
+    for (uint64_t id = 1; id <= SIM_LEASE_IDS && (noop->as_of || noop->clears); id++) {
+        const struct sim_lease *lease = grants_at(s, id, index);
+
+        if (!lease || noop->clears >> id & 1U) {
+            x->readings[id].granted = 0;
+        } else if (lease->granted <= noop->as_of && noop->idle[id] > time_read(x, lease)) {
+            x->readings[id] = (struct sim_reading){lease->granted, noop->idle[id], x->led};
+        }
+    }
+}
+
+/* A process knows the readings that its log still has. */
+void expiry_host_up(const struct sim *s, struct sim_host *h)
+{
+    struct sim_expiry *x = &h->expiry;
+    struct raft_view view;
+
+    *x = (struct sim_expiry){.turn_at = host_clock(s, h),
+                             .watched = state_index(node_state(h->node))};
+    raft_view_get(node_raft(h->node), &view);
+    for (raft_index i = view.base + 1; i <= x->watched && !s->outage; i++) {
+        read_entry(s, x, i);
+    }
 }
 
 static void watch_entry(const struct sim *s, struct sim_expiry *x, raft_index index)
@@ -255,9 +301,11 @@ static void update_stopwatches(const struct sim *s, struct sim_host *h)
     if (x->snapshot != h->told_state) {
         x->watched = x->snapshot = h->told_state;
         memset(x->stopwatches, 0, sizeof x->stopwatches);
+        memset(x->readings, 0, sizeof x->readings);
     }
     while (x->watched < h->applied) {
         watch_entry(s, x, ++x->watched);
+        read_entry(s, x, x->watched);
     }
 }
 
@@ -265,7 +313,8 @@ static void update_stopwatches(const struct sim *s, struct sim_host *h)
 static mono_ms time_given(const struct sim_host *h, const struct sim_lease *lease)
 {
     const struct sim_stopwatch *w = &h->expiry.stopwatches[lease->id];
-    mono_ms idle = w->since > lease->granted ? h->expiry.led - w->at : 0;
+    mono_ms seen = w->since > lease->granted ? h->expiry.led - w->at : 0;
+    mono_ms idle = mono_later(seen, time_read(&h->expiry, lease));
     mono_ms ttl = lease->ttl_s * 1000;
 
     return mono_earlier(ttl, mono_later(ttl + 2 * (mono_ms)h->timeout_ms, idle) - idle);
@@ -292,7 +341,29 @@ static void update_timers(struct sim *s, struct sim_host *h)
             t->latest = x->ran + t->ttl_ms;
         }
     }
+    if (x->term != h->view.term) {
+        x->began = x->read_at = x->ran;
+        x->was_free = false;
+    }
     x->term = h->view.term;
+}
+
+/* A crash of the leader may take only a small part of its term off a stopwatch. */
+static void check_readings(struct sim *s, struct sim_host *h)
+{
+    struct sim_expiry *x = &h->expiry;
+    mono_ms most = mono_later(s->config.raft.heartbeat_ms, (x->ran - x->began) / 4);
+    bool is_free = h->view.last == h->applied;
+
+    x->read_at = h->view.transfer ? x->ran : x->read_at;
+    for (uint64_t id = 1; id <= SIM_LEASE_IDS && is_free && x->was_free; id++) {
+        if (x->timers[id].granted && x->stopwatches[id].since > x->timers[id].granted &&
+            x->ran - x->read_at > most) {
+            sim_breaks(s, h, 21, "has not logged the stopwatch of lease %llu for %llu ms", (ull)id,
+                       (ull)(x->ran - x->read_at));
+        }
+    }
+    x->was_free = is_free;
 }
 
 static void check_reply(struct sim *s, struct sim_host *h, const struct peer_leases *m)
@@ -389,5 +460,6 @@ void expiry_turn(struct sim *s, struct sim_host *h, const struct node_out *out)
     check_sends(s, h, out, true);
     if (h->expiry.term) {
         check_overdue(s, h);
+        check_readings(s, h);
     }
 }

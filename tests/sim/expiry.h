@@ -25,9 +25,16 @@ struct sim_stopwatch {
     mono_ms at;       /* as sim_expiry.led */
 };
 
+struct sim_reading {    /* the logged time of a stopwatch */
+    raft_index granted; /* of its lease; 0: there is none */
+    mono_ms idle, at;   /* it showed `idle` when sim_expiry.led was `at` */
+};
+
 struct sim_noop { /* what a committed entry does to the stopwatches */
     bool starts;
-    uint8_t clears; /* a bit for each id */
+    uint8_t clears;   /* a bit for each id */
+    raft_index as_of; /* 0: it has no readings */
+    mono_ms idle[SIM_LEASE_IDS + 1];
 };
 
 struct sim_expiry {     /* of one process */
@@ -42,8 +49,12 @@ struct sim_expiry {     /* of one process */
     raft_index watched;  /* its stopwatches are as of this entry */
     raft_index snapshot; /* the last one that it has installed */
     struct sim_stopwatch stopwatches[SIM_LEASE_IDS + 1];
+    struct sim_reading readings[SIM_LEASE_IDS + 1];
+    mono_ms began, read_at; /* as `ran`: its term, and its last entry with readings */
+    bool was_free;          /* nothing kept it from logging, at the end of the last turn */
 };
 
+void expiry_host_up(const struct sim *s, struct sim_host *h); /* it has restored its data */
 void expiry_turn_begins(const struct sim *s, struct sim_host *h);
 void expiry_keepalive(struct sim_host *h, uint64_t id); /* a client gives it to `h` */
 void expiry_hears(struct sim *s, struct sim_host *h, const struct peer_leases *m);

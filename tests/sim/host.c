@@ -181,8 +181,7 @@ void host_start(struct sim *s, struct sim_host *h)
     states_source(h);
     restore(s, h);
     h->timeout_ms = config.raft.election_timeout_ms;
-    h->expiry = (struct sim_expiry){.turn_at = host_clock(s, h),
-                                    .watched = state_index(node_state(h->node))};
+    expiry_host_up(s, h);
     watchers_host_up(s, h, config.history_bytes);
     h->crash = SIM_CRASH_NONE;
     h->batch = NULL;

@@ -38,11 +38,12 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [20] = "Answers about key leases are true, and keys are deleted with their lease. A node sends "
            "a keepalive to each new leader until it is answered. A revocation is proposed before "
            "the transactions that its node got in the same turn.",
-    [21] =
-        "A key lease that is not renewed ends. The leader proposes that one TTL after the "
-        "grant or the last keepalive. For an inherited lease it counts from the first change of "
-        "the leader that it saw since then, and adds 2 T. Only a pause, a time without a leader, "
-        "a hand-over or a keepalive that waits delays this.",
+    [21] = "A key lease that is not renewed ends. The leader proposes that one TTL after the "
+           "grant or the last keepalive. For an inherited lease it counts from the first change of "
+           "the leader since then, as far as it saw that time or its log has it, and adds 2 T. It "
+           "logs 4/5 of that time at least once in each quarter of its term's age. Only a pause, a "
+           "time without a "
+           "leader, a hand-over or a keepalive that waits delays this.",
     [22] = "A watch gets each change of its keys once and in order. It is cancelled only if the "
            "history has lost its position, and never while it has nothing to read, or its "
            "keys are known to be unchanged. It can then start again at the oldest revision.",
