@@ -178,6 +178,34 @@ static void a_member_gets_readings_after_its_snapshot(void **state)
     assert_in_range(time_used(g, 3), 32000, 44000);
 }
 
+/* Its stopwatch runs on the others, so the node has to log the next renewal when it leads again. */
+static void a_renewal_that_was_never_committed_is_not_restored(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    g->checkpoints = true;
+    succeeds(g, submit(g, 1, long_grant(1)));
+    hand_over(g, 2);
+    rig_run(g, 2000);
+    rig_cut(g, 2, true);
+    for (int i = 0; i < 50; i++) { /* the renewal's index is beyond the next terms' first entries */
+        submit(g, 2, state_txn_of(NULL, NULL));
+    }
+    renew(g, 2, 1);
+    rig_run(g, 50);
+    rig_restart(g, 2);
+    run_until(g, state_term(state_at(g, 3)) > rig_view(g, 2).term);
+    rig_cut(g, 2, false); /* before it needs a snapshot */
+    rig_run(g, 1000);
+    hand_over(g, 2);
+    succeeds(g, renew(g, 2, 1));
+    mono_ms renewed = g->now;
+    hand_over(g, 3);
+    mono_ms used = time_used(g, 3);
+    assert_in_range(used, 0, g->now - renewed);
+    rig_forget_answers(g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +219,7 @@ int main(void)
         rig_test(readings_reach_the_last_of_many_leases),
         rig_test(a_leader_continues_the_readings_of_the_last_one),
         rig_test(a_member_gets_readings_after_its_snapshot),
+        rig_test(a_renewal_that_was_never_committed_is_not_restored),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
