@@ -137,6 +137,12 @@ def test_init_can_be_repeated(first):
     unchanged(first, *init_words(first), says="of a cluster already")
 
 
+def test_config_wins_over_the_variable_of_the_socket_with_a_warning(first):
+    node = host(first.cluster)
+    r = run(first, "invite", node.name, node.address, env={**os.environ, "RAFTCTL_SOCKET": "/nowhere"})
+    assert r.returncode == 0 and r.stderr.count("RAFTCTL_SOCKET: warning: the variable is ignored") == 1
+
+
 def test_invite_and_join_can_be_repeated(first):
     node = host(first.cluster)
     same = {"says": "Nothing was changed", "status": 0}
