@@ -79,6 +79,9 @@ static void put_silent(const struct health_facts *f, struct buf *out)
             buf_put_str(out, " has not answered for ");
             human_duration(out, m->silent_ms);
         }
+        if (strcmp(text_of(m->disk), "stalled") == 0) { /* it cannot store a new leader's term */
+            buf_put_str(out, ", and last reported a stalled disk");
+        }
     }
 }
 

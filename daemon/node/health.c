@@ -7,7 +7,10 @@
 /* The leader's value, so that all members show the same. This node may have started later. */
 static uint64_t told_silent_ms(const struct node *n, uint64_t silent_ms, raft_id id, mono_ms now)
 {
-    return silent_ms ? silent_ms + (now - n->report.told_at) : contact_since_answer(n, id, now);
+    if (silent_ms || id == n->config.raft.id) { /* a node has no record of its own answers */
+        return mono_later(1, silent_ms + (now - n->report.told_at));
+    }
+    return contact_since_answer(n, id, now);
 }
 
 static void view_told(const struct node *n, const struct peer_progress *told, mono_ms now,

@@ -127,6 +127,8 @@ def test_init_can_be_repeated(first):
     same = {"says": r"already node \d+ of the cluster prod.*Nothing was changed.\n\n", "status": 0}
     unchanged(first, *init_words(first), **same)
     grow(first)
+    unchanged(first, *init_words(first), "--host", "LocalHost., ::1", **same)
+    unchanged(first, *init_words(first), "--host", "localhost,x.example", says="not valid for x.example.*--renew")
     first.stop()
     unchanged(first, *init_words(first), **same)
     (first.tls / "ca.key").unlink()

@@ -152,6 +152,17 @@ void certificate_describe(const struct buf *cert, struct buf *out)
     pem_free_certificates(all);
 }
 
+bool certificate_has_host(const struct buf *cert, const char *host)
+{
+    STACK_OF(X509) *all = pem_certificates(cert);
+    X509 *first = sk_X509_value(all, 0);
+    const bool has = first && (X509_check_ip_asc(first, host, 0) == 1 ||
+                               X509_check_host(first, host, 0, 0, NULL) == 1);
+
+    pem_free_certificates(all);
+    return has;
+}
+
 bool certificate_lost_hosts(const struct buf *old, const struct buf *fresh, struct buf *out)
 {
     GENERAL_NAMES *kept = names_of(fresh);

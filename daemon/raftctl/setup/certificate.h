@@ -24,6 +24,9 @@ int certificate_check_time(const struct buf *cert, struct ctl_error *e);
 /* Appends "valid until 2036-01-31 for web2, 10.0.0.2, localhost, 127.0.0.1, ::1". */
 void certificate_describe(const struct buf *cert, struct buf *out);
 
+/* Is it valid for this host name or IP address? */
+bool certificate_has_host(const struct buf *cert, const char *host);
+
 /* Appends the host names and IP addresses that `old` has and `fresh` lacks, as --host takes them.
  * False: there are none. */
 bool certificate_lost_hosts(const struct buf *old, const struct buf *fresh, struct buf *out);

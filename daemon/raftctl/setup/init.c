@@ -1,6 +1,7 @@
 #include "raftctl/setup/init.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -10,6 +11,7 @@
 #include "raftctl/client/output.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/authority.h"
+#include "raftctl/setup/certificate.h"
 #include "raftctl/setup/endpoint.h"
 #include "raftctl/setup/invitation.h"
 #include "raftctl/setup/next_step.h"
@@ -210,6 +212,32 @@ static int check_address(const struct init *i, struct ctl_error *e)
                     s->id, i->node.cluster, old.value, i->address, s->config, s->id);
 }
 
+/* The command is repeated with another --host. Only a renewal changes a member's certificate. */
+static int check_hosts(struct init *i, struct ctl_error *e)
+{
+    const struct site *s = i->site;
+    const char *list = i->inv->text[OPT_HOST];
+    char host[UNITS_HOST_SIZE];
+
+    if (!i->inv->set[OPT_HOST] || s->data.kind != DATA_MEMBER) {
+        return 0;
+    }
+    int code = site_read(s->files[SITE_CERT], &i->cert, NULL, e);
+    for (; code == 0 && *(list += strspn(list, ", ")); list += strcspn(list, ", ")) {
+        const int size = (int)strcspn(list, ", ");
+
+        (void)snprintf(host, sizeof host, "%.*s", size - (list[size - 1] == '.'), list);
+        if (!certificate_has_host(&i->cert, host)) {
+            code = ctl_fail(e, -RD_EALREADY_MEMBER,
+                            "this host is node %" PRIu32 " already, but its certificate is not "
+                            "valid for %s. Get a line with: raftctl invite %" PRIu32
+                            " --renew --host %s",
+                            s->id, host, s->id, i->inv->text[OPT_HOST]);
+        }
+    }
+    return code;
+}
+
 static int prepare(const struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
     int code = check_address(i, e);
@@ -234,7 +262,7 @@ static int init_site(const struct ctl *ctl, struct init *i, struct ctl_error *e)
 
     choose_node(i);
     const bool is_done = site_is_member(s) && is_same_node(i);
-    const int code = is_done ? 0 : prepare(ctl, i, e);
+    const int code = is_done ? check_hosts(i, e) : prepare(ctl, i, e);
     /* The operator may keep the authority's key on another host. */
     const char *ca_key = access(i->ca_key_path, F_OK) ? NULL : i->ca_key_path;
     return code ? code

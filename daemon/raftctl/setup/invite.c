@@ -623,7 +623,7 @@ static int explain(struct invite *v, struct ctl_error *e)
     ctl_note(v->ctl,
              "the line is a secret: it contains the node's key. Give it to raftctl join on "
              "that host%s",
-             v->in.is_renewal ? "" : ", then start raftd there");
+             v->in.is_renewal || has_joined(v) ? "" : ", then start raftd there");
     buf_done(&about);
     return 0;
 }

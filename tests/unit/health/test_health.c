@@ -119,6 +119,11 @@ static void all_members_report_a_disk_that_does_not_work(void **state)
     others.members[2].disk = NULL; /* an older raftd does not report it */
     expect(&others, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 2: disk stalled");
+    silence(&others, 2, 700);
+    others.members[1].disk = "stalled";
+    expect(&others, HEALTH_DEGRADED, 0,
+           "degraded: 2 of 3 voters reachable, tolerates no failure; node 2 has not answered for "
+           "700ms, and last reported a stalled disk");
 }
 
 static void a_cluster_with_unknown_numbers_is_not_healthy(void **state)

@@ -465,6 +465,16 @@ static void the_report_of_an_older_leader_is_enough(void **state)
     assert_int_equal(h.tally.reachable, 2);
     assert_false(row_of(&h, frozen).answers);
     assert_int_equal(row_of(&h, frozen).disk, PEER_DISK_UNKNOWN);
+
+    rig_run(&g, 20000); /* its own silence is not counted from its start */
+    msg.progress = p = mem_zalloc(sizeof *p);
+    msg.type = PEER_PROGRESS;
+    *p = (struct peer_progress){.seq = 1000, .term = view.term, .last = 12, .members_count = 1};
+    p->members[0].id = follower;
+    p->members[0].contact_ms = UINT64_MAX;
+    node_message(g.nodes[follower], leader, &msg);
+    h = health_of(&g, follower);
+    assert_in_range(row_of(&h, follower).silent_ms, 1, 1000);
     rig_done(&g);
 }
 
