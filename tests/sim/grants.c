@@ -30,16 +30,38 @@ bool grants_have_ended(struct sim *s)
 
 /* ---- Promises ---- */
 
+/* The promise holds on the clock of the leader that ends the lease. But if an earlier leader has
+ * logged a time for it by a clock that is more than 5/4 as fast, it holds on that clock. Bounded
+ * clocks never differ so much. */
+static sim_us promised_by(const struct sim *s, const struct sim_lease *lease, raft_id by)
+{
+    sim_us until = lease->promised[by - 1];
+
+    for (raft_index i = lease->granted; !s->knobs.bounded_clocks && i < s->commits_count &&
+                                        grants_at(s, lease->id, i + 1) == lease;
+         i++) {
+        const struct sim_commit *c = &s->commits[i];
+        raft_id reader = c->noop.idle[lease->id] ? s->leader_of[c->term] : 0;
+
+        if (c->noop.clears >> lease->id & 1U) {
+            until = lease->promised[by - 1];
+        } else if (reader && 4 * s->hosts[reader - 1].rate > 5 * s->hosts[by - 1].rate) {
+            until = mono_earlier(until, lease->promised[reader - 1]);
+        }
+    }
+    return until;
+}
+
 static void check_promise(struct sim *s, const struct sim_lease *lease)
 {
     raft_id by = lease->expired_by;
 
-    if (by && lease->expired_at < lease->promised[by - 1]) {
+    if (by && lease->expired_at < promised_by(s, lease, by)) {
         sim_breaks(
             s, &s->hosts[by - 1], 19,
             "lease %llu of index %llu expired %llu us before the time that a client was promised",
             (ull)lease->id, (ull)lease->granted,
-            (ull)(lease->promised[by - 1] - lease->expired_at));
+            (ull)(promised_by(s, lease, by) - lease->expired_at));
     }
 }
 

@@ -34,7 +34,8 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [18] = "A message is the same after it was encoded and decoded.",
     [19] = "A key lease does not expire within one TTL after its grant or an answered keepalive "
            "was sent, or while a keepalive that reached the leader in time waits. Pauses of the "
-           "leader do not count.",
+           "leader do not count. That time is on the leader's clock, or on that of an earlier "
+           "leader if it is more than a quarter faster.",
     [20] = "Answers about key leases are true, and keys are deleted with their lease. A node sends "
            "a keepalive to each new leader until it is answered. A revocation is proposed before "
            "the transactions that its node got in the same turn.",

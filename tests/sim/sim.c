@@ -582,6 +582,7 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->moves += from->moves;
     to->evictions += from->evictions;
     to->recoveries += from->recoveries;
+    to->largest += from->largest;
 }
 
 /* A long log that is sent in small pieces to one new member after the other needs time. That is no
