@@ -14,11 +14,5 @@ bool admission_is_member(const struct node *n, const struct peer_hello *hello);
  * to it: from the log it learns which of its clients' writes were applied. */
 const struct raft_tombstone *admission_removal(const struct node *n,
                                                const struct peer_hello *hello);
-/* Do the messages of this peer count? */
-bool admission_trusts(const struct node *n, raft_id id);
-/* Does its memory of our promises count? */
-bool admission_trusts_memory(const struct node *n, raft_id id);
-/* Names a removed node that this one ignores while it has no leader. */
-void admission_append_reason(const struct node *n, char *text, size_t size);
 
 #endif

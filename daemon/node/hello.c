@@ -110,7 +110,7 @@ static void judge_promises(struct node *n)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
         const struct peer_hello *hello = &n->known.items[i].hello;
-        if (admission_trusts_memory(n, hello->id)) {
+        if (trust_memory(n, hello->id)) {
             promises_judge(n, hello);
         }
     }

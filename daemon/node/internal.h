@@ -40,6 +40,7 @@
 #include "node/probe.h"
 #include "node/outgoing.h"
 #include "node/trim.h"
+#include "node/trust.h"
 #include "node/requests.h"
 #include "node/tasks.h"
 #include "node/changes.h"

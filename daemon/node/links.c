@@ -44,7 +44,7 @@ void node_peer_gone(struct node *n, raft_id peer)
 
 void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
-    if (admission_trusts(n, peer) && refusals_take_removal(n, peer, refusal)) {
+    if (trust_peer(n, peer) && refusals_take_removal(n, peer, refusal)) {
         core_step(n, &(struct raft_event){.type = RAFT_EV_REMOVED});
         writes_removed(n, false);
         reads_removed(n);

@@ -4,7 +4,7 @@ node_sources = files(
   'types.c', 'known.c', 'names.c', 'slowness.c', 'contact.c', 'self.c', 'lag.c', 'output.c', 'refusals.c',
   'core.c', 'probe.c', 'promises.c',
   # Members: their state, their addresses, the first start, changes of the leader
-  'leader_report.c', 'health.c', 'address.c', 'eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c',
+  'leader_report.c', 'health.c', 'address.c', 'eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c', 'trust.c',
   # Requests of clients
   'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
   'timers.c', 'stopwatches.c', 'leases.c', 'keepalives.c', 'contest.c', 'lock_end.c',

@@ -92,7 +92,7 @@ static void learn_from_others(struct node *n, const struct raft_member *member,
         const struct peer_hello *hello = &n->known.items[i].hello;
         const struct peer_binding *b = known_binding(hello, member->id);
 
-        if (b && uuid_equal(&hello->cluster, cluster) && admission_trusts(n, hello->id) &&
+        if (b && uuid_equal(&hello->cluster, cluster) && trust_peer(n, hello->id) &&
             belongs_to(&(struct member_name){b->id, b->store, b->name}, member) &&
             is_newer(&n->names, member, b->name.incarnation)) {
             enter(&n->names, member, b->name.incarnation, b->name.text);

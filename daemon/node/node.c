@@ -225,7 +225,7 @@ bool node_message(struct node *n, raft_id from, struct peer_msg *msg)
     if (believed && is_from_process(n, from, msg)) {
         promises_note(n, &msg->raft); /* it binds the sender, whether or not that is a member */
     }
-    if (believed && admission_trusts(n, from)) {
+    if (believed && trust_peer(n, from)) {
         deliver(n, from, msg);
         hand_on(n); /* now, because a snapshot's piece is borrowed from the message */
     }

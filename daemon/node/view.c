@@ -203,7 +203,7 @@ static void reason_text(const struct node *n, const struct raft_view *view,
             silence_reason(n, view, now, text, size);
             size_t used = strlen(text);
             (void)refusals_reason(n, "; ", text + used, size - used);
-            admission_append_reason(n, text, size);
+            trust_append_reason(n, text, size);
         }
         break;
     }

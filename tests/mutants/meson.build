@@ -27,9 +27,9 @@ executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, m
 executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
 unit_mutants = []
-foreach name : ['node/ability', 'node/admission', 'node/changes', 'node/contest', 'node/formation', 'node/handover',
+foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/formation', 'node/handover',
     'node/lag', 'node/leases', 'node/names', 'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
-    'node/transactions', 'state/history', 'state/level_2', 'state/model', 'state/summary']
+    'node/transactions', 'node/trust', 'state/history', 'state/level_2', 'state/model', 'state/summary']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
     name == 'state/model' ? state_test_sources['model'] : [],
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,

@@ -1,0 +1,122 @@
+/* A removed host still has its certificate and the cluster id, and can make up the rest of a hello.
+ * But a sender that our log does not list may also be the leader, added by an entry that we lack.
+ * So its link stays, and each message is judged when it arrives. Raft repeats what was dropped. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "node/internal.h"
+
+enum { ADRIFT_TIMEOUTS = 4 }; /* longer than an election takes */
+
+/* Its log ends before its addition, so a removal in that log may be out of date. */
+static bool is_joining(const struct node *n)
+{
+    return !self_member(n) && !self_is_removed_in(n, raft_membership(n->raft));
+}
+
+static bool has_left(const struct node *n, raft_id id)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    return !membership_find(m, id) && membership_tombstone(m, id, NULL) && !is_joining(n);
+}
+
+/* Without a leader for so long that the members it knows may all be gone. */
+static bool is_adrift(const struct node *n)
+{
+    mono_ms patience = ADRIFT_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    mono_ms last = mono_later(n->started, mono_later(view.leader_contact, n->led_at));
+    return view.state != RAFT_LEADER &&
+           (n->now >= last + patience || (!view.leader_contact && is_joining(n)));
+}
+
+/* A client of this node is adding it. */
+static bool is_asked_for(const struct node *n, raft_id id)
+{
+    for (uint32_t i = 0; i < n->changes.count; i++) {
+        const struct peer_change *change = &n->changes.slots[i].change;
+        if (change->kind == PEER_CHANGE_ADD && change->id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* By id, because a certificate proves no more than that. */
+static bool counts_by_itself(const struct node *n, raft_id id)
+{
+    return membership_find(raft_membership(n->raft), id) ||
+           (is_adrift(n) && (!has_left(n, id) || is_asked_for(n, id)));
+}
+
+/* The entry that added our leader may be a long snapshot away. */
+static bool is_followed(const struct node *n, const struct node_peer *peer)
+{
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    return view.leader == peer->hello.id && peer->heard != 0;
+}
+
+static bool is_vouched_for(const struct node *n, const struct peer_hello *hello)
+{
+    for (uint32_t i = 0; i < n->known.count; i++) {
+        const struct peer_hello *by = &n->known.items[i].hello;
+        const struct peer_binding *listed = known_binding(by, hello->id);
+
+        if (listed && uuid_equal(&listed->store, &hello->store) &&
+            uuid_equal(&by->cluster, &hello->cluster) &&
+            (counts_by_itself(n, by->id) || is_followed(n, &n->known.items[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Until its hello is refused. */
+static bool is_being_removed(const struct node *n, const struct peer_hello *hello)
+{
+    return membership_tombstone(raft_membership(n->raft), hello->id, &hello->store) != NULL;
+}
+
+bool trust_peer(const struct node *n, raft_id id)
+{
+    if (counts_by_itself(n, id)) {
+        return true;
+    }
+    const struct node_peer *peer = known_find(n, id);
+    return peer && (is_being_removed(n, &peer->hello) || is_followed(n, peer) ||
+                    is_vouched_for(n, &peer->hello));
+}
+
+/* An older copy of a data directory lacks the members that were added since, and must be found
+ * before it takes part. A false memory only stops the process. */
+bool trust_memory(const struct node *n, raft_id id)
+{
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    bool is_alone = (!view.leader_contact && !n->led_at) ||
+                    (view.state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) == 1);
+    return is_alone || trust_peer(n, id);
+}
+
+void trust_append_reason(const struct node *n, char *text, size_t size)
+{
+    size_t used = strlen(text);
+
+    for (uint32_t i = 0; i < n->known.count && is_adrift(n); i++) {
+        raft_id id = n->known.items[i].hello.id;
+        if (n->known.items[i].up && !trust_peer(n, id)) {
+            (void)snprintf(text + used, size - used,
+                           "; node %" PRIu32 " was removed and is ignored: if you have added it "
+                           "again, repeat that raftctl add-server on this node",
+                           id);
+            return;
+        }
+    }
+}
