@@ -42,9 +42,9 @@ static void vouch(struct rig *g, raft_id to, struct peer_hello by, raft_id id, b
     greet(g, to, &by);
 }
 
-static bool changes_term(struct rig *g, raft_id to, raft_id from, enum raft_msg_type type)
+static bool is_heard(struct rig *g, raft_id to, struct peer_hello hello, enum raft_msg_type type)
 {
-    struct peer_hello hello = outsider(g, from);
+    raft_id from = hello.id;
     struct raft_view before = rig_view(g, to);
     struct peer_msg msg = {.type = PEER_RAFT,
                            .raft = {.type = type,
@@ -60,6 +60,11 @@ static bool changes_term(struct rig *g, raft_id to, raft_id from, enum raft_msg_
     greet(g, to, &hello);
     assert_true(node_message(g->nodes[to], from, &msg));
     return rig_view(g, to).term != before.term;
+}
+
+static bool changes_term(struct rig *g, raft_id to, raft_id from, enum raft_msg_type type)
+{
+    return is_heard(g, to, outsider(g, from), type);
 }
 
 static void an_outsider_changes_no_term(void **state)
@@ -92,7 +97,11 @@ static void a_leader_that_a_member_lists_is_followed(void **state)
     vouch(&g, 2, member, REMOVED, true);
     assert_true(changes_term(&g, 2, REMOVED, RAFT_MSG_APPEND));
     vouch(&g, 2, member, REMOVED, false);
-    assert_true(changes_term(&g, 2, REMOVED, RAFT_MSG_APPEND));
+    struct peer_hello leaving = outsider(&g, REMOVED);
+    leaving.bindings_count--; /* it no longer lists itself either */
+    assert_true(is_heard(&g, 2, leaving, RAFT_MSG_APPEND));
+    vouch(&g, 2, leaving, UNKNOWN, true); /* its successor */
+    assert_true(changes_term(&g, 2, UNKNOWN, RAFT_MSG_APPEND));
     rig_done(&g);
 }
 
