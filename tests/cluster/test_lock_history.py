@@ -79,7 +79,8 @@ def test_a_crash_a_stop_and_a_lost_file(node):
     first, second = contend(node, "m", "first"), contend(node, "m", "second")
     node.ok("remove-lease", first)
     before = history(node)["changes"]
-    wait_until(lambda: (node.data / FILE).exists() and b"first" in (node.data / FILE).read_bytes(), 10, "it is saved")
+    wait_until(lambda: (node.data / FILE).exists() and b"second" in (node.data / FILE).read_bytes(), 10,
+               "the second change is saved")
     for end in (node.kill, node.stop):
         end()
         assert node.start().ok("holder", "m")["since_ms"] == before[1]["at_ms"]
