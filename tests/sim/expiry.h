@@ -57,7 +57,7 @@ struct sim_expiry {     /* of one process */
 void expiry_host_up(const struct sim *s, struct sim_host *h); /* it has restored its data */
 void expiry_turn_begins(const struct sim *s, struct sim_host *h);
 void expiry_keepalive(struct sim_host *h, uint64_t id); /* a client gives it to `h` */
-void expiry_hears(struct sim *s, struct sim_host *h, const struct peer_leases *m);
+void expiry_hears(struct sim *s, struct sim_host *h, raft_id from, const struct peer_leases *m);
 /* Checks the entries that `h` proposed in this turn. `before`: its membership when the turn began. */
 void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view *v,
                       const struct sim_members *before);

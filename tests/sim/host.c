@@ -442,7 +442,7 @@ static void give(struct sim *s, struct sim_host *h, const struct sim_event *e)
     }
     if (e->msg->type == PEER_LEASES) {
         owners_keep_reply(h, (raft_id)e->peer + 1, e->msg->leases);
-        expiry_hears(s, h, e->msg->leases);
+        expiry_hears(s, h, (raft_id)e->peer + 1, e->msg->leases);
     }
     raft_view_get(node_raft(h->node), &before);
     node_message(h->node, (raft_id)e->peer + 1, e->msg);
