@@ -75,7 +75,23 @@ libmd = dependency('libmd')
 libmnl = dependency('libmnl')
 openssl = dependency('openssl', version: '>=3.0')
 jansson = dependency('jansson')
-http_parser = cc.find_library('http_parser', has_headers: ['http_parser.h'])
+parser_name = get_option('http_parser')
+http_parser = dependency('', required: false)
+if parser_name != 'http-parser'
+  http_parser = dependency('libllhttp', version: '>=9', required: parser_name == 'llhttp')
+endif
+if http_parser.found()
+  parser_name = 'llhttp ' + http_parser.version()
+  add_project_arguments('-DHAVE_LLHTTP', language: 'c')
+else
+  http_parser = cc.find_library('http_parser', has_headers: ['http_parser.h'], required: parser_name != 'auto')
+  parser_name = 'http-parser'
+endif
+if not http_parser.found()
+  error('found no HTTP parser; install llhttp 9 or later (Debian 13: libllhttp-dev),',
+    'or else http-parser (Debian 12: libhttp-parser-dev)')
+endif
+summary('HTTP parser', parser_name)
 nghttp2 = dependency('libnghttp2')
 # Debian 12 has these limits as backports, so the version says nothing.
 if not cc.has_function('nghttp2_option_set_max_continuations', dependencies: nghttp2)

@@ -1,15 +1,62 @@
-/* http-parser gets one whole line at a time, so its callbacks get whole texts. It is lenient about
- * the ends of lines and chunks. A proxy might see another end of the request there, so this file
- * refuses those forms. */
+/* The parser is llhttp or http-parser. It gets one whole line at a time, so its callbacks get whole
+ * texts. This file refuses the forms in which a proxy might see another end of the request. Where
+ * the two libraries differ, it decides itself, or gives them a form on which they agree. */
 #include "http/message.h"
 
 #include <ctype.h>
-#include <http_parser.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/mem.h"
 #include "base/utf8.h"
+
+/* ---- The library ---- */
+
+#ifdef HAVE_LLHTTP
+#include <llhttp.h>
+
+typedef llhttp_t http_parser;
+typedef llhttp_settings_t http_parser_settings;
+#define http_method_str llhttp_method_name
+#define http_should_keep_alive llhttp_should_keep_alive
+
+/* read_first_line() and check_head() have the rules that are turned off here. */
+static void parser_begin(http_parser *p, const http_parser_settings *settings)
+{
+    llhttp_init(p, HTTP_REQUEST, settings);
+    llhttp_set_lenient_version(p, 1);
+    llhttp_set_lenient_chunked_length(p, 1);
+    llhttp_set_lenient_transfer_encoding(p, 1);
+}
+
+/* It pauses after a whole request with `Upgrade`, a header that raftd ignores. */
+static int parser_run(http_parser *p, const http_parser_settings *settings, const char *text,
+                      size_t size)
+{
+    const llhttp_errno_t error = llhttp_execute(p, text, size);
+
+    (void)settings;
+    return error == HPE_PAUSED_UPGRADE ? HPE_OK : (int)error;
+}
+#else
+#include <http_parser.h>
+
+#define F_CONTENT_LENGTH F_CONTENTLENGTH
+
+static void parser_begin(http_parser *p, const http_parser_settings *settings)
+{
+    (void)settings;
+    http_parser_init(p, HTTP_REQUEST);
+}
+
+static int parser_run(http_parser *p, const http_parser_settings *settings, const char *text,
+                      size_t size)
+{
+    (void)http_parser_execute(p, settings, text, size);
+    return p->http_errno;
+}
+#endif
 
 /* ---- Headers ---- */
 
@@ -91,7 +138,7 @@ static int on_head(http_parser *p)
     struct http_message *m = p->data;
 
     m->part = p->flags & F_CHUNKED ? PART_CHUNK : PART_BODY;
-    m->left = p->flags & F_CONTENTLENGTH ? p->content_length : 0;
+    m->left = p->flags & F_CONTENT_LENGTH ? p->content_length : 0;
     m->keeps_alive = m->keeps_alive && http_should_keep_alive(p);
     return 0;
 }
@@ -113,16 +160,21 @@ static int on_end(http_parser *p)
     return 0;
 }
 
-static size_t parse(struct http_message *m, const char *text, size_t size)
-{
-    static const http_parser_settings settings = {.on_url = on_url,
-                                                  .on_header_field = on_name,
-                                                  .on_header_value = on_value,
-                                                  .on_headers_complete = on_head,
-                                                  .on_chunk_header = on_chunk,
-                                                  .on_message_complete = on_end};
+static const http_parser_settings callbacks = {.on_url = on_url,
+                                               .on_header_field = on_name,
+                                               .on_header_value = on_value,
+                                               .on_headers_complete = on_head,
+                                               .on_chunk_header = on_chunk,
+                                               .on_message_complete = on_end};
 
-    return http_parser_execute(m->parser, &settings, text, size);
+/* Gives the parser the first `size` bytes of a line, and CRLF. Returns its error, HPE_*. */
+static int parse_line(struct http_message *m, const char *line, size_t size)
+{
+    if (line[size] == '\r') {
+        return parser_run(m->parser, &callbacks, line, size + 2);
+    }
+    const int error = size ? parser_run(m->parser, &callbacks, line, size) : HPE_OK;
+    return error ? error : parser_run(m->parser, &callbacks, "\r\n", 2);
 }
 
 /* ---- The head ---- */
@@ -144,26 +196,10 @@ static void split_target(struct http_message *m)
     *mark = 0;
 }
 
-static enum http_problem check_first_line(struct http_message *m)
-{
-    const http_parser *p = m->parser;
-
-    if (p->http_major != 1 || m->fields == 0) {
-        return HTTP_MALFORMED;
-    }
-    if (p->method > HTTP_PUT && p->method != HTTP_OPTIONS && p->method != HTTP_TRACE &&
-        p->method != HTTP_PATCH) {
-        return HTTP_UNKNOWN_METHOD;
-    }
-    m->method = http_method_str(p->method);
-    m->is_old = p->http_minor == 0;
-    split_target(m);
-    return HTTP_FINE;
-}
-
 static enum http_problem check_head(struct http_message *m)
 {
-    bool may_be_chunked = m->part == PART_CHUNK && !m->is_old;
+    bool may_be_chunked =
+        m->part == PART_CHUNK && !m->is_old && !message_header(m, "Content-Length");
     const char *value = NULL;
 
     for (const char *name = NULL; (name = message_next_field(m, name, &value)) != NULL;) {
@@ -182,15 +218,90 @@ static enum http_problem check_head(struct http_message *m)
     return HTTP_FINE;
 }
 
-/* `at` is where the parser has stopped. */
-static enum http_problem problem_of_head(const struct http_message *m, const char *line,
-                                         size_t size, size_t at)
+/* ---- Lines. Their `size` does not count the LF or CRLF that follows. ---- */
+
+/* It continues no other line, and has no control characters. */
+static bool is_clean(const char *line, size_t size)
 {
-    switch (m->parser->http_errno) {
-    case HPE_INVALID_METHOD:
+    bool has_control = false;
+
+    for (size_t i = utf8_count_plain((const uint8_t *)line, size); i < size; i++) {
+        has_control |= (uint8_t)line[i] < ' ' && line[i] != '\t';
+    }
+    return !has_control && line[0] != ' ' && line[0] != '\t';
+}
+
+static size_t without_blanks(const char *line, size_t size)
+{
+    while (size > 0 && isblank((uint8_t)line[size - 1])) {
+        size--;
+    }
+    return size;
+}
+
+/* The libraries differ in which of the last numbers below 2^64 they take. */
+static bool is_huge(const char *number, unsigned base)
+{
+    return isxdigit((uint8_t)*number) &&
+           strtoull(number, NULL, (int)base) / base == UINT64_MAX / base;
+}
+
+/* llhttp refuses tabs and bytes above 127 in a path or a query, where curl sends UTF-8 as it is. So
+ * the parser gets a `|` for each, which is valid only there. llhttp also knows RTSP and more
+ * methods. */
+static enum http_problem read_first_line(struct http_message *m, const char *line, size_t size)
+{
+    const http_parser *p = m->parser;
+    const size_t end = without_blanks(line, size);
+    char plain[HTTP_HEADERS_MAX + 1];
+
+    for (size_t i = 0; i < end; i++) {
+        plain[i] = (char)(line[i] == '\t' || (uint8_t)line[i] > 127 ? '|' : line[i]);
+    }
+    memcpy(plain + end, "\r\n", 2);
+    const int error = parse_line(m, plain, end);
+    if (error == HPE_INVALID_METHOD || p->method > HTTP_SOURCE) {
         return memmem(line, size, " HTTP/1.", 8) ? HTTP_UNKNOWN_METHOD : HTTP_MALFORMED;
+    }
+    if (error || p->http_major != 1 || memcmp(line + end - 8, "RTSP", 4) == 0) {
+        return HTTP_MALFORMED;
+    }
+    if (p->method > HTTP_PUT && p->method != HTTP_OPTIONS && p->method != HTTP_TRACE &&
+        p->method != HTTP_PATCH) {
+        return HTTP_UNKNOWN_METHOD;
+    }
+    m->method = http_method_str(p->method);
+    m->is_old = p->http_minor == 0;
+    line += strlen(m->method);
+    memcpy(m->head.data, line + strspn(line, " "), m->fields - 1);
+    split_target(m);
+    return HTTP_FINE;
+}
+
+/* The parser refuses a tab after Content-Length, and a repeat of that header. Neither leaves the
+ * end of the request in doubt, so it does not get them. */
+static enum http_problem read_field(struct http_message *m, const char *line, size_t size)
+{
+    static const char name[] = "Content-Length:";
+    const size_t end = without_blanks(line, size);
+
+    if (end >= sizeof name && strncasecmp(line, name, sizeof name - 1) == 0) {
+        const size_t begin = sizeof name - 1 + strspn(line + sizeof name - 1, " \t");
+        const char *first = message_header(m, "Content-Length");
+
+        if (first && strlen(first) == end - begin &&
+            memcmp(first, line + begin, end - begin) == 0) {
+            return HTTP_FINE;
+        }
+        if (!first && is_huge(line + begin, 10)) {
+            return HTTP_TOO_LARGE;
+        }
+        size = end;
+    }
+    switch (parse_line(m, line, size)) {
+    case HPE_OK:
+        return HTTP_FINE;
     case HPE_INVALID_CONTENT_LENGTH:
-        return at < size && isdigit((uint8_t)line[at]) ? HTTP_TOO_LARGE : HTTP_AMBIGUOUS;
     case HPE_UNEXPECTED_CONTENT_LENGTH:
     case HPE_INVALID_TRANSFER_ENCODING:
         return HTTP_AMBIGUOUS;
@@ -199,91 +310,40 @@ static enum http_problem problem_of_head(const struct http_message *m, const cha
     }
 }
 
-/* ---- Lines ---- */
-
-/* It continues no other line, and has no control characters before its end. */
-static bool is_clean(const char *line, size_t size)
-{
-    bool has_control = false;
-
-    size -= size > 1 && line[size - 2] == '\r' ? 2 : 1;
-    for (size_t i = utf8_count_plain((const uint8_t *)line, size); i < size; i++) {
-        has_control |= (uint8_t)line[i] < ' ' && line[i] != '\t';
-    }
-    return !has_control && line[0] != ' ' && line[0] != '\t';
-}
-
-/* The size of a line without its end and the blanks before that. */
-static size_t text_size(const char *line, size_t size)
-{
-    while (size > 0 && isspace((uint8_t)line[size - 1])) {
-        size--;
-    }
-    return size;
-}
-
-/* http-parser refuses blanks after the version, a tab after Content-Length, and a repeat of that
- * header. None of them leaves the end of the request in doubt, so it does not get them. */
-static size_t parse_head_line(struct http_message *m, const char *line, size_t size)
-{
-    static const char name[] = "Content-Length:";
-    const size_t end = text_size(line, size);
-    const bool is_length =
-        m->lines > 1 && end >= sizeof name && strncasecmp(line, name, sizeof name - 1) == 0;
-    const char *first = is_length ? message_header(m, "Content-Length") : NULL;
-
-    if (first) {
-        const size_t begin = sizeof name - 1 + strspn(line + sizeof name - 1, " \t");
-
-        if (strlen(first) == end - begin && memcmp(first, line + begin, end - begin) == 0) {
-            return size;
-        }
-    }
-    if ((is_length || m->lines == 1) && isblank((uint8_t)line[end])) {
-        const size_t at = parse(m, line, end);
-
-        return at < end ? at : end + parse(m, "\r\n", 2);
-    }
-    return parse(m, line, size);
-}
-
 static enum http_problem read_head_line(struct http_message *m, const char *line, size_t size)
 {
     if (!is_clean(line, size)) {
         return HTTP_MALFORMED;
     }
-    size_t at = parse_head_line(m, line, size);
-    if (m->parser->http_errno) {
-        return problem_of_head(m, line, size, at);
-    }
     if (m->lines == 1) {
-        return check_first_line(m);
+        return read_first_line(m, line, size);
     }
-    return m->part == PART_HEAD ? HTTP_FINE : check_head(m);
+    const enum http_problem problem = read_field(m, line, size);
+    return problem || m->part == PART_HEAD ? problem : check_head(m);
 }
 
-/* Only blanks and extensions may follow the size. */
-static bool is_chunk_size(const char *line)
+/* Only blanks and extensions may follow the size. raftd ignores them, so the parser does not get
+ * them. */
+static bool read_chunk_size(struct http_message *m, const char *line)
 {
-    while (isxdigit((uint8_t)*line)) {
-        line++;
-    }
-    while (*line == ' ') {
-        line++;
-    }
-    return *line == ';' || *line == '\r';
+    const size_t digits = strspn(line, "0123456789abcdefABCDEF");
+    const char next = line[digits + strspn(line + digits, " ")];
+
+    return digits > 0 && (next == ';' || next == '\r') && !is_huge(line, 16) &&
+           parse_line(m, line, digits) == HPE_OK;
 }
 
-static enum http_problem read_chunk_line(struct http_message *m, const char *line, size_t size)
+static bool read_chunk_line(struct http_message *m, const char *line, size_t size)
 {
-    if (size < 2 || line[size - 2] != '\r' || !is_clean(line, size) ||
-        (m->part == PART_CHUNK_END && size > 2) ||
-        (m->part == PART_CHUNK && !is_chunk_size(line))) {
-        return HTTP_TOO_GREEDY;
+    if (line[size] != '\r' || !is_clean(line, size)) {
+        return false;
     }
-    m->part = m->part == PART_CHUNK_END ? PART_CHUNK : m->part;
-    (void)parse(m, line, size);
-    return m->parser->http_errno ? HTTP_TOO_GREEDY : HTTP_FINE;
+    if (m->part == PART_CHUNK_END) {
+        m->part = PART_CHUNK;
+        return size == 0 && parse_line(m, line, 0) == HPE_OK;
+    }
+    return m->part == PART_CHUNK ? read_chunk_size(m, line)
+                                 : read_field(m, line, size) == HTTP_FINE;
 }
 
 /* Takes nothing if the line is not complete. */
@@ -304,7 +364,11 @@ static enum http_problem read_line(struct http_message *m, struct cursor *in)
     if (is_field && ++m->lines > HTTP_LINES_MAX + 2) { /* with the first line and the empty one */
         return HTTP_TOO_GREEDY;
     }
-    return m->part == PART_HEAD ? read_head_line(m, line, size) : read_chunk_line(m, line, size);
+    size -= size > 1 && line[size - 2] == '\r' ? 2 : 1;
+    if (m->part == PART_HEAD) {
+        return read_head_line(m, line, size);
+    }
+    return read_chunk_line(m, line, size) ? HTTP_FINE : HTTP_TOO_GREEDY;
 }
 
 /* ---- The request ---- */
@@ -316,8 +380,7 @@ static enum http_problem read_data(struct http_message *m, struct cursor *in)
 
     buf_put(&m->body, data, size);
     m->left -= size;
-    (void)parse(m, data, size);
-    return m->parser->http_errno ? HTTP_MALFORMED : HTTP_FINE;
+    return parser_run(m->parser, &callbacks, data, size) ? HTTP_MALFORMED : HTTP_FINE;
 }
 
 enum http_problem message_read(struct http_message *m, struct cursor *in, uint32_t body_max)
@@ -340,12 +403,12 @@ enum http_problem message_read(struct http_message *m, struct cursor *in, uint32
 
 void message_begin(struct http_message *m)
 {
-    *m = (struct http_message){.parser = m->parser ? m->parser : mem_alloc(sizeof *m->parser),
-                               .head = m->head,
-                               .body = m->body};
+    http_parser *p = m->parser ? m->parser : mem_alloc(sizeof *p);
+
+    *m = (struct http_message){.parser = p, .head = m->head, .body = m->body};
     m->head.size = m->body.size = 0;
-    m->parser->data = m;
-    http_parser_init(m->parser, HTTP_REQUEST);
+    parser_begin(p, &callbacks);
+    p->data = m;
 }
 
 void message_done(struct http_message *m)

@@ -1,5 +1,5 @@
 /* message.h - reads one request of HTTP/1.0 or 1.1 from bytes that arrive in parts. For this directory
- * only. It cannot include server.h, whose names http_parser.h also has. */
+ * only. It cannot include server.h, whose names the parser's header also has. */
 #ifndef RAFTD_HTTP_MESSAGE_H
 #define RAFTD_HTTP_MESSAGE_H
 
@@ -24,7 +24,7 @@ enum http_problem {
 };
 
 struct http_message {
-    struct http_parser *parser;
+    void *parser;
     struct buf head; /* the target, then names and values of headers, each with a NUL */
     struct buf body;
     const char *method;           /* static */

@@ -154,6 +154,6 @@ def test_the_package_names_all_build_dependencies():
     """A clean build host has only what debian/control names."""
     lists = run("bash", "-c", '. "$1"; printf "%s\\n" "${packages_build[@]}"', "bash", ROOT / "scripts/packages").stdout
     control = (ROOT / "debian/control").read_text().partition("\n\n")[0]
-    named = set(re.findall(r"^ ([a-z0-9+-]+),", control, re.M))
+    named = set(re.findall(r"(?:^|\|) ([a-z0-9+-]+)(?=,| \|)", control, re.M))
     essential = {"gcc", "libc6-dev", "ninja-build"}  # part of build-essential and meson
     assert set(lists.split()) - essential - {"libcmocka-dev"} <= named
