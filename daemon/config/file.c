@@ -1,13 +1,15 @@
 /* file.c - reads raftd.conf with inih.
  *
- * inih gives no line numbers and splits long lines. It takes an indented line for one more value
- * of the key before it, and stays in the old section after a malformed "[section". So each line
- * is checked here first, and inih gets only lines that it reads correctly. */
+ * inih gives no line numbers, takes an indented line for one more value of the key before it, and
+ * stays in the old section after a malformed "[section". How it cuts long lines and comments depends
+ * on its build. So each line is checked and kept here, and inih gets only its key. */
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ini.h>
 #include <poll.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -21,6 +23,7 @@
 enum {
     FILE_BYTES_MAX = 1024 * 1024,
     LINE_BYTES_MAX = 2047, /* enough for the longest value and a comment */
+    KEY_BYTES_MAX = 100,   /* that inih gets; no known key is that long */
 };
 
 struct reader {
@@ -29,6 +32,8 @@ struct reader {
     size_t left;
     char end_of_line; /* '\n', or '\r' in a file without '\n', as old Macs wrote them */
     int line;
+    char text[LINE_BYTES_MAX + 1]; /* of that line */
+    const char *value;             /* in `text` */
     char section[64];
     bool skip; /* the section is unknown or malformed: one error is enough */
 };
@@ -91,15 +96,15 @@ static void mend_key(char *text)
     memmove(text, start, strlen(start) + 1);
 }
 
-/* Does inih read this line correctly? If not, an error is reported. */
+/* Does this line set a key of a known section? Reports an error if it is malformed. */
 static bool accept_line(struct reader *r, const char *text)
 {
     if (is_blank_or_comment(text)) {
-        return true;
+        return false;
     }
     if (*text == '[') {
         enter_section(r, text);
-        return !r->skip;
+        return false;
     }
     if (r->skip) {
         return false;
@@ -136,14 +141,44 @@ static bool next_line(struct reader *r, const char **line, size_t *size)
     return true;
 }
 
-/* Like fgets(). A refused line becomes an empty one, so inih's line count stays correct. */
+static char *trim(char *text)
+{
+    size_t size = strlen(text);
+
+    while (size && isspace((unsigned char)text[size - 1])) {
+        text[--size] = 0;
+    }
+    while (isspace((unsigned char)*text)) {
+        text++;
+    }
+    return text;
+}
+
+/* Keeps the value, and writes "key=". A key that is cut keeps its last byte, because inih would
+ * remove blanks at its end, and the rest could be a known key. */
+static void split_pair(struct reader *r, char *out, size_t out_size)
+{
+    char *separator = r->text + strcspn(r->text, "=:");
+    /* If a line fills the buffer, inih expects more of it. */
+    const size_t most = out_size - 3 < KEY_BYTES_MAX ? out_size - 3 : KEY_BYTES_MAX;
+
+    *separator = 0;
+    r->value = trim(separator + 1);
+    char *key = trim(r->text);
+    if (strlen(key) > most) {
+        key[most - 1] = key[strlen(key) - 1];
+    }
+    (void)snprintf(out, out_size, "%.*s=", (int)most, key);
+}
+
+/* Like fgets(). A line without a key becomes an empty one, so inih's line count stays correct. */
 static char *read_line(char *text, int text_size, void *arg)
 {
     struct reader *r = arg;
     const char *line;
     size_t size;
 
-    rd_assert(text_size > LINE_BYTES_MAX);
+    rd_assert(text_size > 3);
     text[0] = 0;
     if (!next_line(r, &line, &size)) {
         return NULL;
@@ -156,25 +191,28 @@ static char *read_line(char *text, int text_size, void *arg)
         load_error(r->load, here(r), "line of %zu bytes; shorten it to at most %d", size,
                    LINE_BYTES_MAX);
     } else {
-        memcpy(text, line, size);
-        text[size] = 0;
-        mend_key(text);
-        if (!accept_line(r, text)) {
-            text[0] = 0;
+        memcpy(r->text, line, size);
+        r->text[size] = 0;
+        mend_key(r->text);
+        if (accept_line(r, r->text)) {
+            split_pair(r, text, (size_t)text_size);
         }
     }
     return text;
 }
 
-/* inih has split the line and removed the blanks around the parts. */
 static int take_pair(void *arg, const char *section, const char *key, const char *value)
 {
     struct reader *r = arg;
-    const struct option *o = option_find(r->section, key);
+    const struct option *o = key ? option_find(r->section, key) : NULL;
 
-    (void)section; /* inih cuts long names */
+    (void)section;
+    (void)value;
+    if (!key) { /* some builds of inih report what they take for a section */
+        return 1;
+    }
     if (o) {
-        load_value(r->load, o, value, here(r));
+        load_value(r->load, o, r->value, here(r));
         return 1;
     }
     struct buf hint = BUF_INIT;
@@ -193,16 +231,8 @@ static void parse(struct load *l, const struct buf *content)
                        .left = content->size,
                        .end_of_line =
                            content->size && !memchr(text, '\n', content->size) ? '\r' : '\n'};
-    /* Debian's inih has its limits in variables. The default of 200 bytes is too short for a
-     * path. If a line fills the buffer, inih expects the rest of it in the next one. */
-    const int max_line = ini_max_line;
-    const bool comments = ini_allow_inline_comments;
-
-    ini_max_line = LINE_BYTES_MAX + 2;
-    ini_allow_inline_comments = false; /* typed_read() handles comments, because it knows quotes */
     int rc = ini_parse_stream(read_line, &r, take_pair, &r);
-    ini_max_line = max_line;
-    ini_allow_inline_comments = comments;
+
     if (rc) { /* every line was checked, so this is a different inih */
         load_error(l, (struct place){.line = rc > 0 ? rc : 0}, "inih cannot parse it (%d)", rc);
     }

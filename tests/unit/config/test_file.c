@@ -264,6 +264,27 @@ static void long_lines(void **state)
     buf_done(&text);
 }
 
+/* Builds of inih differ in the length of a line, and in what begins a comment. */
+static void no_limit_of_inih_applies(void **state)
+{
+    struct buf text = BUF_INIT;
+
+    (void)state;
+    buf_printf(&text, "[%300snode]\nid%300s:%300s7\nuri: \"a ; b=c\" ; d\nname =\f\vx\v\f\r\n", "",
+               "", "");
+    struct config c = load_good(buf_str(&text), NULL);
+    assert_int_equal(c.node_id, 7);
+    assert_string_equal(c.uri, "a ; b=c");
+    assert_string_equal(c.node_name, "x");
+
+    text.size = 0;
+    buf_printf(&text, "[node]\nid = 1\nname%300s = x\n", "x");
+    struct loaded l = load_text(buf_str(&text));
+    assert_non_null(strstr(l.errors, "F:3: unknown key \"name   "));
+    loaded_done(&l);
+    buf_done(&text);
+}
+
 static void assert_bytes_refused(const void *bytes, size_t size, const char *errors)
 {
     struct loaded l = load_bytes(bytes, size, NULL);
@@ -431,6 +452,7 @@ int main(void)
         cmocka_unit_test(one_mistake_causes_one_error),
         cmocka_unit_test(duplicates_name_both_lines),
         cmocka_unit_test(long_lines),
+        cmocka_unit_test(no_limit_of_inih_applies),
         cmocka_unit_test(nul_bytes),
         cmocka_unit_test(utf16),
         cmocka_unit_test(messages_are_printable),
