@@ -39,8 +39,8 @@ static void commit_tail(struct store_committer *r, struct store_commit commit)
 /* Acknowledged entries that do not fit into LMDB would prevent the next start. */
 static bool fits_lmdb(const struct store_committer *r)
 {
-    uint64_t need =
-        r->writing.need + r->gathering.need + r->need + (uint64_t)2 * STORE_RESERVE_COMMIT;
+    uint64_t need = r->writing.need + r->gathering.need + r->need +
+                    (uint64_t)2 * STORE_RESERVE_COMMIT_PAGES * r->writer.env->page;
 
     return r->batch.entries_count == 0 || need <= store_writer_room(&r->writer);
 }
@@ -121,7 +121,7 @@ void store_committer_submit(struct store_committer *r, const struct store_batch 
     rd_assert(batch->seq != 0);
     rd_assert(r->way == STORE_NO_BATCH);
     advance(r, batch);
-    store_writer_need(batch, &need);
+    store_writer_need(&r->writer, batch, &need);
     r->batch = *batch;
     r->pages = store_ring_pages(batch);
     r->need = need.bytes + need.pages_bytes;

@@ -24,14 +24,14 @@
 /* ---- File system ---- */
 
 /* LMDB does not work with their locks and mapped files. FUSE is not in the list, because it is
- * used by local and by remote file systems. */
+ * used by local and by remote file systems. Older kernel headers have no names for some numbers. */
 static const struct {
     unsigned long magic;
     const char *name;
 } network_file_systems[] = {
-    {NFS_SUPER_MAGIC, "nfs"},   {SMB_SUPER_MAGIC, "smb"}, {CIFS_SUPER_MAGIC, "cifs"},
-    {SMB2_SUPER_MAGIC, "smb2"}, {NCP_SUPER_MAGIC, "ncp"}, {V9FS_MAGIC, "9p"},
-    {CEPH_SUPER_MAGIC, "ceph"}, {AFS_SUPER_MAGIC, "afs"}, {AFS_FS_MAGIC, "afs"},
+    {NFS_SUPER_MAGIC, "nfs"},   {SMB_SUPER_MAGIC, "smb"}, {0xff534d42UL, "cifs"},
+    {0xfe534d42UL, "smb2"},     {NCP_SUPER_MAGIC, "ncp"}, {V9FS_MAGIC, "9p"},
+    {0x00c36400UL, "ceph"},     {AFS_SUPER_MAGIC, "afs"}, {AFS_FS_MAGIC, "afs"},
     {CODA_SUPER_MAGIC, "coda"}, {0x0bd00bd0UL, "lustre"},
 };
 

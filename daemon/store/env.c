@@ -18,6 +18,7 @@
 
 enum {
     DATABASES_MAX = 4,
+    NEXT_FORMAT_PATCH = 70, /* 0.9.70 and later lead to 1.0 */
     LOCK_FILE_BYTES = 8192, /* as LMDB makes it */
     LOCK_FILE_USED = 4096,  /* enough for the few readers of raftd */
 };
@@ -86,6 +87,7 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
 {
     MDB_env *mdb = env->mdb;
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
+    MDB_stat stat = {0};
     int rc = mdb_env_set_assert(mdb, env_assert);
 
     if (rc == 0) {
@@ -103,6 +105,10 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
     if (rc == 0) {
         rc = close_on_exec(mdb);
     }
+    if (rc == 0) {
+        rc = mdb_env_stat(mdb, &stat);
+        env->page = stat.ms_psize;
+    }
     if (rc == 0 && !(flags & MDB_NOLOCK)) {
         int dead; /* readers that were killed would keep pages in use for ever */
         rc = mdb_reader_check(mdb, &dead);
@@ -113,14 +119,34 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
     return rc;
 }
 
+int store_env_check_library(void)
+{
+    int major;
+    int minor;
+    int patch;
+    const char *version = mdb_version(&major, &minor, &patch);
+
+    if (major == 0 && minor == 9 && patch < NEXT_FORMAT_PATCH) {
+        return 0;
+    }
+    log_error(
+        "store", "this version of LMDB has a file format that raftd cannot use",
+        LOG_STR("version", version),
+        LOG_STR(
+            "do",
+            "install LMDB 0.9, below 0.9.70, or use the static programs of the release archive"));
+    return -RD_ECONFIG;
+}
+
 static int open_env(const char *dir, const char *name, uint64_t map_size, unsigned flags,
                     struct store_env *out)
 {
     size_t path_size = strlen(dir) + strlen(name) + 2;
-    struct store_env env = {NULL, 0, mem_alloc(path_size)};
+    struct store_env env = {NULL, 0, mem_alloc(path_size), 0};
 
     (void)snprintf(env.path, path_size, "%s/%s", dir, name);
-    int code = store_pages_check(env.path);
+    int code = store_env_check_library();
+    code = code ? code : store_pages_check(env.path);
     if (code != 0) {
         store_env_close(&env);
         return code;
@@ -157,7 +183,7 @@ void store_env_close(struct store_env *env)
         mdb_env_close(env->mdb);
     }
     mem_free(env->path);
-    *env = (struct store_env){NULL, 0, NULL};
+    *env = (struct store_env){0};
 }
 
 int store_env_commit(MDB_txn **txn)

@@ -15,7 +15,11 @@ struct store_env {
     MDB_env *mdb;  /* NULL: closed */
     MDB_dbi named; /* the unnamed database, which has the named records */
     char *path;    /* for messages; owned */
+    uint32_t page; /* bytes. A file keeps the page size of the system that made it. */
 };
+
+/* 0, or -RD_ECONFIG after one log line: the LMDB that is loaded has another file format. */
+int store_env_check_library(void);
 
 /* dir/name must exist. Every commit is synced: raftd sets no flag that weakens it. */
 int store_env_open(const char *dir, const char *name, uint64_t map_size, struct store_env *out);

@@ -13,9 +13,10 @@
 enum {
     STEP_MAX_MIB = 64,
     STEP_PART = 16, /* on a small file system: one such part of it */
-    PAGE = STORE_RESERVE_PAGE,
-    OVERHEAD = 128,    /* of a record: its headers, and its share of the branches */
-    RECORD_MAX = 1100, /* larger records are counted as if they had pages of their own */
+    BLOCK = 4096,
+    OVERHEAD = 128, /* of a record: its headers, and its share of the branches */
+    RECORD_MAX =
+        1100, /* per BLOCK of a page: larger records are counted as if they had pages of their own */
     STAT_BLOCK = 512,
 };
 
@@ -33,7 +34,7 @@ static uint64_t beyond(uint64_t end, uint64_t used)
 
 uint64_t store_reserve_step(uint64_t file_system_bytes)
 {
-    return min_of(file_system_bytes / STEP_PART / PAGE * PAGE, STEP_MAX_MIB * MIB);
+    return min_of(file_system_bytes / STEP_PART / BLOCK * BLOCK, STEP_MAX_MIB * MIB);
 }
 
 uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64_t limit, bool low)
@@ -44,14 +45,14 @@ uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64
     return end >= enough ? 0 : target;
 }
 
-void store_reserve_record(uint64_t key_and_value, struct store_need *need)
+void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_need *need)
 {
     uint64_t bytes = key_and_value + OVERHEAD;
 
-    if (bytes <= RECORD_MAX) {
+    if (bytes <= (uint64_t)RECORD_MAX * page / BLOCK) {
         need->pages_bytes += 2 * bytes; /* pages are half full after a split */
     } else {
-        need->bytes += (bytes + PAGE - 1) / PAGE * PAGE;
+        need->bytes += (bytes + page - 1) / page * page;
         need->pages_bytes += OVERHEAD; /* the reference to them */
     }
 }
@@ -95,12 +96,11 @@ struct measures {
 static struct measures measure(const struct store_reserve *r)
 {
     MDB_envinfo info = {0};
-    MDB_stat stat = {0};
 
-    if (mdb_env_info(r->env->mdb, &info) != 0 || mdb_env_stat(r->env->mdb, &stat) != 0) {
+    if (mdb_env_info(r->env->mdb, &info) != 0) {
         return (struct measures){0, 0};
     }
-    return (struct measures){((uint64_t)info.me_last_pgno + 1) * stat.ms_psize, info.me_mapsize};
+    return (struct measures){((uint64_t)info.me_last_pgno + 1) * r->env->page, info.me_mapsize};
 }
 
 /* 0, or -errno. Allocates from the beginning: that fills holes, and blocks that are there cost
@@ -209,7 +209,7 @@ static uint64_t reusable_in(const MDB_val *key, const MDB_val *freed, size_t las
 
     memcpy(&commit, key->mv_data, sizeof commit);
     memcpy(&pages, freed->mv_data, sizeof pages);
-    return commit + 2 <= last_commit ? (uint64_t)pages * PAGE : 0;
+    return commit + 2 <= last_commit ? pages : 0;
 }
 
 /* Bytes in pages that the next commit may reuse. They need not be adjacent. */
@@ -221,7 +221,7 @@ static uint64_t reusable_bytes(const struct store_reserve *r)
     MDB_txn *txn;
     MDB_val key;
     MDB_val freed;
-    uint64_t bytes = 0;
+    uint64_t pages = 0;
 
     if (mdb_env_info(r->env->mdb, &info) != 0 ||
         mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn) != 0) {
@@ -229,12 +229,12 @@ static uint64_t reusable_bytes(const struct store_reserve *r)
     }
     if (mdb_cursor_open(txn, FREE_PAGES_DBI, &cursor) == 0) {
         while (mdb_cursor_get(cursor, &key, &freed, MDB_NEXT) == 0) {
-            bytes += reusable_in(&key, &freed, info.me_last_txnid);
+            pages += reusable_in(&key, &freed, info.me_last_txnid);
         }
         mdb_cursor_close(cursor);
     }
     mdb_txn_abort(txn);
-    return bytes;
+    return pages * r->env->page;
 }
 
 /* More space than the map has is not needed: a full map is another error. */

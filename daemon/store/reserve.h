@@ -69,11 +69,8 @@ uint64_t store_reserve_step(uint64_t file_system_bytes);
  * writes nothing after it. */
 uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64_t limit, bool low);
 /* Adds the space for a record of this size. Large records have pages of their own. */
-void store_reserve_record(uint64_t key_and_value, struct store_need *need);
+void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_need *need);
 
-enum {
-    STORE_RESERVE_PAGE = 4096,
-    STORE_RESERVE_COMMIT = 64 * 1024, /* pages that a commit writes besides its records */
-};
+enum { STORE_RESERVE_COMMIT_PAGES = 16 }; /* that a commit writes besides its records */
 
 #endif

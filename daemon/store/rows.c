@@ -121,17 +121,19 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
 static struct store_need need_of_checkpoint(const struct store_rows *r,
                                             const struct store_checkpoint *checkpoint)
 {
-    uint64_t pages = (uint64_t)checkpoint->rows_count * STORE_RESERVE_PAGE;
+    const uint32_t page = r->env->page;
+    uint64_t pages = (uint64_t)checkpoint->rows_count * page;
     uint64_t bytes = store_rows_bytes(r);
     uint64_t copied = pages < bytes ? pages : bytes;
     /* The list of free pages has eight bytes for each page. */
-    struct store_need need = {.bytes = STORE_RESERVE_COMMIT + copied / STORE_RESERVE_PAGE * 8,
+    struct store_need need = {.bytes =
+                                  (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + copied / page * 8,
                               .pages_bytes = copied};
 
     for (uint32_t i = 0; i < checkpoint->rows_count; i++) {
         const struct store_row *row = &checkpoint->rows[i];
         if (!row->deleted) {
-            store_reserve_record(row->key_size + row->value_size, &need);
+            store_reserve_record(row->key_size + row->value_size, page, &need);
         }
     }
     return need;

@@ -71,10 +71,11 @@ static int code_of_write(const struct store_env *env, int rc)
     return code;
 }
 
-void store_writer_need(const struct store_batch *batch, struct store_need *need)
+void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
+                       struct store_need *need)
 {
     for (uint32_t i = 0; i < batch->entries_count; i++) {
-        store_reserve_record(store_record_entry_size(&batch->entries[i]), need);
+        store_reserve_record(store_record_entry_size(&batch->entries[i]), w->env->page, need);
     }
 }
 
@@ -83,11 +84,11 @@ void store_writer_need(const struct store_batch *batch, struct store_need *need)
  * because they replace earlier ones. false: the thread was told to stop. */
 static bool wait_for_space(struct store_writer *w, const struct store_commit *commit)
 {
-    struct store_need need = {.bytes = STORE_RESERVE_COMMIT};
+    struct store_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * w->env->page};
     bool news = false;
 
-    store_writer_need(&commit->tail, &need);
-    store_writer_need(&commit->batch, &need);
+    store_writer_need(w, &commit->tail, &need);
+    store_writer_need(w, &commit->batch, &need);
     while ((commit->tail.entries_count || commit->batch.entries_count) &&
            !store_reserve_covers(&w->reserve, &need, &news)) {
         if (!store_worker_pause(&w->worker, STORE_RESERVE_AGAIN_MS, news)) {

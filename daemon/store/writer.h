@@ -45,7 +45,7 @@ int store_writer_offline(const struct store_env *env, MDB_dbi dbi,
  * was told to finish while it waited for space. Any other failure ends the process. */
 void store_writer_submit(struct store_writer *w, const struct store_commit *commit);
 
-void store_writer_need(const struct store_batch *batch,
+void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
                        struct store_need *need); /* adds its entries */
 /* store_reserve_room(), as of the last result or later. */
 uint64_t store_writer_room(const struct store_writer *w);

@@ -6,7 +6,10 @@
 
 #include <cmocka.h>
 
+#include <dlfcn.h>
+#include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "fixture.h"
 #include "store/reserve.h"
@@ -54,7 +57,7 @@ static struct store_need need_of(uint64_t size)
 {
     struct store_need need = {0};
 
-    store_reserve_record(size, &need);
+    store_reserve_record(size, 4096, &need);
     return need;
 }
 
@@ -170,6 +173,69 @@ static void reusable_pages_count(void **state)
     assert_int_equal(status, 0);
 }
 
+static long page_size; /* 0: the real one */
+
+/* LMDB gives a new file the page size that this returns. */
+long sysconf(int name)
+{
+    long (*real)(int);
+
+    *(void **)&real = dlsym(RTLD_NEXT, "sysconf");
+    return name == _SC_PAGESIZE && page_size ? page_size : real(name);
+}
+
+static uint64_t used_by(const struct store_env *env)
+{
+    MDB_envinfo info;
+
+    assert_int_equal(mdb_env_info(env->mdb, &info), 0);
+    return (info.me_last_pgno + 1) * env->page;
+}
+
+static void append_within_estimate(const struct store_env *env, uint8_t round, size_t size)
+{
+    struct store_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * env->page};
+    const uint64_t before = used_by(env);
+    MDB_txn *txn;
+
+    assert_int_equal(mdb_txn_begin(env->mdb, NULL, 0, &txn), 0);
+    for (uint8_t i = 0; i < 100; i++) {
+        uint8_t name[] = {round, i};
+        MDB_val key = {sizeof name, name}, value = {size, NULL};
+        assert_int_equal(mdb_put(txn, env->named, &key, &value, MDB_RESERVE), 0);
+        store_reserve_record(sizeof name + size, env->page, &need);
+    }
+    assert_int_equal(store_env_commit(&txn), 0);
+    assert_in_range(used_by(env) - before, 0, need.bytes + need.pages_bytes);
+}
+
+/* Each file is made with one page size, and opened on a system with another. */
+static void the_estimate_covers_commits_with_any_page_size(void **state)
+{
+    static const char *const names[] = {"4096", "16384", "32768"};
+    struct store_env env;
+    char path[4096];
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const size_t page = strtoul(names[i], NULL, 10);
+        const size_t sizes[] = {10, 900, page / 4, page / 3, page / 2, page, page + 1};
+
+        fixture_path(path, sizeof path, *state, names[i]);
+        assert_int_equal(mkdir(path, 0700), 0);
+        page_size = (long)page;
+        assert_int_equal(store_env_open(*state, names[i], 64 * MIB, &env), 0);
+        append_within_estimate(&env, 0, 0);
+        store_env_close(&env);
+        page_size = 0;
+        assert_int_equal(store_env_open(*state, names[i], 64 * MIB, &env), 0);
+        assert_int_equal(env.page, page);
+        for (size_t s = 0; s < sizeof sizes / sizeof sizes[0]; s++) {
+            append_within_estimate(&env, (uint8_t)(s + 1), sizes[s]);
+        }
+        store_env_close(&env);
+    }
+}
+
 #define WITH_DIR(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -181,6 +247,7 @@ int main(void)
         cmocka_unit_test(large_records_take_whole_pages),
         WITH_DIR(blocks_are_allocated_ahead_of_the_file),
         WITH_DIR(reusable_pages_count),
+        WITH_DIR(the_estimate_covers_commits_with_any_page_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
