@@ -275,7 +275,7 @@ static bool settle_down(struct checker *c, int socket)
     (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
     (void)dup2(socket, SOCKET);
     (void)fcntl(SOCKET, F_SETFD, FD_CLOEXEC);
-    (void)close_range(SOCKET + 1, ~0U, 0);
+    spawn_close_from(SOCKET + 1);
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     (void)dup2(null, STDIN_FILENO);
     (void)dup2(null, STDOUT_FILENO);

@@ -642,6 +642,12 @@ static int run(struct exec *x, struct ctl_error *e)
     if (x->absent && (!name[0] || x->absent == ENAMETOOLONG)) { /* no file can have this name */
         return not_run(name, x->absent, e);
     }
+    if (access(FAMILY_LIST, F_OK) != 0) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "cannot watch the processes of a program: " FAMILY_LIST
+                        ": %s. Mount /proc, and use a kernel with CONFIG_PROC_CHILDREN",
+                        err_text(-errno));
+    }
     int code = relay_open(&x->relay);
     if (code) {
         return ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code));

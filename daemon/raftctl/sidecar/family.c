@@ -20,7 +20,7 @@ int family_open(struct family *f)
         return -errno;
     }
     /* Opened in advance, because no descriptor may be left when it is needed. */
-    f->fd = open("/proc/thread-self/children", O_RDONLY | O_CLOEXEC);
+    f->fd = open(FAMILY_LIST, O_RDONLY | O_CLOEXEC);
     return f->fd < 0 ? -errno : 0;
 }
 

@@ -13,6 +13,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#define FAMILY_LIST "/proc/thread-self/children"
+
 enum { FAMILY_MAX = 4096 }; /* processes that are handled at a time */
 
 struct family {

@@ -290,7 +290,7 @@ static void close_others(const struct guardian *g)
             (void)close(fd);
         }
     }
-    (void)close_range((unsigned)fd, ~0U, 0);
+    spawn_close_from(fd);
 }
 
 /* The program runs only after the guardian has left raftctl's group. On a terminal the guardian also

@@ -1,5 +1,6 @@
 #include "raftctl/sidecar/spawn.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -22,13 +23,36 @@ void spawn_rename(const struct spawn *s, const char *name)
     }
 }
 
+void spawn_close_from(int first)
+{
+    struct dirent64 entries[16];
+    ssize_t n;
+
+    if (close_range((unsigned)first, ~0U, 0) == 0) {
+        return;
+    }
+    (void)close(first); /* so that a descriptor is free */
+    int list = open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    while ((n = getdents64(list, entries, sizeof entries)) > 0) {
+        for (ssize_t at = 0; at < n;) {
+            const struct dirent64 *entry = (const void *)((const char *)entries + at);
+            const int fd = entry->d_name[0] == '.' ? -1 : (int)strtol(entry->d_name, NULL, 10);
+            if (fd >= first && fd != list) {
+                (void)close(fd);
+            }
+            at += entry->d_reclen;
+        }
+    }
+    (void)close(list);
+}
+
 /* The signals are still blocked. One that is ignored, as under nohup, must not end the wait. */
 static _Noreturn void idle(const struct spawn *s)
 {
     const sigset_t ending = relay_ending();
 
     spawn_rename(s, "exec-idle");
-    (void)close_range(0, ~0U, 0);
+    spawn_close_from(0);
     while (sigwaitinfo(&ending, NULL) < 0) {
     }
     _exit(0);
