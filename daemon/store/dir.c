@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "store/env.h"
 #include "store/fault.h"
 
 #define DIR_FLAGS (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -326,8 +327,11 @@ int store_dir_check(const struct store_dir *dir)
 int store_dir_open_unfinished(const char *path, struct store_dir *out)
 {
     struct store_dir dir = {mem_strdup(path), -1, -1};
-    int code = open_or_make(&dir);
+    int code = store_env_check_library();
 
+    if (code == 0) {
+        code = open_or_make(&dir);
+    }
     if (code == 0) {
         code = store_dir_check(&dir);
     }

@@ -129,12 +129,9 @@ int store_env_check_library(void)
     if (major == 0 && minor == 9 && patch < NEXT_FORMAT_PATCH) {
         return 0;
     }
-    log_error(
-        "store", "this version of LMDB has a file format that raftd cannot use",
-        LOG_STR("version", version),
-        LOG_STR(
-            "do",
-            "install LMDB 0.9, below 0.9.70, or use the static programs of the release archive"));
+    log_error("store", "this version of LMDB has a file format that raftd cannot use",
+              LOG_STR("version", version),
+              LOG_STR("do", "install LMDB 0.9 below 0.9.70, or use raftd's release archive"));
     return -RD_ECONFIG;
 }
 

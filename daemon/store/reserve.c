@@ -14,9 +14,8 @@ enum {
     STEP_MAX_MIB = 64,
     STEP_PART = 16, /* on a small file system: one such part of it */
     BLOCK = 4096,
-    OVERHEAD = 128, /* of a record: its headers, and its share of the branches */
-    RECORD_MAX =
-        1100, /* per BLOCK of a page: larger records are counted as if they had pages of their own */
+    OVERHEAD = 128,    /* of a record: its headers, and its share of the branches */
+    RECORD_MAX = 1100, /* per BLOCK of a page. Larger records count with pages of their own. */
     STAT_BLOCK = 512,
 };
 

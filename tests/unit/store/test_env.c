@@ -163,7 +163,7 @@ static void a_long_name_is_a_bug(void *arg)
 
 static void long_names_are_refused(void **state)
 {
-    struct store_env env = {NULL, 0, NULL};
+    struct store_env env = {0};
 
     (void)state;
     fixture_capture_begin();
