@@ -2,6 +2,7 @@
 
 #include <endian.h>
 #include <string.h>
+#include <sys/auxv.h>
 
 /* For processors without the instruction: four bits at a time, with a small table. The
  * polynomial is 0x82f63b78 (reflected). Row n is n after four steps. */
@@ -21,8 +22,10 @@ static uint32_t crc_table(uint32_t crc, const uint8_t *p, size_t size)
 }
 
 #if defined(__x86_64__)
-__attribute__((target("sse4.2"))) static uint32_t crc_sse42(uint32_t crc, const uint8_t *p,
-                                                            size_t size)
+#define HAS_INSTRUCTION() __builtin_cpu_supports("sse4.2")
+
+__attribute__((target("sse4.2"))) static uint32_t crc_instruction(uint32_t crc, const uint8_t *p,
+                                                                  size_t size)
 {
     uint64_t c = crc;
 
@@ -37,13 +40,29 @@ __attribute__((target("sse4.2"))) static uint32_t crc_sse42(uint32_t crc, const 
     }
     return crc;
 }
+#elif defined(__aarch64__)
+#define HAS_INSTRUCTION() (getauxval(AT_HWCAP) & HWCAP_CRC32)
+
+/* In assembly, because gcc and clang name the builtins and their target differently. */
+static uint32_t crc_instruction(uint32_t crc, const uint8_t *p, size_t size)
+{
+    for (; size >= 8; size -= 8, p += 8) {
+        uint64_t word;
+        memcpy(&word, p, 8);
+        __asm__(".arch_extension crc\ncrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(le64toh(word)));
+    }
+    while (size--) {
+        __asm__(".arch_extension crc\ncrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"(*p++));
+    }
+    return crc;
+}
 #endif
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t size)
 {
-#if defined(__x86_64__)
-    if (__builtin_cpu_supports("sse4.2")) {
-        return ~crc_sse42(~crc, data, size);
+#ifdef HAS_INSTRUCTION
+    if (HAS_INSTRUCTION()) {
+        return ~crc_instruction(~crc, data, size);
     }
 #endif
     return ~crc_table(~crc, data, size);
