@@ -11,17 +11,22 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/units.h"
 
+/* A name goes before a number, as for chgrp. */
 static bool find_group(const char *name, gid_t *out)
 {
     char space[16384];
     struct group entry;
     struct group *found = NULL;
+    uint64_t number = 0;
 
-    if (getgrnam_r(name, &entry, space, sizeof space, &found) || !found) {
+    if (getgrnam_r(name, &entry, space, sizeof space, &found) == 0 && found) {
+        number = entry.gr_gid;
+    } else if (units_parse_number(name, 0, UINT32_MAX - 1, &number)) {
         return false;
     }
-    *out = entry.gr_gid;
+    *out = (gid_t)number;
     return true;
 }
 

@@ -104,7 +104,7 @@ const struct option option_table[OPTIONS] = {
      "leader. Keys, values and changes need root, the user of the daemon, or the group below.",
      0, 0, FIELD(admin_mode), OPTION_MODE, 0},
     {"admin", "group", "raftd",
-     "Members of this group may see data and make changes. Empty: no group.",
+     "Members of this group, a name or a number, may see data and make changes. Empty: no group.",
      0, 0, FIELD(admin_group), OPTION_TEXT, OPTION_EMPTY_OK},
 
     {"http", "listen", "127.0.0.1:7480",

@@ -57,6 +57,12 @@ def test_data_and_changes_need_permission(single, other_user, words):
     assert "uid=65534" in line and "pid=" in line
 
 
+def test_the_group_may_be_a_number(single, other_user):
+    single[1].options["admin.group"] = 65534
+    single[1].restart()
+    assert other_user("put", "k", "v").code == 0
+
+
 def test_batch_of_another_user_continues_after_a_refusal(single, other_user):
     single[1].ok("put", "k", "v")
     done = other_user("batch", stdin=b"leader\n")
