@@ -31,7 +31,7 @@ void conn_env_reap(struct conn_env *env)
         buf_done(&c->parts);
         buf_done(&c->record);
         queue_done(&c->out);
-        tls_free(c->tls);
+        tls_destroy(c->tls);
         mem_free(c);
     }
 }

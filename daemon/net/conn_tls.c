@@ -56,7 +56,7 @@ static void conn_part(struct conn *c, const char *why, const char *told)
     struct peer_refusal refusal = {.code = -RD_EINVALID};
     struct peer_msg msg = {.type = PEER_REFUSAL, .refusal = &refusal};
 
-    tls_free(c->tls);
+    tls_destroy(c->tls);
     c->tls = NULL;
     c->state = CONN_OPEN;
     conn_set_blocked(c, false);
@@ -95,7 +95,7 @@ void conn_tls_wait_no_more(struct conn *c)
 
 void conn_be_plain(struct conn *c)
 {
-    tls_free(c->tls);
+    tls_destroy(c->tls);
     c->tls = NULL;
 }
 

@@ -42,7 +42,7 @@ struct tls *tls_new(struct tls_context *x, int fd, enum tls_end end)
     return t;
 }
 
-void tls_free(struct tls *t)
+void tls_destroy(struct tls *t)
 {
     if (t) {
         SSL_free(t->ssl);

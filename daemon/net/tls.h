@@ -87,7 +87,7 @@ enum tls_end {
 struct tls;
 
 struct tls *tls_new(struct tls_context *x, int fd, enum tls_end end);
-void tls_free(struct tls *t); /* NULL is allowed */
+void tls_destroy(struct tls *t); /* NULL is allowed. A static libssl has the name tls_free. */
 /* Before the handshake of TLS_SERVES: ALPN chooses h2 if the client does not offer http/1.1. */
 void tls_allow_http2(struct tls *t);
 const struct tls_context *tls_context_of(const struct tls *t);

@@ -14,6 +14,7 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "net/modules.h"
 #include "net/tls_internal.h"
 
 enum {
@@ -379,11 +380,10 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
 
 static void set_rules(SSL_CTX *ctx, unsigned char *protocol)
 {
-    static char groups[] = "X25519:P-256:P-384"; /* not const, because the macro casts it away */
+    static char groups[] = MODULES_TLS_GROUPS; /* not const, because the macro casts it away */
 
     rd_assert(SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) == 1);
     rd_assert(SSL_CTX_set_max_proto_version(ctx, TLS1_3_VERSION) == 1);
-    /* The default includes groups of 8192 bits: then a stranger's ClientHello costs 133 ms. */
     rd_assert(SSL_CTX_set1_groups_list(ctx, groups) == 1);
     SSL_CTX_set_max_cert_list(ctx, TLS_CHAIN_MAX);
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
@@ -470,6 +470,10 @@ static struct tls_context *open_context(const char *cluster, raft_id id)
 int tls_context_new(const struct tls_files *files, struct tls_context **out, enum tls_file *which,
                     struct buf *why)
 {
+    *which = TLS_CERT;
+    if (!modules_can_tls(why)) {
+        return -RD_ECONFIG;
+    }
     struct tls_context *x = open_context(files->cluster, files->id);
     int code = load_all(x, files, which, why);
     ERR_clear_error();

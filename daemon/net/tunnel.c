@@ -136,7 +136,7 @@ static void tunnel_close(struct tunnel *t)
         TAILQ_REMOVE(&t->all->leaving, t, link);
         t->all->leaving_count--;
     }
-    tls_free(t->tls);
+    tls_destroy(t->tls);
     (void)close(t->fd);
     mem_free(t);
 }

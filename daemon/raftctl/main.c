@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/stdfd.h"
+#include "net/modules.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
@@ -81,6 +82,7 @@ int main(int argc, char **argv)
         return 1; /* there is no stderr to report it to */
     }
     end_as_any_process();
+    modules_exclude();
     json_set_alloc_funcs(mem_alloc, mem_free);
     int code = options_parse(command_table, argc > 0 ? (uint32_t)argc - 1 : 0, argv + 1, &inv, &e);
     struct ctl ctl = {

@@ -1,6 +1,7 @@
 /* Opens the [api] port, and reads the files that say which clients it accepts. */
 #include "base/err.h"
 #include "base/log.h"
+#include "net/modules.h"
 #include "openapi/documents.h"
 #include "raftd/internal.h"
 
@@ -17,6 +18,10 @@ int raftd_access_load(const struct config *files, const struct config *config, c
                       struct buf *errors, struct raftd_access *out)
 {
     *out = (struct raftd_access){0};
+    if (config->api_users[0] && !modules_can_hash(errors)) {
+        buf_put_str(errors, ". [api] users needs it\n");
+        return -RD_ECONFIG;
+    }
     int code = config->api_users[0] ? users_load(config->api_users, errors, &out->users) : 0;
 
     if (code == 0 && config->api_https) {

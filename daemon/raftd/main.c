@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/stdfd.h"
 #include "config/config.h"
+#include "net/modules.h"
 #include "raftd/evlog.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
@@ -242,6 +243,7 @@ int main(int argc, char **argv)
     if (stdfd_ensure()) {
         return RD_EXIT_IO; /* there is no place for an error message */
     }
+    modules_exclude();
     if (argc > 0) {
         argv[0] = name; /* the prefix of getopt's messages */
     }

@@ -1,5 +1,6 @@
 #include "raftctl/client/terminal.h"
 
+#include <langinfo.h>
 #include <locale.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/linkage.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 
@@ -27,6 +29,10 @@ void terminal_use_locale(void)
     /* ssh passes on the name of a locale that this host may not have. */
     if (!setlocale(LC_CTYPE, "")) {           /* NOLINT(concurrency-mt-unsafe): one thread */
         (void)setlocale(LC_CTYPE, "C.UTF-8"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    if (linkage_is_static() && strcmp(nl_langinfo(CODESET), "UTF-8") != 0) {
+        (void)setlocale(LC_CTYPE, "C"); /* NOLINT(concurrency-mt-unsafe): one thread */
     }
 }
 

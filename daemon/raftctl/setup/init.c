@@ -1,4 +1,5 @@
 #include "raftctl/setup/init.h"
+#include "raftctl/setup/pem.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -274,6 +275,7 @@ int init_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     struct init i = {.inv = inv};
     int code = check_arguments(inv, e);
 
+    code = code ? code : pem_check_library(e);
     if (code) {
         return code;
     }

@@ -1,5 +1,6 @@
 /* All checks pass and the line is complete before the cluster changes. */
 #include "raftctl/setup/invite.h"
+#include "raftctl/setup/pem.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -651,7 +652,7 @@ int invite_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 {
     struct invite *v = mem_zalloc(sizeof *v);
     const char *socket = ctl->socket;
-    int code = 0;
+    int code = pem_check_library(e);
 
     v->ctl = ctl;
     v->inv = inv;

@@ -391,8 +391,9 @@ static int take_invitation(struct ctl *ctl, const struct invocation *inv,
 int join_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct invitation in = {0};
-    int code = line_input_read(&in, e);
+    int code = pem_check_library(e);
 
+    code = code ? code : line_input_read(&in, e);
     if (code == 0) {
         code = (in.is_renewal ? renewal_take : take_invitation)(ctl, inv, &in, e);
     }

@@ -6,7 +6,18 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/err.h"
+#include "net/modules.h"
 #include "raftctl/setup/secret.h"
+
+int pem_check_library(struct ctl_error *e)
+{
+    struct buf why = BUF_INIT;
+    const int code = modules_can_tls(&why) ? 0 : ctl_fail(e, -RD_EINVALID, "%s", buf_str(&why));
+
+    buf_done(&why);
+    return code;
+}
 
 static BIO *reader(const uint8_t *data, size_t size)
 {

@@ -5,6 +5,10 @@
 
 #include "base/buf.h"
 #include "net/tls_x509.h"
+#include "raftctl/client/error.h"
+
+/* Call this before a command uses OpenSSL. It fails if the host's openssl.cnf leaves no TLS. */
+int pem_check_library(struct ctl_error *e);
 
 /* All certificates that can be read. Other text is skipped. Never NULL. */
 STACK_OF(X509) * pem_certificates(const struct buf *text);

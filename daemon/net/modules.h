@@ -1,0 +1,23 @@
+/* modules.h - the modules that glibc and OpenSSL load as the host's configuration says. */
+#ifndef RAFTD_NET_MODULES_H
+#define RAFTD_NET_MODULES_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+/* Call this before the first use of OpenSSL, and before a name is looked up. Then a static program finds users and
+ * groups in /etc, hosts there and in DNS, and does not read openssl.cnf. It does nothing in a dynamic program
+ * (base/linkage.h). */
+void modules_exclude(void);
+
+/* A broken openssl.cnf leaves OpenSSL without algorithms. Call these before the first use of them. If the answer is
+ * false, `why` gets a sentence with the remedy. */
+bool modules_can_hash(struct buf *why);
+bool modules_can_tls(struct buf *why);
+
+/* The groups for the exchange of keys. OpenSSL's default includes groups of 8192 bits: then a stranger's ClientHello
+ * costs 133 ms. */
+#define MODULES_TLS_GROUPS "X25519:P-256:P-384"
+
+#endif
