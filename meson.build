@@ -1,11 +1,18 @@
 project('raftd', 'c',
   version: '0.4.0',
   license: 'MIT',
-  meson_version: '>=1.0',
+  meson_version: '>=0.61',
   default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
 
 cc = meson.get_compiler('c')
 fs = import('fs')
+
+if cc.sizeof('void *') != 8
+  error('raftd needs a 64-bit system, because it maps its databases into memory')
+endif
+if not cc.has_function('close_range', prefix: '#define _GNU_SOURCE\n#include <unistd.h>')
+  error('raftd needs glibc 2.34 or later. For musl or an older glibc, use the archive of scripts/build-release')
+endif
 
 warnings = cc.get_supported_arguments(
   '-Wpedantic', '-Wshadow', '-Wconversion', '-Wsign-conversion', '-Wstrict-prototypes',
@@ -14,7 +21,7 @@ warnings = cc.get_supported_arguments(
   '-Wimplicit-fallthrough', '-Wnull-dereference', '-Wlogical-op', '-Wduplicated-cond',
   '-Wduplicated-branches')
 hardening = cc.get_supported_arguments(
-  '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection')
+  '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection', '-mbranch-protection=standard')
 if get_option('b_sanitize') == 'none' and get_option('optimization') != '0'
   hardening += ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2']
 endif
@@ -69,6 +76,9 @@ libevent = dependency('libevent_core')
 libevent_extra = dependency('libevent_extra')
 protobuf_c = dependency('libprotobuf-c')
 lmdb = dependency('lmdb')
+if not lmdb.version().version_compare('>=0.9') or not lmdb.version().version_compare('<0.9.70')
+  error('LMDB', lmdb.version(), 'has a file format that raftd cannot use; install LMDB 0.9 below 0.9.70')
+endif
 inih = dependency('inih')
 libbsd = dependency('libbsd')
 libmd = dependency('libmd')

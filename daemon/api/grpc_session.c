@@ -9,7 +9,7 @@
 
 enum { SLICE = 4 << 10, QUEUED_FRAMES_MAX = 256, URGENT_BYTES_MAX = 1 << 10 };
 
-static const uint8_t last_ping[8] = "stopping";
+static const uint8_t last_ping[8] = {'s', 't', 'o', 'p', 'p', 'i', 'n', 'g'};
 
 /* ---- The farewell ---- */
 

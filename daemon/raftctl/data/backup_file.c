@@ -17,7 +17,7 @@
 #include "base/mem.h"
 #include "raftctl/client/error.h"
 
-static const char magic[12] = "raftd backup";
+static const char magic[] = {'r', 'a', 'f', 't', 'd', ' ', 'b', 'a', 'c', 'k', 'u', 'p'};
 
 enum {
     FORMAT_MIN = 1,
