@@ -29,7 +29,7 @@ def test_systemd_accepts_the_unit(unit, tmp_path):
     """With the other units, and with programs that exist here. systemd only prints a line for an
     unknown key."""
     for path in UNITS:
-        text = re.sub(r"/\S+/raftctl\b", str(RAFTCTL), path.read_text())
+        text = re.sub(r"(/\S+/|(?<=Start=))raftctl\b", str(RAFTCTL), path.read_text())
         text = re.sub(r"/\S+/raftd (?=-c)", f"{RAFTD} ", text).replace("/usr/bin/app", "/bin/true")
         (tmp_path / path.name).write_text(text)
     done = run("systemd-analyze", "verify", "--man=no", tmp_path / unit.name)

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 import readme
-from harness import BUILD, EXIT_CONFIG, EXIT_DATA, EXIT_USAGE, RAFTD, ROOT
+from harness import BUILD, EXIT_CONFIG, EXIT_DATA, EXIT_USAGE, RAFTCTL, RAFTD, ROOT
 
 UNIT = BUILD / "conf/raftd.service"
 
@@ -132,22 +132,24 @@ def test_service_promises(tmp_path):
     assert service["RuntimeDirectoryPreserve"] == "restart"
 
 
-@pytest.mark.parametrize("package, version, is_refused", [
-    ("libevent-extra-2.1-7", "2.1.12-stable-8", True),  # Debian 12
-    ("libevent-extra-2.1-7", "2.1.12-stable-8+deb12u1", False),
-    ("libevent-extra-2.1-7t64", "2.1.12-stable-10+b1", True),  # Debian 13
-    ("libevent-extra-2.1-7t64", "2.1.13-stable-1~deb13u1", False),
-])
-def test_the_package_refuses_a_libevent_that_clients_can_crash(package, version, is_refused):
-    """CVE-2026-63388."""
-    bounds = dict(re.findall(r"^ (\S+) \(<< (\S+)\),", (ROOT / "debian/control").read_text(), re.M))
-    assert (run("dpkg", "--compare-versions", version, "lt", bounds[package]).returncode == 0) is is_refused
+@pytest.mark.parametrize("program", [RAFTD, RAFTCTL], ids=lambda path: path.name)
+def test_no_addition_of_debian_to_inih_is_used(program):
+    """Upstream's inih has only functions whose names begin with ini_parse."""
+    used = re.findall(r" (ini_\w+)", run("nm", "--dynamic", program).stdout)
+    assert used == ["ini_parse_stream"]
+
+
+def test_the_http_server_of_libevent_is_not_used():
+    """The package accepts a libevent that has CVE-2026-63388 in that code."""
+    used = run("nm", "--dynamic", RAFTD).stdout
+    assert " event_add" in used and not re.findall(r" (?:evhttp|bufferevent)_\w+", used)
 
 
 def test_the_package_gives_the_commands_of_the_readme():
     """scripts/test-systemd runs those."""
     commands = re.findall(r"^    ((?:raftctl|systemctl) .*)", (ROOT / "debian/README.Debian").read_text(), re.M)
     assert commands[:3] == readme.block("raftctl init") and all(map(readme.line, commands))
+    assert re.findall(r"^    (raftctl .*)", (ROOT / "conf/archive/README").read_text(), re.M) == commands[:3]
 
 
 def test_the_package_names_all_build_dependencies():

@@ -1,0 +1,152 @@
+"""The archive of scripts/build-release, in roots that have only busybox."""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tarfile
+
+import pytest
+
+import readme
+from harness import ROOT, SLOWDOWN, WITH_PARENT, wait_until
+from terminal import Terminal
+from test_platform import BROKEN_OPENSSL
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the root")
+
+ARCH = subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
+VERSION = re.findall(r"^  version: '(.*)'", (ROOT / "meson.build").read_text(), re.M)[0]
+NAME = f"raftd-{VERSION}-linux-{ARCH}"
+ARCHIVE = ROOT / f"build/release/{NAME}.tar.gz"
+
+
+class Root:
+    """With a network, mounts and processes of its own, which end with it."""
+
+    def __init__(self, path):
+        self.path = path
+        for name in ("bin", "dev", "etc", "proc", "run", "tmp", "var/lib"):
+            (path / name).mkdir(parents=True)
+        shutil.copy(shutil.which("busybox"), path / "bin")
+        subprocess.run(["chroot", path, "/bin/busybox", "--install", "-s", "/bin"], check=True)
+        shutil.copy(ARCHIVE, path)
+        # Debian's busybox cannot add a user.
+        self.write("etc/passwd", "root:x:0:0::/:/bin/sh\nraftd:x:740:740::/:/bin/false\n")
+        self.write("etc/group", "root:x:0:\nraftd:x:740:\n")
+        self.write("etc/hosts", "127.0.0.1 localhost web1\n")
+        inside = 'mount -t proc proc proc && mount --rbind /dev dev && ip link set lo up && echo && exec cat'
+        self.keeper = subprocess.Popen([*WITH_PARENT, "unshare", "--mount", "--net", "--pid", "--kill-child",
+                                        "sh", "-c", inside], cwd=path, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        assert self.keeper.stdout.readline()
+        self.init = pathlib.Path(f"/proc/{self.keeper.pid}/task/{self.keeper.pid}/children").read_text().strip()
+        self.shell(f"tar -xzf {ARCHIVE.name}")
+
+    def write(self, name, text):
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.path / name).write_text(text)
+
+    def copy(self, file):
+        (self.path / file[1:]).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(file, self.path / file[1:])
+
+    def command(self, commands):
+        return ["nsenter", "-t", self.init, "-m", "-n", "-p", "chroot", self.path, "/bin/env", "-i", "TERM=xterm",
+                "PATH=/usr/local/sbin:/usr/local/bin:/bin", "sh", "-ec", commands]
+
+    def run(self, commands):
+        return subprocess.run(self.command(commands), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, check=False, timeout=120 * SLOWDOWN)
+
+    def shell(self, commands):
+        done = self.run(commands)
+        assert done.returncode == 0, f"{commands}: {done.returncode}: {done.stdout}"
+        return done.stdout
+
+    def files(self):
+        return {str(x.relative_to(self.path)) for x in (self.path / "usr").rglob("*") if x.is_file()}
+
+    def start(self):
+        self.shell("mkdir -p /run/raftd; chown raftd /run/raftd\n"
+                   "setsid su -s /bin/sh raftd -c 'exec /usr/local/sbin/raftd' >>/tmp/log 2>&1 &")
+        wait_until(lambda: self.run("raftctl is-leader").returncode == 0, 30, "raftd leads")
+
+    def close(self):
+        self.keeper.communicate()
+
+
+@pytest.fixture
+def root(tmp_path):
+    made = Root(tmp_path / "root")
+    yield made
+    made.close()
+
+
+def with_nss_of_systemd(root):
+    module = str(next(pathlib.Path("/usr/lib").glob("*/libnss_systemd.so.2")))
+    for file in [module, *re.findall(r"(/\S+) \(", subprocess.check_output(["ldd", module], text=True))]:
+        root.copy(file)
+    root.write("etc/nsswitch.conf", "".join(f"{name}: systemd files\n" for name in ("passwd", "group", "hosts")))
+
+
+def with_broken_openssl(root):
+    root.write("usr/lib/ssl/openssl.cnf", BROKEN_OPENSSL["a missing provider"])
+
+
+@pytest.mark.parametrize("furnish", [lambda root: None, with_nss_of_systemd, with_broken_openssl],
+                         ids=["empty", "nss-systemd", "openssl-cnf"])
+def test_init_tls_a_lock_and_top(root, furnish):
+    furnish(root)
+    assert "raftctl init" in root.shell(f"{NAME}/install")
+    root.shell("raftctl init --name prod --advertise web1")
+    root.start()
+    assert re.search(r"^tls +on", root.shell("raftctl status"), re.M)
+    assert root.shell("raftctl -q lock web -- sh -c 'echo fence $RAFTD_FENCE'").startswith("fence ")
+    with Terminal(*root.command("raftctl top")) as terminal:  # without terminfo: one picture
+        terminal.shows("leader")
+        assert terminal.process.wait(30 * SLOWDOWN) == 0
+    root.copy(next(x for x in ("/lib/terminfo/x/xterm", "/usr/share/terminfo/x/xterm") if os.path.exists(x)))
+    with Terminal(*root.command("raftctl top")) as terminal:
+        terminal.shows(r"\x1b\[\?1049h(?s:.*)leader")
+        terminal.type("q")
+        assert terminal.process.wait(30 * SLOWDOWN) == 0
+
+
+def test_an_upgrade_and_a_removal_keep_configuration_and_data(root):
+    root.shell(f"umask 077; {NAME}/install; raftctl init --name prod --advertise web1")
+    root.start()
+    conf, installed = root.shell("cat /etc/raftd/raftd.conf"), root.files()
+    root.shell("raftctl put k v")
+    root.shell("cd /usr/local; touch share/raftd/old bin/other; echo share/raftd/old >>share/raftd/files")
+    root.shell(f"{NAME}/install")
+    assert root.files() == installed | {"usr/local/bin/other"} and root.shell("raftctl get k").strip() == "v"
+    root.shell("kill $(pidof raftd); raftd-uninstall")
+    assert root.files() == {"usr/local/bin/other"}
+    wait_until(lambda: "stopped" in root.shell("cat /tmp/log"), 30, "raftd has stopped")
+    root.shell(f"{NAME}/install")
+    root.start()
+    assert root.shell("raftctl get k").strip() == "v" and root.shell("cat /etc/raftd/raftd.conf") == conf
+
+
+@pytest.mark.parametrize("cause, says", [
+    (f"printf '\\177ELF' >{NAME}/sbin/raftd", "use the archive for that processor"),
+    ("mkdir -p /usr/local/share/doc; mount -t tmpfs -o size=8k tmpfs /usr/local/share/doc", "cannot copy"),
+    ("mkdir -p /usr/sbin; ln -s /bin/sh /usr/sbin/raftd", "apt remove raftd"),
+], ids=["processor", "full disk", "package"])
+def test_an_installation_that_cannot_work_leaves_nothing(root, cause, says):
+    done = root.run(f"{cause}; {NAME}/install")
+    assert done.returncode == 1 and says in done.stdout, done
+    assert root.shell("find /usr /etc/raftd -type f 2>/dev/null || true") == ""
+
+
+def test_the_archive_has_licences_and_a_checksum():
+    with tarfile.open(ARCHIVE) as archive:
+        names = {name.removeprefix(NAME + "/") for name in archive.getnames()}
+        versions = archive.extractfile(f"{NAME}/share/doc/raftd/libraries/versions").read().decode()
+    sources = {line.partition("=")[0] for line in versions.splitlines()}
+    assert {"glibc", "openssl", "lmdb", "libevent", "libmnl", "libinih", "ncurses", "nghttp2"} <= sources
+    assert {f"share/doc/raftd/libraries/{source}.copyright" for source in sources} <= names
+    assert {"lib/systemd/system/raftd.service", "share/man/man1/raftctl.1",
+            "share/zsh/site-functions/_raftctl"} <= names
+    subprocess.run(["sha256sum", "--check", "SHA256SUMS"], cwd=ARCHIVE.parent, check=True)
+    assert f"raftd-{VERSION}-linux-amd64/install" in readme.line("tar -xzf")
