@@ -3,6 +3,7 @@ name: CI
 on:
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
 
 permissions:
@@ -19,12 +20,55 @@ jobs:
     steps:
       - name: Install git, without which the checkout has no history
         run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases
       - run: .ci/run
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: test-logs
           path: build/test-logs
+
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    container:
+      image: debian:13
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v6
+      - run: scripts/test
+
+  archives:
+    if: github.ref_type == 'tag'
+    needs: [test, arm64]
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    container: debian:13
+    steps:
+      - uses: actions/checkout@v6
+      - run: scripts/build-release --arch amd64 --sources --out dist
+      - run: scripts/build-release --arch arm64 --sources --out dist
+      - uses: actions/upload-artifact@v6
+        with:
+          name: archives
+          path: dist
+
+  package:
+    if: github.ref_type == 'tag'
+    needs: [test, arm64]
+    strategy:
+      matrix:
+        debian: [12, 13]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    container: debian:${{ matrix.debian }}
+    steps:
+      - uses: actions/checkout@v6
+      - run: scripts/build-deb
+      - uses: actions/upload-artifact@v6
+        with:
+          name: package-debian${{ matrix.debian }}-${{ runner.arch }}
+          path: build/deb/raftd_*.deb
