@@ -111,7 +111,8 @@ class Host:
 
     def command(self, *words: object) -> list[str]:
         return ["nsenter", "-t", self.init, "-m", "-u", "-i", "-n", "-p", "--", "env", "-i", "LC_ALL=C.UTF-8",
-                "DEBIAN_FRONTEND=noninteractive", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", *map(str, words)]
+                "DEBIAN_FRONTEND=noninteractive", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+                *map(str, words)]
 
     def run(self, *words: object, check: bool = True) -> str:
         done = subprocess.run(self.command(*words), capture_output=True, text=True, check=False, timeout=180,
