@@ -34,7 +34,7 @@ services:
       RAFTD_NODE_ID: "1"
       RAFTD_NODE_NAME: raftd1
       RAFTD_NODE_ADVERTISE: raftd1:7400
-    volumes: ["raftd1:/var/lib/raftd"]
+    volumes: ["raftd1:/var/lib/raftd", "socket1:/run/raftd"]
     ports: ["127.0.0.1:7481:7480", "127.0.0.1:23791:2379"]
 
   raftd2:
@@ -44,7 +44,7 @@ services:
       RAFTD_NODE_ID: "2"
       RAFTD_NODE_NAME: raftd2
       RAFTD_NODE_ADVERTISE: raftd2:7400
-    volumes: ["raftd2:/var/lib/raftd"]
+    volumes: ["raftd2:/var/lib/raftd", "socket2:/run/raftd"]
     ports: ["127.0.0.1:7482:7480", "127.0.0.1:23792:2379"]
 
   raftd3:
@@ -54,10 +54,14 @@ services:
       RAFTD_NODE_ID: "3"
       RAFTD_NODE_NAME: raftd3
       RAFTD_NODE_ADVERTISE: raftd3:7400
-    volumes: ["raftd3:/var/lib/raftd"]
+    volumes: ["raftd3:/var/lib/raftd", "socket3:/run/raftd"]
     ports: ["127.0.0.1:7483:7480", "127.0.0.1:23793:2379"]
 
 volumes:
   raftd1:
   raftd2:
   raftd3:
+  # For containers that run under a lock
+  socket1:
+  socket2:
+  socket3:
