@@ -258,7 +258,8 @@ static enum http_problem read_first_line(struct http_message *m, const char *lin
     for (size_t i = 0; i < end; i++) {
         plain[i] = (char)(line[i] == '\t' || (uint8_t)line[i] > 127 ? '|' : line[i]);
     }
-    memcpy(plain + end, "\r\n", 2);
+    plain[end] = '\r';
+    plain[end + 1] = '\n';
     const int error = parse_line(m, plain, end);
     if (error == HPE_INVALID_METHOD || p->method > HTTP_SOURCE) {
         return memmem(line, size, " HTTP/1.", 8) ? HTTP_UNKNOWN_METHOD : HTTP_MALFORMED;
