@@ -99,20 +99,36 @@ static void begin_second_half(struct node *n, struct node_change_slot *s)
                                      .id = s->change.replaces,
                                      .force = s->change.force};
     s->begun = s->was_asked = s->asked_others = false;
-    s->asked = 0;
+    s->told = (struct peer_change_reply){0};
     s->retry_at = n->now;
 }
 
-static void on_done(struct node *n, struct node_change_slot *s,
-                    const struct peer_change_reply *reply)
+/* The leader's answer can overtake the entry, and the client's next command should see the change
+ * here. A node that stays behind answers all the same, and a removed one gets no more entries. */
+static void finish_when_known(struct node *n, struct node_change_slot *s)
 {
+    bool removes_self = s->change.kind == PEER_CHANGE_REMOVE && s->change.id == n->config.raft.id;
+
+    if (raft_membership_committed(n->raft)->index < s->told.index && !removes_self &&
+        n->now < s->retry_at && n->now < s->deadline) {
+        return;
+    }
     names_note_change(n, &s->change);
     if (s->change.replaces) {
         begin_second_half(n, s);
         return;
     }
-    (void)answer(n, s, reply);
+    (void)answer(n, s, &s->told);
     slot_close(n, s);
+}
+
+static void on_done(struct node *n, struct node_change_slot *s,
+                    const struct peer_change_reply *reply)
+{
+    s->told = *reply;
+    s->asked = 0;
+    s->retry_at = n->now + n->config.raft.election_timeout_ms;
+    finish_when_known(n, s);
 }
 
 static void on_refused(struct node *n, struct node_change_slot *s,
@@ -316,7 +332,7 @@ static const char *advice(const struct node_change_slot *s)
 
 static void expire(struct node *n, struct node_change_slot *s)
 {
-    if (s->told.step == PEER_CHANGE_CATCHING_UP && !s->replaced_by) {
+    if (s->told.step == PEER_CHANGE_CATCHING_UP) {
         expire_catching_up(n, s);
     } else if (s->was_asked || s->replaced_by) {
         refuse(n, s, -RD_EUNKNOWN_OUTCOME, "%s", advice(s));
@@ -358,6 +374,10 @@ static void refuse_invitation(struct node *n, struct node_change_slot *s)
 
 static void turn_slot(struct node *n, struct node_change_slot *s, const struct raft_view *view)
 {
+    if (s->told.step == PEER_CHANGE_DONE) {
+        finish_when_known(n, s);
+        return;
+    }
     if (removed_itself(n, s) || handed_over(n, s, view)) {
         return;
     }

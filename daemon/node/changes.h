@@ -18,12 +18,12 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
     bool was_asked;    /* a leader was asked, so the change may have begun */
     bool begun;        /* a leader reported that it has begun */
     bool asked_others; /* an earlier leader was asked, too, and sent no final answer */
-    mono_ms retry_at;  /* when to ask again */
+    mono_ms retry_at;  /* when to ask again; if `told` is DONE: when to answer at the latest */
     raft_id ends;      /* TRANSFER: the leader that was asked first; its leadership ends */
     /* TRANSFER: another node leads. Wait for the old leader's answer until this time; 0: no
      * other node leads yet */
     mono_ms over_at;
-    struct peer_change_reply told; /* the last progress */
+    struct peer_change_reply told; /* the leader's last progress, or its DONE */
 };
 
 struct changes {

@@ -1,5 +1,5 @@
 /* The names of members: from their hellos, from other members, and from the last process. */
-#include "fixture.h"
+#include "asking.h"
 
 #include <stdio.h>
 
@@ -243,6 +243,33 @@ static void an_invitation_has_a_name_until_the_node_brings_its_own(void **state)
     rig_done(&g);
 }
 
+/* The leader and node 3 commit the invitation before node 2 has it. */
+static void the_answer_waits_until_the_asked_node_knows_the_change(void **state)
+{
+    (void)state;
+    struct rig g;
+    const struct peer_change change = invitation(4, "web");
+
+    grow(&g, 4, 3);
+    rig_kill(&g, 4);
+    starved = 2;
+    g.drop = drop_appends;
+    rig_change(&g, 2, 1, &change, 5000);
+    rig_run(&g, 50);
+    assert_non_null(rig_member(&g, 3, 4));
+    assert_null(rig_answer(&g, 1));
+    g.drop = NULL;
+    const struct node_answer *a = rig_wait(&g, 1);
+    assert_int_equal(a->change->index, committed(&g, 2));
+    assert_name(&g, 2, 4, "web");
+
+    g.drop = drop_appends; /* it never learns of the next change, which is done all the same */
+    rig_change(&g, 2, 2, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 4}, 60000);
+    assert_code(rig_wait(&g, 2), 0);
+    assert_non_null(rig_member(&g, 2, 4));
+    rig_done(&g);
+}
+
 static void grow_with_two_spare_hosts(struct rig *g)
 {
     grow(g, 5, 3);
@@ -393,6 +420,7 @@ int main(void)
         cmocka_unit_test(what_others_tell_has_to_fit_and_the_member_wins),
         cmocka_unit_test(an_id_that_is_used_again_inherits_no_name),
         cmocka_unit_test(an_invitation_has_a_name_until_the_node_brings_its_own),
+        cmocka_unit_test(the_answer_waits_until_the_asked_node_knows_the_change),
         cmocka_unit_test(of_two_invitations_with_one_name_one_is_refused),
         cmocka_unit_test(an_address_is_taken_in_each_spelling),
         cmocka_unit_test(the_name_leaves_the_leader_before_the_entry),
