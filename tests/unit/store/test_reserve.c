@@ -6,7 +6,6 @@
 
 #include <cmocka.h>
 
-#include <dlfcn.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -175,13 +174,12 @@ static void reusable_pages_count(void **state)
 
 static long page_size; /* 0: the real one */
 
-/* LMDB gives a new file the page size that this returns. */
-long sysconf(int name)
-{
-    long (*real)(int);
+long real_sysconf(int name) __asm__("__sysconf");
 
-    *(void **)&real = dlsym(RTLD_NEXT, "sysconf");
-    return name == _SC_PAGESIZE && page_size ? page_size : real(name);
+/* LMDB gives a new file the page size that this returns. A sanitizer calls it before it is ready. */
+__attribute__((no_sanitize("thread"))) long sysconf(int name)
+{
+    return name == _SC_PAGESIZE && page_size ? page_size : real_sysconf(name);
 }
 
 static uint64_t used_by(const struct store_env *env)
