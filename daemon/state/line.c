@@ -85,11 +85,15 @@ static struct line *line_of(const struct line_set *set, const struct kv_item *co
     return RB_FIND(line_tree, &tree, &wanted);
 }
 
+/* The contestant has to be in `line`. */
 static struct place *place_of(struct line *line, const struct kv_item *contestant)
 {
+    rd_assert(line != NULL);
     struct place wanted = {.item = contestant};
+    struct place *place = RB_FIND(place_tree, &line->places, &wanted);
 
-    return RB_FIND(place_tree, &line->places, &wanted);
+    rd_assert(place != NULL);
+    return place;
 }
 
 void line_add(struct line_set *set, const struct kv_item *item)

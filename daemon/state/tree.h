@@ -4,9 +4,15 @@
 
 #include <bsd/sys/tree.h>
 
-/* RB_GENERATE_STATIC uses BSD's __unused, which is the name of a field in Linux headers. */
+/* RB_GENERATE_STATIC uses BSD's __unused, which is the name of a field in Linux headers. With -O3,
+ * gcc 16 warns about libbsd's code: it cannot know that a black node has a sibling. */
+/* clang-format off */
 #define TREE_FUNCTIONS(name, type, field, compare)                                                 \
-    RB_GENERATE_INTERNAL(name, type, field, compare, __attribute__((unused)) static)
+    _Pragma("GCC diagnostic push")                                                                 \
+    _Pragma("GCC diagnostic ignored \"-Wnull-dereference\"")                                       \
+    RB_GENERATE_INTERNAL(name, type, field, compare, __attribute__((unused)) static)               \
+    _Pragma("GCC diagnostic pop")
+/* clang-format on */
 
 #define TREE_ORDER(a, b) (((a) > (b)) - ((a) < (b))) /* of two numbers */
 
