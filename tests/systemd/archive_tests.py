@@ -11,9 +11,11 @@ def install(host: Host) -> str:
 
 
 def beside_the_package(hosts: Hosts) -> str:
-    package_tests.install_anew(hosts)
+    """The earlier tests have left keys, and the units of an example."""
+    for host in hosts:
+        host.shell("dpkg --purge raftd; userdel raftd; rm -rf /etc/raftd /etc/systemd/system/raftd-leader.*")
+    package_tests.install(hosts[2])
     for host in hosts[:2]:
-        host.shell("dpkg --purge raftd; userdel raftd")
         said = install(host)
         expect("raftctl init" in said and host.run("systemctl", "is-enabled", "raftd") == "enabled\n", said)
     members.form(hosts)
