@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/check.h"
 #include "native/lock.h"
 #include "node/eviction.h"
 #include "raft/membership.h"
@@ -118,6 +119,7 @@ static void recover(struct sim *s)
 
     stop_all(s, minority(s));
     struct sim_store *store = newest(s);
+    rd_assert(store != NULL);
     const struct raft_point last = last_point(store);
     m->index = last.index + 1;
     for (raft_id id = s->knobs.hosts / 2 + 1; id <= s->knobs.hosts; id++) {
