@@ -1,5 +1,7 @@
 """Long tests of the release archives, for scripts/soak on amd64. They build the archives."""
+import os
 import shlex
+import shutil
 import subprocess
 
 import pytest
@@ -28,6 +30,34 @@ def arm64(archive, tmp_path_factory):
         program.write_text(f'#!/bin/sh\nexec qemu-aarch64 {shlex.quote(str(top / place / name))} "$@"\n')
         program.chmod(0o755)
     return top
+
+
+def test_the_unit_tests_pass_on_arm64(archive, tmp_path):
+    """Debian has no static cmocka, so they load the shared forms of the archive's libraries."""
+    work = ROOT / "build/release-arm64"
+    lib = work / "libraries/usr/lib/aarch64-linux-gnu"
+    link = [f"--sysroot={work}/libraries", f"-L{lib}", f"-Wl,-rpath,{lib}", "-Wl,--disable-new-dtags",
+            f"-Wl,--dynamic-linker={lib}/ld-linux-aarch64.so.1"]
+    (tmp_path / "shared.ini").write_text(f"[built-in options]\nc_link_args = {link}\n")
+    directory = ROOT / "build/unit-arm64"
+    shutil.rmtree(directory, ignore_errors=True)
+    subprocess.run(["meson", "setup", directory, ROOT, "--cross-file", work / "machine.ini", "--cross-file",
+                    tmp_path / "shared.ini", "-Dtests=true", "-Dwerror=true", "-Ddebug=false"], check=True)
+    subprocess.run(["meson", "test", "-C", directory, "--timeout-multiplier=20", "--print-errorlogs"], check=True,
+                   env={**os.environ, "QEMU_CPU": "cortex-a72"})  # qemu is slow with the signed pointers of newer ones
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba installs the compiler")
+def test_the_newest_gcc_has_no_warning(tmp_path):
+    """It takes the headers and libraries of this system."""
+    subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", tmp_path / "gcc", "--override-channels",
+                    "--channel", "conda-forge", "gcc_impl_linux-64"], check=True)
+    gcc = tmp_path / "gcc/bin/x86_64-conda-linux-gnu-gcc"
+    subprocess.run([gcc, "--version"], check=True)
+    compiler = f"{gcc} --sysroot=/ -B/usr/lib/x86_64-linux-gnu -idirafter/usr/include/x86_64-linux-gnu"
+    subprocess.run(["meson", "setup", tmp_path / "build", ROOT, "-Dwerror=true", "-Dbuildtype=release"], check=True,
+                   env={**os.environ, "CC": compiler})
+    subprocess.run(["ninja", "-C", tmp_path / "build", "-k", "0"], check=True)
 
 
 def test_both_processors_agree_on_the_state(make_cluster, arm64):
