@@ -122,7 +122,8 @@ int top_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
         return print_once(ctl, inv, e);
     }
     if (!screen_open()) {
-        ctl_note(ctl, "TERM names no terminal that can move its cursor, so top prints one picture");
+        ctl_note(ctl, "TERM names no terminal that can move its cursor, so top prints one picture. "
+                      "Set TERM=xterm, or install the terminfo files of ncurses");
         return print_once(ctl, inv, e);
     }
     int code = show_live(ctl, inv, e);
