@@ -112,13 +112,21 @@ def test_init_tls_a_lock_and_top(root, furnish):
         assert terminal.process.wait(30 * SLOWDOWN) == 0
 
 
+def test_a_node_that_was_prepared_before_the_installation_starts(root):
+    root.shell("cp /etc/passwd /etc/group /tmp; sed -i /raftd/d /etc/passwd /etc/group\n"
+               f"{NAME}/bin/raftctl init --name prod --advertise web1\n"
+               f"cp /tmp/passwd /tmp/group /etc; ln -s /{NAME}/install /bin/installer")
+    assert "belonged to root" in root.shell("installer")
+    root.start()
+
+
 def test_an_upgrade_and_a_removal_keep_configuration_and_data(root):
     root.shell(f"umask 077; {NAME}/install; raftctl init --name prod --advertise web1")
     root.start()
     conf, installed = root.shell("cat /etc/raftd/raftd.conf"), root.files()
     root.shell("raftctl put k v")
     root.shell("cd /usr/local; touch share/raftd/old bin/other; echo share/raftd/old >>share/raftd/files")
-    root.shell(f"{NAME}/install")
+    assert "restart it" in root.shell(f"{NAME}/install")
     assert root.files() == installed | {"usr/local/bin/other"} and root.shell("raftctl get k").strip() == "v"
     root.shell("kill $(pidof raftd); raftd-uninstall")
     assert root.files() == {"usr/local/bin/other"}
@@ -130,9 +138,13 @@ def test_an_upgrade_and_a_removal_keep_configuration_and_data(root):
 
 @pytest.mark.parametrize("cause, says", [
     (f"printf '\\177ELF' >{NAME}/sbin/raftd", "use the archive for that processor"),
+    (f"truncate -s 100000 {NAME}/bin/raftctl", "bin/raftctl does not run"),
+    ("mkdir -p /usr/local; mount -t tmpfs -o noexec tmpfs /usr/local", "without noexec"),
+    ("mkdir /etc/raftd; mount -t tmpfs -o size=4k tmpfs /etc/raftd", "cannot write /etc/raftd/raftd.conf"),
+    ("sed -i /raftd/d /etc/passwd", "cannot make the user"),
     ("mkdir -p /usr/local/share/doc; mount -t tmpfs -o size=8k tmpfs /usr/local/share/doc", "cannot copy"),
     ("mkdir -p /usr/sbin; ln -s /bin/sh /usr/sbin/raftd", "apt remove raftd"),
-], ids=["processor", "full disk", "package"])
+], ids=["processor", "damaged", "noexec", "full /etc", "no user", "full disk", "package"])
 def test_an_installation_that_cannot_work_leaves_nothing(root, cause, says):
     done = root.run(f"{cause}; {NAME}/install")
     assert done.returncode == 1 and says in done.stdout, done
