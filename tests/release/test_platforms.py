@@ -1,4 +1,5 @@
 """Long tests of the release archives, for scripts/soak on amd64. They build the archives."""
+import getpass
 import os
 import shlex
 import shutil
@@ -32,7 +33,22 @@ def arm64(archive, tmp_path_factory):
     return top
 
 
-def test_the_unit_tests_pass_on_arm64(archive, tmp_path):
+@pytest.fixture
+def newer_qemu(archive, tmp_path, monkeypatch):
+    """That of Debian 13, which is static. That of 12 crashes at SIGBUS, and has no subreapers."""
+    own = tmp_path / "qemu"
+    (own / "lists/partial").mkdir(parents=True)
+    apt = ["apt-get", "-q", f"-oDir::State={own}", f"-oDir::Cache={own}", "-oDir::State::status=/dev/null",
+           f"-oDir::Etc::SourceList={ROOT}/build/release-arm64/apt/sources.list", "-oDir::Etc::SourceParts=/dev/null",
+           "-oAPT::Default-Release=", f"-oAPT::Sandbox::User={getpass.getuser()}", "-oAcquire::Languages=none"]
+    for words in (["update"], ["download", "qemu-user"]):
+        subprocess.run([*apt, *words], cwd=own, check=True)
+    subprocess.run(["dpkg-deb", "-x", next(own.glob("*.deb")), own], check=True)
+    monkeypatch.setenv("PATH", f"{own}/usr/bin", prepend=":")
+    monkeypatch.setenv("QEMU_CPU", "cortex-a72")  # it is slow with the signed pointers of newer processors
+
+
+def test_the_unit_tests_pass_on_arm64(newer_qemu, tmp_path):
     """Debian has no static cmocka, so they load the shared forms of the archive's libraries."""
     work = ROOT / "build/release-arm64"
     lib = work / "libraries/usr/lib/aarch64-linux-gnu"
@@ -43,8 +59,7 @@ def test_the_unit_tests_pass_on_arm64(archive, tmp_path):
     shutil.rmtree(directory, ignore_errors=True)
     subprocess.run(["meson", "setup", directory, ROOT, "--cross-file", work / "machine.ini", "--cross-file",
                     tmp_path / "shared.ini", "-Dtests=true", "-Dwerror=true", "-Ddebug=false"], check=True)
-    subprocess.run(["meson", "test", "-C", directory, "--timeout-multiplier=20", "--print-errorlogs"], check=True,
-                   env={**os.environ, "QEMU_CPU": "cortex-a72"})  # qemu is slow with the signed pointers of newer ones
+    subprocess.run(["meson", "test", "-C", directory, "--timeout-multiplier=20", "--print-errorlogs"], check=True)
 
 
 @pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba installs the compiler")

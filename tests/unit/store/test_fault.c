@@ -154,6 +154,9 @@ static void an_unreadable_page_ends_the_process(void **state)
     char path[] = "/tmp/raftd-fault-XXXXXX";
 
     (void)state;
+    if (getenv("MESON_EXE_WRAPPER")) { /* qemu reads the path of access() itself, and dies of that */
+        skip();
+    }
     assert_true(mkdtemp(path) != NULL);
     char file[sizeof path + 8];
     (void)snprintf(file, sizeof file, "%s/cut", path);
