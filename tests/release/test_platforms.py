@@ -35,7 +35,8 @@ def arm64(archive, tmp_path_factory):
 
 @pytest.fixture
 def newer_qemu(archive, tmp_path, monkeypatch):
-    """That of Debian 13, which is static. That of 12 crashes at SIGBUS, and has no subreapers."""
+    """That of Debian 13, which is static. That of 12 has no subreapers. Returns the prefix of a command that can start
+    arm64's programs: a user namespace has its own binfmt_misc since Linux 6.7. The command is no root there."""
     own = tmp_path / "qemu"
     (own / "lists/partial").mkdir(parents=True)
     apt = ["apt-get", "-q", f"-oDir::State={own}", f"-oDir::Cache={own}", "-oDir::State::status=/dev/null",
@@ -46,6 +47,10 @@ def newer_qemu(archive, tmp_path, monkeypatch):
     subprocess.run(["dpkg-deb", "-x", next(own.glob("*.deb")), own], check=True)
     monkeypatch.setenv("PATH", f"{own}/usr/bin", prepend=":")
     monkeypatch.setenv("QEMU_CPU", "cortex-a72")  # it is slow with the signed pointers of newer processors
+    register = (rf"mount -t binfmt_misc none {own}/lists && "
+                rf"printf %s ':arm64:M:18:\xb7\x00::{own}/usr/bin/qemu-aarch64:F' >{own}/lists/register")
+    return ["unshare", "--map-root-user", "--mount", "sh", "-c", register + ' && exec "$@"', "sh",
+            "unshare", "--map-user=1000", "--map-group=1000"]
 
 
 def test_the_unit_tests_pass_on_arm64(newer_qemu, tmp_path):
@@ -59,7 +64,8 @@ def test_the_unit_tests_pass_on_arm64(newer_qemu, tmp_path):
     shutil.rmtree(directory, ignore_errors=True)
     subprocess.run(["meson", "setup", directory, ROOT, "--cross-file", work / "machine.ini", "--cross-file",
                     tmp_path / "shared.ini", "-Dtests=true", "-Dwerror=true", "-Ddebug=false"], check=True)
-    subprocess.run(["meson", "test", "-C", directory, "--timeout-multiplier=20", "--print-errorlogs"], check=True)
+    subprocess.run([*newer_qemu, "meson", "test", "-C", directory, "--timeout-multiplier=20", "--print-errorlogs"],
+                   check=True)
 
 
 @pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba installs the compiler")

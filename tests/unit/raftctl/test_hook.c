@@ -279,6 +279,9 @@ static void shortens_a_limit(void **state)
 
 static void reports_a_hook_that_cannot_run(void **state)
 {
+    if (getenv("MESON_EXE_WRAPPER")) { /* qemu has no vfork(), so posix_spawn() reports no error */
+        skip();
+    }
     struct hook hook = {0};
     json_t *told = leads_in_7();
 
