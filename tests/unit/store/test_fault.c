@@ -154,7 +154,7 @@ static void an_unreadable_page_ends_the_process(void **state)
     char path[] = "/tmp/raftd-fault-XXXXXX";
 
     (void)state;
-    if (getenv("MESON_EXE_WRAPPER")) { /* qemu reads the path of access() itself, and dies of that */
+    if (getenv("MESON_EXE_WRAPPER")) { /* qemu itself dies of reading the path of access() */
         skip();
     }
     assert_true(mkdtemp(path) != NULL);
