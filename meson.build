@@ -114,6 +114,7 @@ subdir('proto')
 # Rooms, lowest first: an arrow only points up this list (scripts/check-includes).
 subdir('daemon/base')
 subdir('daemon/health')
+subdir('daemon/supervisor')
 subdir('daemon/raft')
 subdir('daemon/state')
 subdir('daemon/node')

@@ -3,7 +3,7 @@
 #define RAFTD_CALL_ACCESS_H
 
 #include "call/call.h"
-#include "node/lock_end.h"
+#include "node/locks/lock_end.h"
 
 bool user_is_confined(const struct user *user); /* to a prefix */
 bool user_may_use(const struct user *user, const struct span *keys);

@@ -1,10 +1,10 @@
 /* contestant.h - the loop in which a call waits for a lock or an election, by the rules of
- * node/contest.h. A vocabulary fills in the struct, and has the steps that answer. */
+ * node/locks/contest.h. A vocabulary fills in the struct, and has the steps that answer. */
 #ifndef RAFTD_CALL_CONTESTANT_H
 #define RAFTD_CALL_CONTESTANT_H
 
 #include "call/call.h"
-#include "node/contest.h"
+#include "node/locks/contest.h"
 
 enum { CONTESTANT_AGAIN_MS = 50 }; /* after a question that the leader has not answered */
 

@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "call/calls.h"
-#include "node/lock_end.h"
+#include "node/locks/lock_end.h"
 #include "state/own.h"
 
 enum { AGAIN_MS = 50 };

@@ -1,4 +1,4 @@
-/* lock.h - raftd's own locks: contests (node/contest.h) in which only contestants count. So an
+/* lock.h - raftd's own locks: contests (node/locks/contest.h) in which only contestants count. So an
  * application may keep its data under the name of its lock, and `a` and `a/b` are two locks.
  *
  * Names have passed native_check_name(). Threads: that of the state. */
@@ -6,8 +6,8 @@
 #define RAFTD_NATIVE_LOCK_H
 
 #include "base/jw.h"
-#include "node/contest.h"
-#include "node/lock_history.h"
+#include "node/locks/contest.h"
+#include "node/locks/lock_history.h"
 #include "node/node.h"
 #include "wire/admin.h"
 

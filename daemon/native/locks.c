@@ -6,7 +6,7 @@
 #include "native/handlers.h"
 #include "native/lock.h"
 #include "native/report.h"
-#include "node/eviction.h"
+#include "node/locks/eviction.h"
 #include "state/own.h"
 
 enum { TTL_DEFAULT_MS = 10000 };

@@ -17,7 +17,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "node/lock_history.h"
+#include "node/locks/lock_history.h"
 #include "node/node.h"
 #include "raft/membership.h"
 

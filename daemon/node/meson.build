@@ -4,14 +4,14 @@ node_sources = files(
   'types.c', 'known.c', 'names.c', 'slowness.c', 'contact.c', 'self.c', 'lag.c', 'output.c', 'refusals.c',
   'core.c', 'probe.c', 'promises.c',
   # Members: their state, their addresses, the first start, changes of the leader
-  'leader_report.c', 'health.c', 'address.c', 'eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c', 'trust.c',
+  'leader_report.c', 'health.c', 'address.c', 'locks/eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c', 'trust.c',
   # Requests of clients
   'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
-  'timers.c', 'stopwatches.c', 'leases.c', 'keepalives.c', 'contest.c', 'lock_end.c',
+  'timers.c', 'stopwatches.c', 'leases.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',
   # The history of locks
-  'lock_verdict.c', 'lock_history.c', 'lock_history_file.c', 'lock_news.c',
+  'locks/lock_verdict.c', 'locks/lock_history.c', 'locks/lock_history_file.c', 'locks/lock_news.c',
   # The state
   'incoming.c', 'invitations.c', 'checkpoint.c', 'apply.c',
   # The turn, and what others see of the node

@@ -151,7 +151,7 @@ struct peer_lease {
     bool binds; /* its time has to hold under later leaders, as that of a renewal does */
     /* The leader fills in the rest: */
     bool is_ending;   /* not renewed: it has expired, and its revocation is not committed yet */
-    bool is_evicted;  /* node/eviction.h. For a renewal, the TTL is then 0 */
+    bool is_evicted;  /* node/locks/eviction.h. For a renewal, the TTL is then 0 */
     bool is_outdated; /* own_is_outdated() */
     uint64_t ttl_s;   /* 0: there is no such lease */
     uint64_t remaining_ms;

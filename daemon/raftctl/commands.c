@@ -25,6 +25,7 @@
 #include "raftctl/data/recover.h"
 #include "raftctl/data/reset.h"
 #include "raftctl/data/restore.h"
+#include "raftctl/follow/follow.h"
 #include "raftctl/help.h"
 #include "raftctl/once.h"
 #include "raftctl/setup/details.h"
@@ -34,7 +35,6 @@
 #include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/details.h"
 #include "raftctl/sidecar/exec.h"
-#include "raftctl/sidecar/follow.h"
 #include "raftctl/top/top.h"
 
 /* What to do if no answer came. */

@@ -9,14 +9,15 @@ raftctl_sources = files(
   'client/holders.c', 'client/import.c', 'client/lock_state.c', 'client/moves.c', 'client/resumed.c',
   'client/key_file.c', 'client/key_json.c', 'client/key_list.c', 'client/version.c',
   'client/node_config.c',
-  # programs that run beside raftd: exec, lock, follow
-  'sidecar/exec.c', 'sidecar/family.c', 'sidecar/follow.c', 'sidecar/guard.c', 'sidecar/holder.c', 'sidecar/hook.c',
-  'sidecar/hook_list.c', 'sidecar/job.c', 'sidecar/deadline.c', 'sidecar/relay.c', 'sidecar/round.c', 'sidecar/spawn.c',
-  'sidecar/leadership.c', 'sidecar/lock.c', 'sidecar/stream.c',
-  'sidecar/check.c', 'sidecar/check_plan.c', 'sidecar/checker.c', 'sidecar/details.c',
+  # the processes of a program
+  'process/checker.c', 'process/family.c', 'process/guard.c', 'process/job.c', 'process/relay.c', 'process/spawn.c',
+  # follow
+  'follow/follow.c', 'follow/hook.c', 'follow/hook_list.c', 'follow/round.c', 'follow/stream.c',
+  # exec and lock
+  'sidecar/exec.c', 'sidecar/holder.c', 'sidecar/leadership.c', 'sidecar/lock.c', 'sidecar/check.c', 'sidecar/details.c',
   # the floating address of a lock
-  'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/lifetime.c',
-  'address/netlink.c', 'address/probe.c', 'address/timely.c', 'address/vacancy.c',
+  'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/netlink.c', 'address/probe.c',
+  'address/timely.c',
   # once
   'top/runs.c', 'sidecar/once.c', 'once.c',
   # top, locks and history
@@ -33,8 +34,8 @@ raftctl_sources = files(
   'data/owner.c', 'data/place.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, config, health, raft, state, node, wire, store, net, jansson, libmd, libmnl, ncurses],
+  include_directories: inc, dependencies: [base, config, health, supervisor, raft, state, node, wire, store, net, jansson, libmd, libmnl, ncurses],
   c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
-  dependencies: [base, config, health, raft, state, node, wire, store, net, jansson])
+  dependencies: [base, config, health, supervisor, raft, state, node, wire, store, net, jansson])
 raftctl_exe = executable('raftctl', 'main.c', dependencies: raftctl, c_args: warnings, install: true)

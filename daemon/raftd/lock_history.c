@@ -1,6 +1,6 @@
-/* Keeps the history of locks (node/lock_history.h) in its file, and reports its changes. */
+/* Keeps the history of locks (node/locks/lock_history.h) in its file, and reports its changes. */
 #include "base/log.h"
-#include "node/lock_history_file.h"
+#include "node/locks/lock_history_file.h"
 #include "raftd/internal.h"
 
 #define FILE_NAME "locks"

@@ -276,7 +276,7 @@ static int open_calls(struct server *s)
     entropy_fill(&s->lease_ids, sizeof s->lease_ids);
     calls_init(&s->calls, &config);
     s->socket = admin_add_entrance(&s->calls);
-    certainty_init(&s->certainty, s->socket, s);
+    shared_read_init(&s->shared_read, s->socket, s);
     s->owners = owners_open(s->socket);
     server_groups_take(s);
     return 0;
@@ -480,7 +480,7 @@ void raftd_close(struct server *s)
     close_events(s);
     calls_checkpoint(&s->calls);
     calls_done(&s->calls);
-    certainty_done(&s->certainty);
+    shared_read_done(&s->shared_read);
     owners_close(s->owners);
     if (s->admin) {
         commands_stop(s);

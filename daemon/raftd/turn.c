@@ -129,7 +129,7 @@ static int take_output(struct server *s, const struct node_out *out)
     }
     commands_watchers_run(s); /* before queries, which send new watchers their first line */
     commands_queries_run(s);
-    certainty_answer(&s->certainty);
+    shared_read_answer(&s->shared_read);
     commands_lock_states_turn(s);
     monitor_turn(s->monitor, s->now);
     return 0;
@@ -159,7 +159,7 @@ static int turn(struct server *s)
     api_take(s->api);
     owners_take(s->owners);
     dns_turn(s->dns);
-    certainty_ask(&s->certainty);
+    shared_read_ask(&s->shared_read);
     calls_ask(&s->calls);
     /* after raftd_commit_take(), because the commit may have ended just now */
     raftd_stall_turn(s);
@@ -206,7 +206,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, systemd_watchdog(s->systemd, s->now));
     at = mono_earlier(at, claim_ends(s));
     at = mono_earlier(at, monitor_due(s->monitor));
-    at = mono_earlier(at, certainty_due(&s->certainty));
+    at = mono_earlier(at, shared_read_due(&s->shared_read));
     at = mono_earlier(at, commands_lock_states_due(s));
     at = mono_earlier(at, api_due(s->api));
     at = mono_earlier(at, owners_due(s->owners));

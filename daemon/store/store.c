@@ -9,9 +9,9 @@
 #include "store/commit.h"
 #include "store/fault.h"
 #include "store/files.h"
-#include "store/parting.h"
 #include "store/rlog.h"
 #include "store/rows.h"
+#include "store/saved_history.h"
 #include "store/snapshot.h"
 #include "store/stats.h"
 
@@ -119,12 +119,12 @@ void store_leave_history(struct store *s, struct buf *history)
 
 bool store_read_history(const struct store *s, size_t size_max, struct buf *out)
 {
-    return store_parting_read(s->files.dir.path, size_max, out);
+    return store_saved_history_read(s->files.dir.path, size_max, out);
 }
 
 void store_remove_history(const struct store *s)
 {
-    store_parting_remove(s->files.dir.path);
+    store_saved_history_remove(s->files.dir.path);
 }
 
 void store_close(struct store *s)
@@ -132,7 +132,7 @@ void store_close(struct store *s)
     store_worker_done(&s->rows.worker);
     store_committer_done(&s->committer);
     if (s->history.size > 0) {
-        store_parting_write(s->files.dir.path, &s->history);
+        store_saved_history_write(s->files.dir.path, &s->history);
     }
     buf_done(&s->history);
     store_reader_close(&s->reader);

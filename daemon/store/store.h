@@ -86,7 +86,7 @@ int store_start(struct store *s);
 void store_close(struct store *s);
 int store_event_fd(const struct store *s);
 
-/* The saved history (parting.h). store_leave_history() takes the bytes, and store_close() writes them
+/* The saved history (saved_history.h). store_leave_history() takes the bytes, and store_close() writes them
  * last, when everything else is durable. */
 void store_leave_history(struct store *s, struct buf *history);
 bool store_read_history(const struct store *s, size_t size_max, struct buf *out); /* false: none */

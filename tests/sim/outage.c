@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "native/lock.h"
-#include "node/eviction.h"
+#include "node/locks/eviction.h"
 #include "raft/membership.h"
 
 typedef unsigned long long ull;

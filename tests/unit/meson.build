@@ -1,4 +1,4 @@
 # One directory per room; one binary per source file of the room. A test binary links only its room (and what that room may include).
-foreach room : ['base', 'health', 'raft', 'state', 'node', 'wire', 'call', 'native', 'store', 'net', 'admin', 'monitor', 'dns', 'http', 'api', 'etcd', 'config', 'raftd', 'raftctl']
+foreach room : ['base', 'health', 'supervisor', 'raft', 'state', 'node', 'wire', 'call', 'native', 'store', 'net', 'admin', 'monitor', 'dns', 'http', 'api', 'etcd', 'config', 'raftd', 'raftctl']
   subdir(room)
 endforeach

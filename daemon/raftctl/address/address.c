@@ -9,12 +9,12 @@
 #include "base/mono.h"
 #include "raftctl/address/announce.h"
 #include "raftctl/address/host.h"
-#include "raftctl/address/lifetime.h"
 #include "raftctl/address/probe.h"
-#include "raftctl/address/vacancy.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/addon.h"
 #include "raftctl/sidecar/exec.h"
+#include "supervisor/lifetime.h"
+#include "supervisor/vacancy.h"
 
 enum {
     LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */

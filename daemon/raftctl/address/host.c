@@ -9,7 +9,7 @@
 #include <linux/capability.h>
 
 #include "raftctl/address/announce.h"
-#include "raftctl/address/lifetime.h"
+#include "supervisor/lifetime.h"
 
 bool host_ipv6_has(const struct link *link, const char *name)
 {

@@ -9,8 +9,8 @@
 #include <linux/ip.h>
 #include <linux/rtnetlink.h>
 
-#include "raftctl/address/lifetime.h"
 #include "raftctl/address/timely.h"
+#include "supervisor/lifetime.h"
 
 enum {
     ANSWER_SIZE = 32768,  /* the most that the kernel puts into one part of a list */

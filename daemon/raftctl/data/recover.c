@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/units.h"
-#include "node/eviction.h"
+#include "node/locks/eviction.h"
 #include "raftctl/client/changes.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"

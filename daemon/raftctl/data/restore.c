@@ -8,7 +8,7 @@
 
 #include "base/entropy.h"
 #include "base/mem.h"
-#include "node/eviction.h"
+#include "node/locks/eviction.h"
 #include "raft/membership.h"
 #include "raftctl/client/changes.h"
 #include "raftctl/client/ctl.h"

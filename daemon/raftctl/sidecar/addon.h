@@ -7,8 +7,8 @@
 #ifndef RAFTD_RAFTCTL_SIDECAR_ADDON_H
 #define RAFTD_RAFTCTL_SIDECAR_ADDON_H
 
+#include "raftctl/process/job.h"
 #include "raftctl/sidecar/holder.h"
-#include "raftctl/sidecar/job.h"
 
 enum {
     ADDONS_MAX = 4,

@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "raftctl/sidecar/checker.h"
+#include "raftctl/process/checker.h"
 
 enum { END_MS = 2000 }; /* for the checker to kill the last check */
 

@@ -17,11 +17,11 @@
 #include "raftctl/client/error.h"
 #include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
+#include "raftctl/process/job.h"
+#include "raftctl/process/relay.h"
 #include "raftctl/sidecar/addon.h"
 #include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/holder.h"
-#include "raftctl/sidecar/job.h"
-#include "raftctl/sidecar/relay.h"
 
 enum {
     GRACE_MS_DEFAULT = 2000,

@@ -6,9 +6,9 @@
 #ifndef RAFTD_RAFTCTL_SIDECAR_HOLDER_H
 #define RAFTD_RAFTCTL_SIDECAR_HOLDER_H
 
-#include "node/lock_end.h"
+#include "node/locks/lock_end.h"
 #include "raftctl/client/command.h"
-#include "raftctl/sidecar/deadline.h"
+#include "supervisor/deadline.h"
 
 struct holder;
 

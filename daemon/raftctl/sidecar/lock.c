@@ -14,9 +14,9 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/leases.h"
 #include "raftctl/client/output.h"
-#include "raftctl/sidecar/family.h"
+#include "raftctl/process/family.h"
+#include "raftctl/process/spawn.h"
 #include "raftctl/sidecar/holder.h"
-#include "raftctl/sidecar/spawn.h"
 
 enum {
     RETRY_MS = 100,

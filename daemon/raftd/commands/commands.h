@@ -77,7 +77,7 @@ void commands_free(struct server *s);
 void commands_watchers_run(struct server *s);
 bool commands_holds(void *server, uint64_t client); /* as in struct admin_ops */
 
-/* lock_state.c: asks for a read if a request needs one. After certainty_answer(). */
+/* lock_state.c: asks for a read if a request needs one. After shared_read_answer(). */
 void commands_lock_states_turn(struct server *s);
 mono_ms commands_lock_states_due(const struct server *s); /* UINT64_MAX: no time is set */
 

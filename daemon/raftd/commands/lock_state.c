@@ -86,7 +86,7 @@ void commands_lock_states_turn(struct server *s)
     if (due != UINT64_MAX && (s->now >= due || has_news(s))) {
         s->lock_states.is_reading = true;
         s->lock_states.reads++;
-        certainty_wait(&s->certainty, tell_all, NULL);
+        shared_read_wait(&s->shared_read, tell_all, NULL);
     }
 }
 

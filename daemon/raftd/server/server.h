@@ -13,11 +13,11 @@
 #include "dns/dns.h"
 #include "monitor/monitor.h"
 #include "net/net.h"
-#include "node/lock_news.h"
+#include "node/locks/lock_news.h"
 #include "node/node.h"
 #include "owners/owners.h"
-#include "raftd/server/certainty.h"
 #include "raftd/server/holders.h"
+#include "raftd/server/shared_read.h"
 #include "raftd/server/stall.h"
 #include "raftd/server/systemd.h"
 #include "store/memo.h"
@@ -115,7 +115,7 @@ struct server {
     struct admin *admin;
     struct monitor *monitor;
     struct dns *dns;
-    struct certainty certainty;
+    struct shared_read shared_read;
     struct api *api;
     struct server_counts counts;
     struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */

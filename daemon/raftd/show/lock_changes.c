@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "node/lock_verdict.h"
+#include "node/locks/lock_verdict.h"
 
 void lock_changes_put_member(struct jw *j, const char *key, raft_id member)
 {

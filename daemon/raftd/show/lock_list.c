@@ -5,7 +5,7 @@
 #include "base/utf8.h"
 #include "native/lock.h"
 #include "native/report.h"
-#include "node/lock_verdict.h"
+#include "node/locks/lock_verdict.h"
 #include "raftd/show/lock_changes.h"
 #include "state/own.h"
 

@@ -1,8 +1,8 @@
-/* The lines of the log about the holders of locks. node/lock_news.h limits their rate. */
+/* The lines of the log about the holders of locks. node/locks/lock_news.h limits their rate. */
 
 #include "base/log.h"
 #include "base/units.h"
-#include "node/lock_verdict.h"
+#include "node/locks/lock_verdict.h"
 #include "raftd/show/show.h"
 
 enum { LATE_MS = 2000, TEXT_SIZE = 32 };

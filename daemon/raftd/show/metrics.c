@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "node/lock_verdict.h"
+#include "node/locks/lock_verdict.h"
 
 struct metric {
     const char *name, *type, *help;

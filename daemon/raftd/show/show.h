@@ -37,7 +37,7 @@ void show_lock_notes(struct server *s);
 void show_notes_begin(struct server *s);
 void show_notes_turn(struct server *s, const struct node_out *out);
 
-/* whereabouts.c: the answer of `lock-state`. `doubt` is that of certainty.h. */
+/* holder_location.c: the answer of `lock-state`. `doubt` is that of shared_read.h. */
 void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
                      struct buf *out);
 void show_check_lock(void *server, struct monitor_call *call); /* monitor_ops.check_lock */

@@ -3,7 +3,7 @@
 
 #include "../call/desk.h"
 #include "../state/build.h"
-#include "node/eviction.h"
+#include "node/locks/eviction.h"
 #include "state/own.h"
 
 #define NONE ((struct admin_request){0})

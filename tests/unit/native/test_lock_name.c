@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 #include "native/lock_name.h"
-#include "node/contest.h"
+#include "node/locks/contest.h"
 
 static void apply(struct state *s, struct blob *txn)
 {

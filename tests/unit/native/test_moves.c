@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "../call/desk.h"
-#include "node/contest.h"
-#include "node/lock_end.h"
+#include "node/locks/contest.h"
+#include "node/locks/lock_end.h"
 #include "state/own.h"
 
 #define TO(id) ((struct admin_request){.member_id = (id)})

@@ -9,10 +9,10 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "node/contest.h"
-#include "node/lock_history_file.h"
-#include "node/lock_news.h"
-#include "node/lock_verdict.h"
+#include "node/locks/contest.h"
+#include "node/locks/lock_history_file.h"
+#include "node/locks/lock_news.h"
+#include "node/locks/lock_verdict.h"
 #include "state/own.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR, TTL_S = 10 };

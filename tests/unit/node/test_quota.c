@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "leasing.h"
-#include "node/contest.h"
-#include "node/eviction.h"
+#include "node/locks/contest.h"
+#include "node/locks/eviction.h"
 #include "state/runs.h"
 
 enum { QUOTA = 4096, RESERVE = 65536 };

@@ -11,9 +11,9 @@
 
 #include "base/mono.h"
 #include "raftctl/address/cidr.h"
-#include "raftctl/address/lifetime.h"
 #include "raftctl/address/timely.h"
-#include "raftctl/address/vacancy.h"
+#include "supervisor/lifetime.h"
+#include "supervisor/vacancy.h"
 
 /* ---- Addresses ---- */
 

@@ -20,10 +20,10 @@
 #include "base/mem.h"
 #include "base/mono.h"
 #include "raftctl/client/error.h"
-#include "raftctl/sidecar/follow.h"
-#include "raftctl/sidecar/hook.h"
-#include "raftctl/sidecar/hook_list.h"
-#include "raftctl/sidecar/round.h"
+#include "raftctl/follow/follow.h"
+#include "raftctl/follow/hook.h"
+#include "raftctl/follow/hook_list.h"
+#include "raftctl/follow/round.h"
 
 enum { PATIENCE_MS = 30000 };
 

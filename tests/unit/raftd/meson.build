@@ -14,8 +14,8 @@ test('raftd/server',
   executable('test_raftd_server', 'test_server.c', 'process.c',
     dependencies: [wire, lmdb, cmocka], include_directories: inc, c_args: warnings),
   args: [raftd_exe], timeout: 120)
-test('raftd/certainty',
-  executable('test_raftd_certainty', 'test_certainty.c', '../../../daemon/raftd/server/certainty.c',
+test('raftd/shared_read',
+  executable('test_raftd_shared_read', 'test_shared_read.c', '../../../daemon/raftd/server/shared_read.c',
     dependencies: desk, include_directories: inc, c_args: warnings),
   timeout: 60)
 test('raftd/lock_state',

@@ -14,14 +14,14 @@
 static struct config config = {.http_show_locks = true};
 static struct slot slots[2];
 static struct server server;
-static certainty_cb *reading; /* NULL: no read is open */
+static shared_read_cb *reading; /* NULL: no read is open */
 static raft_index applied;
 static uint64_t holder;
 static uint32_t answers[2]; /* for each slot */
 
 /* ---- Fakes ---- */
 
-void certainty_wait(struct certainty *c, certainty_cb *cb, void *client)
+void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client)
 {
     (void)c;
     (void)client;
@@ -111,7 +111,7 @@ static bool turn_reads(void)
 
 static void end_read(const char *doubt, uint32_t first, uint32_t second)
 {
-    certainty_cb *cb = reading;
+    shared_read_cb *cb = reading;
 
     reading = NULL;
     cb(&server, NULL, doubt);

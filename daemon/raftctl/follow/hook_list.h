@@ -1,0 +1,27 @@
+/* hook_list.h - the files that --hook names at this moment. Threads: one. */
+#ifndef RAFTD_RAFTCTL_FOLLOW_HOOK_LIST_H
+#define RAFTD_RAFTCTL_FOLLOW_HOOK_LIST_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "raftctl/client/error.h"
+
+struct hook_list { /* zeroed: empty */
+    uint32_t count;
+    char **paths; /* owned */
+    char *idle; /* a file that would be a hook if it were executable; owned; NULL: there is none */
+};
+
+/* List the executable files of a directory in byte order of their names, or one executable file. 0;
+ * -RD_EUSAGE: the path is neither. The previous content of `out` is freed. */
+int hook_list_make(const char *path, struct hook_list *out, struct ctl_error *e);
+void hook_list_add(struct hook_list *l, const char *path);
+bool hook_list_has(const struct hook_list *l, const char *path);
+void hook_list_done(struct hook_list *l); /* empty afterwards, and can be used again */
+
+/* Is a file of this name a hook? The rules are those of run-parts, but dots are allowed. Hidden
+ * files, backups of editors and files that a package manager left are no hooks. */
+bool hook_list_is_name(const char *name);
+
+#endif

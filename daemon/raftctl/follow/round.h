@@ -1,0 +1,51 @@
+/* round.h - a round runs all hooks of --hook once for one state, one after the other. Hooks that
+ * failed run again later.
+ *
+ * No function blocks. Problems of a hook are reported on stderr. Threads: one. */
+#ifndef RAFTD_RAFTCTL_FOLLOW_ROUND_H
+#define RAFTD_RAFTCTL_FOLLOW_ROUND_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "raftctl/client/error.h"
+#include "raftctl/follow/hook.h"
+#include "raftctl/follow/hook_list.h"
+
+struct round {
+    const char *path;    /* --hook, borrowed */
+    uint64_t timeout_ms; /* of each hook; 0: none */
+    bool json;           /* print a line on stdout for each hook that has ended */
+    json_t *state;       /* the hooks got it last; NULL: none yet */
+    const char *event;
+    bool open;             /* hooks run, or are about to */
+    bool stops;            /* no further hook is started */
+    struct hook_list list; /* of this round; list.paths[at] runs, or is the next */
+    uint32_t at;
+    struct hook hook;
+    struct hook_list failed; /* those of the list that failed */
+    bool unlisted;           /* the list could not be made */
+    uint64_t again;          /* when the failed hooks run again; UINT64_MAX: never */
+    uint64_t again_ms;       /* the time they wait */
+};
+
+/* The caller sets timeout_ms and json afterwards. */
+void round_init(struct round *r, const char *path);
+void round_done(struct round *r); /* only when no hook runs */
+
+/* Start a round for a new state (its reference count is raised). Only while the last round is not
+ * open. */
+void round_begin(struct round *r, json_t *state);
+
+/* Start, end and repeat hooks as it is due. 0, or a negative code: standard output cannot be
+ * written. */
+int round_step(struct round *r, struct ctl_error *e);
+
+/* Start no further hook, and give the one that runs at most `ms` more. */
+void round_stop(struct round *r, uint64_t ms);
+
+/* When to call round_step(). It also has to be called when a child ends. */
+uint64_t round_deadline(const struct round *r);
+
+#endif

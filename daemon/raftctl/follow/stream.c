@@ -1,0 +1,146 @@
+#include "raftctl/follow/stream.h"
+
+#include <inttypes.h>
+
+#include "base/human.h"
+#include "base/mono.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/client.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/client/lock_state.h"
+
+enum { RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, PROBE_EVERY_MS = 1000 };
+
+void stream_init(struct stream *s, struct ctl *ctl, const char *lock, uint64_t silence_ms)
+{
+    *s = (struct stream){
+        .ctl = ctl, .lock = lock, .silence_ms = silence_ms, .retry_ms = RETRY_MIN_MS};
+}
+
+void stream_close(struct stream *s)
+{
+    client_close(&s->ctl->client);
+    s->live = false;
+    s->probe_open = false;
+}
+
+static enum stream_news lost(struct stream *s)
+{
+    stream_close(s);
+    s->next = mono_now_ms() + s->retry_ms;
+    s->retry_ms = s->retry_ms * 2 < RETRY_MAX_MS ? s->retry_ms * 2 : RETRY_MAX_MS;
+    return STREAM_LOST;
+}
+
+static int connect_now(struct stream *s, struct ctl_error *e)
+{
+    int code = client_open(s->ctl->socket, 0, &s->ctl->client, e);
+
+    if (code == 0) {
+        code = lock_state_watch(s->ctl, s->lock, &s->watch_id, e);
+    }
+    s->is_refused = false;
+    s->heard = mono_now_ms();
+    s->next = s->heard + PROBE_EVERY_MS;
+    return code;
+}
+
+/* The first state of a lock waits for the cluster, so its delay says nothing about raftd. */
+static bool awaits_answer(const struct stream *s)
+{
+    return s->probe_open || (!s->live && !s->lock);
+}
+
+/* The stream is silent while nothing changes, and so is a raftd that hangs. To tell them apart,
+ * `leader` is sent from time to time, because its answer gives no claim to act as leader. */
+static int probe(struct stream *s, struct ctl_error *e)
+{
+    if (mono_now_ms() >= s->heard + s->silence_ms && awaits_answer(s)) {
+        return ctl_fail(e, -RD_EDAEMON, "raftd at %s has not answered for %s: it hangs",
+                        s->ctl->socket, human_duration_text(mono_now_ms() - s->heard).text);
+    }
+    if (awaits_answer(s) || mono_now_ms() < s->next) {
+        return 0;
+    }
+    s->probe_open = true;
+    s->heard = mono_now_ms(); /* silence counts from the question on */
+    return client_send_name(s->ctl->client, "leader", s->ctl->timeout_ms,
+                            ctl_deadline(s->ctl->timeout_ms), &s->probe_id, e);
+}
+
+static int take_reply(struct stream *s, const struct admin_reply *reply, json_t **state,
+                      struct ctl_error *e)
+{
+    s->heard = mono_now_ms();
+    if (s->probe_open && reply->id == s->probe_id) {
+        s->probe_open = false; /* any answer will do */
+        s->next = s->heard + PROBE_EVERY_MS;
+        return 0;
+    }
+    if (reply->code) {
+        s->is_refused = s->lock && (reply->code == -RD_EINVALID || reply->code == -RD_EPERMISSION);
+        return command_refused(command_find(s->ctl->commands, "watch"), reply, e);
+    }
+    json_t *told = client_json(reply);
+    if (json_is_object(told)) {
+        json_decref(*state);
+        *state = told;
+        s->live = true;
+        s->retry_ms = RETRY_MIN_MS;
+    } else {
+        json_decref(told);
+    }
+    return reply->more ? 0
+                       : ctl_fail(e, -RD_EDAEMON, "raftd at %s ended the stream: it is stopping",
+                                  s->ctl->socket);
+}
+
+/* Take all replies that have arrived. */
+static int receive(struct stream *s, json_t **state, struct ctl_error *e)
+{
+    struct admin_reply reply;
+    int code = client_receive(s->ctl->client, 0, &reply, e);
+
+    while (code == 0) {
+        code = take_reply(s, &reply, state, e);
+        admin_reply_done(&reply);
+        if (code == 0) {
+            code = client_receive(s->ctl->client, 0, &reply, e);
+        }
+    }
+    return code == -RD_ETIMEOUT ? 0 : code;
+}
+
+enum stream_news stream_step(struct stream *s, json_t **state, struct ctl_error *e)
+{
+    json_t *newest = NULL;
+    int code = 0;
+
+    if (!s->ctl->client) {
+        if (mono_now_ms() < s->next) {
+            return STREAM_NOTHING;
+        }
+        code = connect_now(s, e);
+    }
+    if (code == 0) {
+        code = receive(s, &newest, e);
+    }
+    if (code == 0) {
+        code = probe(s, e);
+    }
+    if (code) {
+        json_decref(newest); /* the state is older than the loss */
+        return lost(s);
+    }
+    if (!newest) {
+        return STREAM_NOTHING;
+    }
+    *state = newest;
+    return STREAM_STATE;
+}
+
+uint64_t stream_deadline(const struct stream *s)
+{
+    return s->ctl->client && awaits_answer(s) ? s->heard + s->silence_ms : s->next;
+}

@@ -1,0 +1,314 @@
+#include "raftctl/process/checker.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/human.h"
+#include "base/mem.h"
+#include "base/mono.h"
+#include "base/utf8.h"
+#include "raftctl/client/output.h"
+#include "raftctl/process/family.h"
+
+enum {
+    SOCKET = STDERR_FILENO + 1,
+    LINE_SIZE = 200,
+    SWEEPS_MAX = 50, /* 1 ms apart. A process may be stuck in the kernel, or be another user's */
+    SLOW_MS = 2000,  /* after this time without a first success, a note says so */
+};
+
+struct last_line { /* that is not blank; only its beginning */
+    char text[LINE_SIZE];
+    size_t size;
+    bool is_complete;
+};
+
+struct outcome {
+    int status; /* as a shell gives it; -1: it did not end by itself */
+    char why[LINE_SIZE + 128];
+};
+
+struct checker {
+    struct checker_task task;
+    struct spawn shell;
+    struct check_plan plan;
+    int children; /* a signalfd for SIGCHLD */
+    bool told;    /* a line on stderr says that the check does not pass */
+    struct family family;
+};
+
+/* ---- One check ---- */
+
+/* False: nothing was read. A pipe holds at most this much, so one call gets the rest of it. */
+static bool read_output(int fd, struct last_line *line)
+{
+    static char text[65536];
+    ssize_t n = read(fd, text, sizeof text);
+
+    for (ssize_t i = 0; i < n; i++) {
+        if (text[i] == '\n' || text[i] == '\r') {
+            line->is_complete = true;
+        } else if (line->is_complete && !isspace((unsigned char)text[i])) {
+            *line = (struct last_line){.text = {text[i]}, .size = 1};
+        } else if (!line->is_complete && line->size < sizeof line->text - 1) {
+            line->text[line->size++] = text[i];
+        }
+    }
+    return n > 0;
+}
+
+static void sweep(struct checker *c)
+{
+    for (int i = 0; i < SWEEPS_MAX && family_reap(&c->family, 0) > 0; i++) {
+        family_signal(&c->family, SIGKILL, 0);
+        (void)poll(NULL, 0, 1);
+    }
+}
+
+/* False: raftctl needs no more checks. A pipe that has ended is closed. */
+static bool doze(const struct checker *c, int *output, struct last_line *line, uint64_t until)
+{
+    uint64_t now = mono_now_ms();
+    struct pollfd p[] = {{.fd = SOCKET, .events = POLLIN},
+                         {.fd = c->children, .events = POLLIN},
+                         {.fd = output ? *output : -1, .events = POLLIN}};
+    struct signalfd_siginfo ignored;
+
+    (void)poll(p, sizeof p / sizeof p[0], until > now ? (int)(until - now) : 0);
+    (void)!read(c->children, &ignored, sizeof ignored);
+    if (output && p[2].revents && !read_output(*output, line)) {
+        (void)close(*output);
+        *output = -1;
+    }
+    return !p[0].revents;
+}
+
+/* The shell's pid, or -errno. */
+static pid_t start_shell(const struct checker *c, int *output)
+{
+    pid_t self = getpid();
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return -errno;
+    }
+    pid_t pid = fork();
+    if (pid == 0) {
+        (void)setpgid(0, 0);
+        (void)dup2(ends[1], STDOUT_FILENO);
+        (void)dup2(ends[1], STDERR_FILENO);
+        _exit(spawn_status(spawn_exec(&c->shell, self, UINT64_MAX)));
+    }
+    pid = pid < 0 ? -errno : pid;
+    (void)close(ends[1]);
+    (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    *output = ends[0];
+    return pid;
+}
+
+/* It is not reaped, so the id of its group stays valid. */
+static bool has_ended(pid_t pid, siginfo_t *end)
+{
+    return waitid(P_PID, (id_t)pid, end, WEXITED | WNOHANG | WNOWAIT) == 0 && end->si_pid;
+}
+
+static void describe(const struct checker *c, const siginfo_t *end, struct outcome *out)
+{
+    out->status = end->si_pid && end->si_code == CLD_EXITED ? end->si_status : -1;
+    if (!end->si_pid) {
+        (void)snprintf(out->why, sizeof out->why, "it did not end within %s",
+                       human_duration_text(c->task.rules.timeout_ms).text);
+    } else {
+        (void)snprintf(out->why, sizeof out->why, "%s %d",
+                       out->status < 0 ? "it was killed by signal" : "exit status", end->si_status);
+    }
+}
+
+static void add_line(struct outcome *out, struct last_line *line)
+{
+    size_t used = strlen(out->why);
+
+    while (line->size > LINE_SIZE - 4 && !utf8_is_valid(line->text, line->size)) {
+        line->text[--line->size] = 0; /* a character was cut */
+    }
+    if (line->size) {
+        utf8_make_printable(line->text, line->size);
+        (void)snprintf(out->why + used, sizeof out->why - used, ", \"%s\"", line->text);
+    }
+}
+
+/* Returns as doze(). */
+static bool run_check(struct checker *c, struct outcome *out)
+{
+    uint64_t limit = check_plan_run(&c->plan, mono_now_ms());
+    struct last_line line = {.is_complete = true};
+    siginfo_t end = {0};
+    bool goes_on = true;
+    int output = -1;
+    pid_t pid = start_shell(c, &output);
+
+    if (pid < 0) {
+        out->status = -1;
+        (void)snprintf(out->why, sizeof out->why, "it cannot be started: %s", err_text(pid));
+    } else {
+        while (goes_on && !has_ended(pid, &end) && mono_now_ms() < limit) {
+            goes_on = doze(c, &output, &line, limit);
+        }
+        (void)kill(-pid, SIGKILL);
+        sweep(c);
+        (void)read_output(output, &line);
+        describe(c, &end, out);
+        add_line(out, &line);
+    }
+    (void)close(output);
+    return goes_on;
+}
+
+/* ---- What it says ---- */
+
+static void report(const struct checker_report *r)
+{
+    (void)send(SOCKET, r, sizeof *r, MSG_NOSIGNAL);
+}
+
+static bool cannot_run(const struct outcome *o)
+{
+    return o->status == SPAWN_NOT_FOUND || o->status == SPAWN_NOT_RUNNABLE;
+}
+
+static _Noreturn void fail(const struct checker *c, const struct outcome *o)
+{
+    struct checker_report r = {.news = CHECKER_FAILED};
+    char count[48] = "", start[80] = "";
+
+    if (c->plan.failures > 1) {
+        (void)snprintf(count, sizeof count, " %" PRIu64 " times in a row", c->plan.failures);
+    }
+    if (!c->plan.has_passed) {
+        (void)snprintf(start, sizeof start, ", and never passed in %s%s",
+                       human_duration_text(mono_now_ms() - c->plan.began).text,
+                       cannot_run(o) ? "" : " (see --check-start)");
+    }
+    (void)snprintf(r.why, sizeof r.why, "the check %s%s%s: %s",
+                   cannot_run(o) ? "could not be run" : "failed", count, start, o->why);
+    report(&r);
+    _exit(0);
+}
+
+/* A line is left out if stderr would block, because the checks must continue. */
+static void tell(struct checker *c, enum check_verdict verdict, const struct outcome *o)
+{
+    const struct checker_task *t = &c->task;
+    bool is_first = verdict == CHECK_EXCUSED && !c->told;
+
+    if (poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, 0) != 1) {
+        return;
+    }
+    if (verdict == CHECK_SUSPECT) {
+        ctl_warn(t->name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s", c->plan.failures,
+                 t->rules.failures, o->why);
+    } else if (is_first && cannot_run(o)) {
+        ctl_warn(t->name, "the check cannot be run: %s. Correct --check, or install its program",
+                 o->why);
+    } else if (is_first && mono_now_ms() >= c->plan.began + SLOW_MS) {
+        ctl_note(t->ctl, "raftctl: %s: waiting up to %s until the check passes: %s", t->name,
+                 human_duration_text(t->rules.start_ms).text, o->why);
+    } else if (verdict == CHECK_GOOD && c->told) {
+        ctl_note(t->ctl, "raftctl: %s: the check passes", t->name);
+    } else {
+        return;
+    }
+    c->told = verdict != CHECK_GOOD;
+}
+
+/* ---- The process ---- */
+
+static bool wait_for_next(const struct checker *c)
+{
+    uint64_t at = check_plan_next_at(&c->plan);
+    bool goes_on;
+
+    do {
+        goes_on = doze(c, NULL, NULL, at);
+    } while (goes_on && mono_now_ms() < at);
+    return goes_on;
+}
+
+static void keep_checking(struct checker *c)
+{
+    struct outcome o;
+
+    check_plan_init(&c->plan, &c->task.rules, mono_now_ms());
+    while (wait_for_next(c) && run_check(c, &o)) {
+        bool had_passed = c->plan.has_passed;
+        enum check_verdict verdict = check_plan_judge(&c->plan, o.status == 0);
+
+        if (verdict == CHECK_FAILED) {
+            fail(c, &o);
+        }
+        if (c->plan.has_passed && !had_passed) {
+            report(&(struct checker_report){.news = CHECKER_PASSED});
+        }
+        tell(c, verdict, &o);
+    }
+}
+
+/* Of raftctl's descriptors only stderr stays. SIGCONT comes when raftctl dies, as for the guardian. */
+static bool settle_down(struct checker *c, int socket)
+{
+    sigset_t signals;
+
+    (void)sigfillset(&signals);
+    (void)pthread_sigmask(SIG_SETMASK, &signals, NULL);
+    (void)setsid();
+    (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
+    (void)dup2(socket, SOCKET);
+    (void)fcntl(SOCKET, F_SETFD, FD_CLOEXEC);
+    spawn_close_from(SOCKET + 1);
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    (void)dup2(null, STDIN_FILENO);
+    (void)dup2(null, STDOUT_FILENO);
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, SIGCHLD);
+    c->children = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    return null >= 0 && c->children >= 0 && family_open(&c->family) == 0;
+}
+
+static bool await_program(void)
+{
+    char text[16];
+    pid_t pid;
+
+    if (recv(SOCKET, &pid, sizeof pid, 0) != (ssize_t)sizeof pid) {
+        return false;
+    }
+    (void)snprintf(text, sizeof text, "%d", pid);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    return setenv("RAFTD_COMMAND_PID", text, 1) == 0;
+}
+
+_Noreturn void checker_run(const struct checker_task *task, const struct spawn *how, int socket)
+{
+    static struct checker c; /* large */
+    static char shell[] = "/bin/sh", option[] = "-c";
+    char *argv[] = {shell, option, mem_strdup(task->script), NULL};
+
+    c.task = *task;
+    c.shell = (struct spawn){.argv = argv, .mask = how->mask};
+    spawn_rename(how, "exec-check");
+    if (settle_down(&c, socket) && await_program()) {
+        keep_checking(&c);
+    }
+    _exit(0);
+}

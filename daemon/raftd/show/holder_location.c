@@ -1,0 +1,170 @@
+/* Where the holder of a lock is, or the leader: for health checks, hooks and DNS. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "native/lock.h"
+#include "native/lock_name.h"
+#include "raft/membership.h"
+#include "raftd/show/show.h"
+#include "state/own.h"
+
+/* ---- Is it held through this node? ---- */
+
+_Static_assert((int)MONITOR_NAME_MAX == (int)STATE_NAME_MAX, "the port checks the names of locks");
+
+enum { VALUE_MAX = 4096 }; /* a longer one is no address, and any local user may ask for it */
+
+struct standing {
+    struct state_kv holder; /* all zeros: there is none, or it is not known */
+    const char *state;
+    bool is_here;   /* held through this node, by a holder that is not leaving */
+    struct buf why; /* if not */
+};
+
+static const char *phase_of(const struct own_contestant *c)
+{
+    return c->is_evicted    ? "evicted"
+           : c->is_asked    ? "stopping"
+           : c->is_starting ? "starting"
+                            : NULL;
+}
+
+static struct standing standing_of(const struct server *s, const struct blob *name,
+                                   const char *doubt)
+{
+    struct standing out = {.state = "out_of_touch"};
+
+    if (doubt) {
+        buf_printf(&out.why, "this node is out of touch: %s", doubt);
+        return out;
+    }
+    out.holder = lock_holder(node_state(s->node), name);
+    const struct own_contestant c = own_contestant(node_state(s->node), out.holder.lease);
+    const char *phase = phase_of(&c);
+    out.state = !out.holder.lease ? "free" : phase ? phase : "held";
+    if (!out.holder.lease) {
+        buf_put_str(&out.why, lock_is_free);
+    } else if (!c.member) {
+        buf_put_str(&out.why,
+                    "the holder's member is not known: it entered through an earlier raftd");
+    } else if (c.member != s->config->node_id) {
+        buf_printf(&out.why, "held through node %" PRIu32 "%s%s", c.member,
+                   phase ? ", and the holder is " : "", phase ? phase : "");
+    } else if (c.is_evicted || c.is_asked) {
+        buf_printf(&out.why, "held through this node, but the holder is %s", phase);
+    } else {
+        out.is_here = true;
+    }
+    return out;
+}
+
+void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
+                     struct buf *out)
+{
+    struct standing now = standing_of(s, name, doubt);
+    struct jw j = jw_begin(out);
+
+    jw_object(&j, NULL);
+    jw_bytes(&j, "lock", name->data, name->size);
+    jw_str(&j, "state", now.state);
+    jw_bool(&j, "is_leader", now.is_here);
+    if (now.holder.lease && now.holder.value_size <= VALUE_MAX) {
+        jw_bytes(&j, "value", now.holder.value, now.holder.value_size);
+    } else {
+        jw_null(&j, "value");
+    }
+    jw_u64_or_null(&j, "fence", now.holder.lease != 0, now.holder.create_revision);
+    lock_put_marks(&j, s->node, now.holder.lease);
+    jw_str_or_null(&j, "reason", buf_str(&now.why));
+    jw_object_end(&j);
+    buf_done(&now.why);
+}
+
+static void answer_check(void *server, void *call, const char *doubt)
+{
+    const struct server *s = server;
+    struct standing now = standing_of(s, monitor_lock_name(call), doubt);
+
+    if (!doubt && !s->config->http_show_locks) {
+        now.why.size = 0;
+        buf_printf(&now.why, "%sheld through this node", now.is_here ? "" : "not ");
+    } else if (now.is_here) {
+        buf_printf(&now.why, "held through this node, fence %" PRIu64, now.holder.create_revision);
+    }
+    monitor_answer_lock(call, now.is_here, buf_str(&now.why));
+    buf_done(&now.why);
+}
+
+void show_check_lock(void *server, struct monitor_call *call)
+{
+    shared_read_wait(&((struct server *)server)->shared_read, answer_check, call);
+}
+
+/* ---- DNS ---- */
+
+/* Each returns the member, or 0. */
+static raft_id find_leader(const struct server *s, struct dns_holder *out)
+{
+    struct node_public p;
+
+    node_public_get(s->node, s->now, &p);
+    const char *uri = show_leader(s, &p).uri;
+    out->finding = p.leader ? DNS_FOUND : DNS_UNSURE;
+    out->value = cursor_over(uri, strlen(uri));
+    return p.leader;
+}
+
+/* A holder that stops keeps its address: no other one could take its clients, and they
+ * repeat a refused connection more readily than a failed lookup. */
+static raft_id find_holder(const struct server *s, const char *name, struct dns_holder *out)
+{
+    struct state_line line;
+    int code = lock_name_find(node_state(s->node), name, &line);
+
+    if (code) {
+        out->finding = code == -RD_ENOT_FOUND ? DNS_NO_HOLDER : DNS_UNSURE;
+        return 0;
+    }
+    const struct own_contestant c = own_contestant(node_state(s->node), line.first.lease);
+    out->finding = c.is_evicted ? DNS_NO_HOLDER : DNS_FOUND;
+    out->value = cursor_over(line.first.value, line.first.value_size);
+    return c.member;
+}
+
+/* Resolvers take NXDOMAIN to deny all names below, too (RFC 8020). */
+static bool has_names_below(const struct server *s, const char *name)
+{
+    const char *lock = dns_after_protocol(name);
+    struct dns_holder holder = {.finding = DNS_NO_HOLDER};
+
+    if (lock) {
+        (void)find_holder(s, lock, &holder);
+    }
+    return holder.finding != DNS_NO_HOLDER || lock_name_may_end_with(node_state(s->node), name);
+}
+
+static void answer_query(void *server, void *query, const char *doubt)
+{
+    const struct server *s = server;
+    const char *lock = dns_lock_name(query);
+    char ip[SOCKET_HOST_SIZE] = "";
+    struct dns_holder holder = {.finding = DNS_UNSURE, .name = "", .address = "", .ip = ip};
+    raft_id id = doubt ? 0 : lock ? find_holder(s, lock, &holder) : find_leader(s, &holder);
+    const struct raft_member *member = membership_find(raft_membership(node_raft(s->node)), id);
+
+    if (holder.finding == DNS_NO_HOLDER && has_names_below(s, lock)) {
+        holder.finding = DNS_ONLY_BELOW;
+    }
+    if (member) {
+        holder.name = node_member_name(s->node, id);
+        holder.address = member->address;
+        net_host(s->net, id, id == s->config->node_id, ip);
+    }
+    dns_answer(query, &holder);
+}
+
+void show_dns_query(void *server, struct dns_query *query)
+{
+    shared_read_wait(&((struct server *)server)->shared_read, answer_query, query);
+}

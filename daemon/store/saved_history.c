@@ -1,0 +1,195 @@
+#include "store/saved_history.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/err.h"
+#include "base/fd.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "store/files.h"
+#include "store/reserve.h"
+#include "store/worker.h"
+
+#define FILE_FLAGS (O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+
+enum {
+    /* A process cannot end during a sync, so each sync gets only one piece. */
+    PIECE_BYTES = 2 << 20,
+    WRITE_MS = 1000, /* no piece begins later */
+    WAIT_MS = 3000,
+    FREE_SHARE = 4, /* the file takes at most a quarter of the free space */
+};
+
+struct paths {
+    struct buf dir, file, temporary;
+};
+
+static struct paths paths_in(const char *data_dir)
+{
+    struct paths p = {0};
+
+    buf_printf(&p.dir, "%s/" STORE_ENV_LOG, data_dir);
+    buf_printf(&p.file, "%s/history", buf_str(&p.dir));
+    buf_printf(&p.temporary, "%s.new", buf_str(&p.file));
+    return p;
+}
+
+static void paths_done(struct paths *p)
+{
+    buf_done(&p->dir);
+    buf_done(&p->file);
+    buf_done(&p->temporary);
+}
+
+/* ---- Writing ---- */
+
+struct saved_history {
+    struct store_worker worker;
+    struct paths paths;
+    struct buf content;
+    size_t written;
+};
+
+static int write_pieces(struct saved_history *p, int fd)
+{
+    uint64_t room = store_free_bytes(buf_str(&p->paths.dir)) / FREE_SHARE;
+    size_t size = p->content.size < room ? p->content.size : (size_t)room;
+    mono_ms until = mono_now_ms() + WRITE_MS;
+
+    do {
+        size_t left = size - p->written;
+        ssize_t done =
+            write(fd, p->content.data + p->written, left < PIECE_BYTES ? left : PIECE_BYTES);
+
+        if (done <= 0 || fsync(fd) != 0) {
+            return done == 0 ? -ENOSPC : -errno;
+        }
+        p->written += (size_t)done;
+    } while (p->written < size && mono_now_ms() < until);
+    return 0;
+}
+
+static int publish(struct paths *p)
+{
+    if (rename(buf_str(&p->temporary), buf_str(&p->file)) != 0) {
+        return -errno;
+    }
+    return fd_sync_dir(AT_FDCWD, buf_str(&p->dir));
+}
+
+static int write_file(void *saved_history, const void *job)
+{
+    struct saved_history *p = saved_history;
+    const char *temporary = buf_str(&p->paths.temporary);
+    int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | FILE_FLAGS, 0600);
+
+    (void)job;
+    if (fd < 0) {
+        return -errno;
+    }
+    int code = write_pieces(p, fd);
+    (void)close(fd);
+    code = code ? code : publish(&p->paths);
+    if (code) {
+        (void)unlink(temporary);
+    }
+    return code;
+}
+
+/* False: the thread still runs, and keeps the memory until the process ends. */
+static bool write_in_thread(struct saved_history *p, int *code)
+{
+    struct store_worker *w = &p->worker;
+    uint64_t took_us;
+
+    *code = store_worker_init(w, "raftd-history", buf_str(&p->paths.dir), write_file, NULL, p);
+    if (*code) {
+        return true;
+    }
+    *code = store_worker_start(w);
+    if (*code == 0) {
+        struct pollfd done = {.fd = w->event_fd, .events = POLLIN};
+        mono_ms until = mono_now_ms() + WAIT_MS;
+
+        store_worker_submit(w, p);
+        for (mono_ms now; !store_worker_take(w, code, &took_us);) {
+            now = mono_now_ms();
+            if (now >= until) {
+                *code = -ETIMEDOUT;
+                return false;
+            }
+            (void)poll(&done, 1, (int)(until - now));
+        }
+    }
+    store_worker_done(w);
+    return true;
+}
+
+void store_saved_history_write(const char *data_dir, struct buf *content)
+{
+    struct saved_history *p = mem_zalloc(sizeof *p);
+    int code;
+
+    p->paths = paths_in(data_dir);
+    p->content = *content;
+    *content = (struct buf)BUF_INIT;
+    bool has_ended = write_in_thread(p, &code);
+    if (code) {
+        log_warning("store", "the history of keys cannot be saved; raftd stops without it",
+                    LOG_STR("path", data_dir), LOG_ERR(code));
+    } else if (p->written < p->content.size) {
+        log_warning("store", "the disk is slow or nearly full: only the newest history is saved",
+                    LOG_STR("path", data_dir), LOG_U64("saved_bytes", p->written),
+                    LOG_U64("bytes", p->content.size));
+    }
+    if (has_ended) {
+        paths_done(&p->paths);
+        buf_done(&p->content);
+        mem_free(p);
+    }
+}
+
+/* ---- The next start ---- */
+
+static void read_up_to(int fd, size_t left, struct buf *out)
+{
+    buf_reserve(out, left);
+    for (ssize_t done; left > 0 && (done = read(fd, out->data + out->size, left)) > 0;) {
+        out->size += (size_t)done;
+        left -= (size_t)done;
+    }
+}
+
+bool store_saved_history_read(const char *data_dir, size_t size_max, struct buf *out)
+{
+    struct paths p = paths_in(data_dir);
+    int fd = open(buf_str(&p.file), O_RDONLY | FILE_FLAGS);
+    struct stat st;
+
+    if (fd >= 0 && fstat(fd, &st) == 0) {
+        read_up_to(fd, (uint64_t)st.st_size < size_max ? (size_t)st.st_size : size_max, out);
+    } else if (errno != ENOENT) {
+        log_warning("store", "the saved history of keys cannot be read; raftd starts without it",
+                    LOG_STR("path", buf_str(&p.file)), LOG_ERR(-errno));
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    paths_done(&p);
+    return fd >= 0;
+}
+
+/* It needs no sync: if the file comes back after a power cut, it is still true, or does not fit. */
+void store_saved_history_remove(const char *data_dir)
+{
+    struct paths p = paths_in(data_dir);
+
+    (void)unlink(buf_str(&p.file));
+    (void)unlink(buf_str(&p.temporary));
+    paths_done(&p);
+}

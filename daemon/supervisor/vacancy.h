@@ -1,0 +1,27 @@
+/* vacancy.h - decides from the answers to probes whether an address is unused, before its first put.
+ *
+ * The previous holder may still have the address if its lease was removed by hand. So only an answer
+ * after its longest linger time shows that the address is taken.
+ *
+ * Pure: all times are arguments, on mono_now_ms()'s clock. Threads: one. Ownership: plain data. */
+#ifndef RAFTD_SUPERVISOR_VACANCY_H
+#define RAFTD_SUPERVISOR_VACANCY_H
+
+#include "supervisor/lifetime.h"
+
+enum { VACANCY_DOUBT_MS = 1000 * LIFETIME_SECONDS_MAX + LIFETIME_LATE_MS + 250 };
+
+enum vacancy_step { VACANCY_WAIT, VACANCY_PROBE, VACANCY_FREE, VACANCY_TAKEN };
+
+struct vacancy {
+    uint64_t began, probed_at;
+    uint64_t due; /* of the next step */
+    uint32_t probes_left, pause_ms;
+};
+
+/* `behind_since`: since when raftctl has waited behind the previous holder; 0: it has not. */
+struct vacancy vacancy_begin(uint64_t behind_since, uint64_t now);
+/* `is_answered`: since the last step. */
+enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now);
+
+#endif
