@@ -1,6 +1,5 @@
 #include "raftctl/commands.h"
 
-#include "raftctl/address/address.h"
 #include "raftctl/bench/bench.h"
 #include "raftctl/client/batch.h"
 #include "raftctl/client/changes.h"
@@ -32,9 +31,8 @@
 #include "raftctl/setup/init.h"
 #include "raftctl/setup/invite.h"
 #include "raftctl/setup/join.h"
-#include "raftctl/sidecar/check.h"
+#include "raftctl/sidecar/commands.h"
 #include "raftctl/sidecar/details.h"
-#include "raftctl/sidecar/exec.h"
 #include "raftctl/top/top.h"
 
 /* What to do if no answer came. */
@@ -192,7 +190,7 @@ const struct command command_table[] = {
      .args_min = 1,
      .args_max = 1,
      .takes_rest = true,
-     .usage_status = EXEC_FAILED,
+     .usage_status = SUPERVISOR_FAILED,
      .options = OPTIONS(OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS, OPT_END),
      .help = "run a command only while this node leads",
      .details = exec_details,
@@ -215,7 +213,7 @@ const struct command command_table[] = {
      .args_min = 2,
      .args_max = 2,
      .takes_rest = true,
-     .usage_status = EXEC_FAILED,
+     .usage_status = SUPERVISOR_FAILED,
      .options = OPTIONS(OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS,
                         OPT_FLOATING, OPT_INTERFACE, OPT_FORCE, OPT_END),
      .needs = NEEDS_OPERATOR,
@@ -226,13 +224,13 @@ const struct command command_table[] = {
                  "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
                  "  raftctl lock gateway --address fd00::100\n"
                  "  raftctl lock web --address 10.0.0.100/24 --interface eth0 -- ./server\n",
-     .run = address_lock_run},
+     .run = lock_run},
     {.name = "once",
      .group = GROUP_LOCKS,
      .args = "[NAME] [-- CMD...]",
      .args_max = 2,
      .takes_rest = true,
-     .usage_status = EXEC_FAILED,
+     .usage_status = SUPERVISOR_FAILED,
      .options = OPTIONS(OPT_EVERY, OPT_RETRY, OPT_FORGET, OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT,
                         OPT_GRACE, OPT_END),
      .needs = NEEDS_OPERATOR,

@@ -13,13 +13,13 @@ raftctl_sources = files(
   'process/checker.c', 'process/family.c', 'process/guard.c', 'process/job.c', 'process/relay.c', 'process/spawn.c',
   # follow
   'follow/follow.c', 'follow/hook.c', 'follow/hook_list.c', 'follow/round.c', 'follow/stream.c',
-  # exec and lock
-  'sidecar/exec.c', 'sidecar/holder.c', 'sidecar/leadership.c', 'sidecar/lock.c', 'sidecar/check.c', 'sidecar/details.c',
+  # exec and lock: the supervisor's loop and its resources
+  'sidecar/check.c', 'sidecar/commands.c', 'sidecar/details.c', 'sidecar/uplink.c', 'sidecar/loop.c', 'sidecar/program.c',
   # the floating address of a lock
   'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/netlink.c', 'address/probe.c',
   'address/timely.c',
   # once
-  'top/runs.c', 'sidecar/once.c', 'once.c',
+  'top/runs.c', 'sidecar/once.c', 'sidecar/record.c', 'once.c',
   # top, locks and history
   'top/cells.c', 'top/details.c', 'top/feed.c', 'top/layout.c', 'top/lists.c', 'top/locks.c', 'top/picture.c',
   'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',

@@ -1,4 +1,9 @@
-supervisor_sources = files('deadline.c', 'check_plan.c', 'lifetime.c', 'vacancy.c')
+# From the bottom to the top: a file calls only files before it (scripts/check-circles).
+supervisor_sources = files(
+  # The times of a claim, of checks, and of an address
+  'deadline.c', 'check_plan.c', 'lifetime.c', 'vacancy.c',
+  # The machine
+  'step.c', 'lock.c', 'leadership.c', 'words.c', 'supervisor.c')
 supervisor_lib = static_library('supervisor', supervisor_sources, include_directories: inc, dependencies: base,
   c_args: warnings)
 supervisor = declare_dependency(link_with: supervisor_lib, include_directories: inc, dependencies: base)

@@ -1,7 +1,6 @@
 #include "raftctl/address/address.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <sys/mman.h>
 
@@ -11,10 +10,6 @@
 #include "raftctl/address/host.h"
 #include "raftctl/address/probe.h"
 #include "raftctl/client/output.h"
-#include "raftctl/sidecar/addon.h"
-#include "raftctl/sidecar/exec.h"
-#include "supervisor/lifetime.h"
-#include "supervisor/vacancy.h"
 
 enum {
     LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */
@@ -23,31 +18,12 @@ enum {
     WARN_MS = 60000,   /* between two warnings about another host */
 };
 
-struct address {
-    struct addon addon; /* first */
-    struct cidr cidr;
-    struct link link;
-    struct lifetime lifetime;
-    int announcer;
-    int prober; /* -1 with --force */
-    struct vacancy vacancy;
-    uint64_t probe_at, warn_at; /* of a holder; warn_at is 0 until its first probe */
-    bool told_answered;
-    /* The interface that may have the address; 0: none has. The guardians share this memory. */
-    volatile uint32_t *put_on;
-    bool needs_route;
-    bool told_unannounced;
-    uint64_t down_since; /* 0: the link works */
-    uint64_t retry_at;
-    char why_down[128];
-};
-
 /* ---- The interface ---- */
 
 /* NULL: it works. Until the address is put, the interface may be replaced by one of the same name. */
-static const char *why_down(struct addon *addon)
+static const char *why_down(struct resource *r)
 {
-    struct address *a = (struct address *)addon;
+    struct address *a = r->self;
     struct link link = {0};
     int code = netlink_link(*a->put_on, a->link.name, &link);
     const char *state = link.is_up ? "has no carrier" : "is down";
@@ -70,20 +46,6 @@ static int take_off(struct address *a)
     a->lifetime.put_at = 0;
     *a->put_on = code ? *a->put_on : 0;
     return code;
-}
-
-/* Each release comes after this. If the removal fails, the kernel's has to be awaited. */
-static int make_sure_it_is_gone(struct address *a)
-{
-    uint64_t gone_at = mono_after(mono_now_ms(), lifetime_linger_ms(&a->lifetime));
-    int first = take_off(a), code = first;
-
-    while (code && mono_now_ms() < gone_at) {
-        (void)poll(NULL, 0, LOOK_MS);
-        code = take_off(a);
-    }
-    *a->put_on = 0;
-    return first;
 }
 
 static void tell_neighbours(struct address *a, uint64_t by)
@@ -156,39 +118,54 @@ static int refuse_taken(const struct address *a, const struct mac_text *other, s
                    "lock name for it. If that MAC is a proxy that answers for unused addresses, "
                    "add --force",
                    other->text, cidr_text(&a->cidr).text, a->link.name);
-    e->status = EXEC_FAILED;
+    e->status = SUPERVISOR_FAILED;
     return e->code;
 }
 
-static int vet(struct addon *addon, struct holder *h, struct ctl_error *e)
+static void start_probe(struct resource *r, struct scene *c)
 {
-    struct address *a = (struct address *)addon;
+    struct address *a = r->self;
+
+    a->vacancy = vacancy_begin(c->supervisor->other_since, mono_now_ms());
+    a->probe_at = a->vacancy.began + VACANCY_DOUBT_MS;
+    if (a->link.has_neighbours) {
+        r->due = 0;
+    } else {
+        (void)resource_report(r, EVENT_UP);
+    }
+}
+
+static void turn_probe(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
     struct mac_text other;
 
-    if (a->prober < 0 || !a->link.has_neighbours) {
-        return 0;
-    }
-    if (!a->vacancy.began) {
-        a->vacancy = vacancy_begin(h->other_since, mono_now_ms());
+    if (r->due == UINT64_MAX) {
+        return;
     }
     bool is_answered = probe_take(a->prober, &other);
     enum vacancy_step step = vacancy_step(&a->vacancy, is_answered, mono_now_ms());
+    r->due = step == VACANCY_TAKEN || step == VACANCY_FREE ? UINT64_MAX : a->vacancy.due;
     if (step == VACANCY_TAKEN) {
-        h->lock.end = LOCK_END_CHECK_FAILED;
-        return refuse_taken(a, &other, e);
-    }
-    if (is_answered && !a->told_answered) {
-        ctl_note(h->ctl,
+        (void)refuse_taken(a, &other, &r->error);
+        resource_report_error(r, EVENT_FAILED)->ending = ENDING_CHECK_FAILED;
+    } else if (is_answered && !a->told_answered) {
+        ctl_note(c->ctl,
                  "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
                  other.text, cidr_text(&a->cidr).text, human_duration_text(VACANCY_DOUBT_MS).text);
         a->told_answered = true;
     }
     if (step == VACANCY_PROBE) {
         probe_send(a->prober, &a->cidr, &a->link);
+    } else if (step == VACANCY_FREE) {
+        (void)resource_report(r, EVENT_UP);
     }
-    addon->due = a->vacancy.due;
-    a->probe_at = a->vacancy.began + VACANCY_DOUBT_MS;
-    return step == VACANCY_FREE ? 0 : ADDON_WAIT;
+}
+
+static void stop_probe(struct resource *r, struct scene *c)
+{
+    (void)c;
+    (void)resource_report(r, EVENT_DOWN);
 }
 
 /* The puts make turns frequent enough. An answer before the first probe may be from the previous
@@ -212,13 +189,13 @@ static void watch_others(struct address *a, uint64_t now)
     }
 }
 
-/* ---- The add-on ---- */
+/* ---- The address ---- */
 
 static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
     struct survey s = {0};
 
-    if (why_down(&a->addon)) {
+    if (why_down(&a->resource)) {
         return ctl_fail(e, -RD_EINVALID, "the lock is given up: %s", a->why_down);
     }
     int code = netlink_survey(&a->cidr, a->link.index, &s);
@@ -233,25 +210,25 @@ static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 }
 
 /* Another host may succeed, and this one at its next start. */
-static int won(struct addon *addon, struct holder *h, const struct spawn *how, struct ctl_error *e)
+static void start(struct resource *r, struct scene *c)
 {
-    struct address *a = (struct address *)addon;
-    int code = put_first(a, h->deadline.ends_at, e);
+    struct address *a = r->self;
 
-    (void)how;
-    if (code) {
-        (void)make_sure_it_is_gone(a);
-        e->status = EXEC_LOST;
-    } else if (!h->inv->rest[0]) {
-        ctl_note(h->ctl, "raftctl: lock: holding %s/%u on %s", cidr_text(&a->cidr).text,
+    a->gone_at = 0;
+    if (put_first(a, c->supervisor->tenure.deadline.ends_at, &r->error)) {
+        resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
+        return;
+    }
+    if (!c->inv->rest[0]) {
+        ctl_note(c->ctl, "raftctl: lock: holding %s/%u on %s", cidr_text(&a->cidr).text,
                  a->cidr.prefix, a->link.name);
     }
-    return code;
+    (void)resource_report(r, EVENT_UP);
 }
 
 static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl_error *e)
 {
-    const char *why = why_down(&a->addon);
+    const char *why = why_down(&a->resource);
     int code = why ? -ENETDOWN : put(a, ends_at);
 
     if (code == 0 || code == -ETIME) {
@@ -267,66 +244,83 @@ static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl
 }
 
 /* The address stays while the program stops, unless the next holder may be starting. */
-static int turn(struct addon *addon, struct holder *h, const struct job *j, struct ctl_error *e)
+static void keep(struct address *a, const struct tenure *t, uint64_t now)
 {
-    struct address *a = (struct address *)addon;
-    uint64_t now = mono_now_ms(), ends_at = h->lock.is_replaced ? 0 : h->deadline.ends_at;
+    struct resource *r = &a->resource;
+    uint64_t ends_at = t->is_replaced ? 0 : t->deadline.ends_at;
     enum lifetime_step step = lifetime_step(&a->lifetime, ends_at, now);
-    int code = 0;
 
-    (void)j;
-    if (step == LIFETIME_REMOVE || h->lock.is_replaced) {
+    if (step == LIFETIME_REMOVE || t->is_replaced) {
         (void)take_off(a);
-    } else if (step == LIFETIME_PUT && now >= a->retry_at) {
-        code = refresh(a, ends_at, now, e);
+    } else if (step == LIFETIME_PUT && now >= a->retry_at && refresh(a, ends_at, now, &r->error)) {
+        (void)resource_report_error(r, EVENT_FAILED);
     }
     if (a->prober >= 0 && a->lifetime.put_at) {
         watch_others(a, now);
     }
-    addon->due = mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at);
-    return code;
+    r->due = mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at);
 }
 
-static int ended(struct addon *addon, struct holder *h, const struct job *j, int result,
+/* If the removal fails, the kernel's has to be awaited. */
+static void make_sure_it_is_gone(struct address *a, uint64_t now)
+{
+    const int code = take_off(a);
+
+    a->not_removed = a->not_removed ? a->not_removed : code;
+    a->resource.due = now + LOOK_MS;
+    if (code && now < a->gone_at) {
+        return;
+    }
+    *a->put_on = 0;
+    if (a->not_removed) {
+        ctl_warn("lock", "could not remove %s from %s at once, so the release has waited: %s",
+                 cidr_text(&a->cidr).text, a->link.name, err_text(a->not_removed));
+    }
+    (void)resource_report(&a->resource, EVENT_DOWN);
+}
+
+static void turn(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
+
+    if (a->gone_at) {
+        make_sure_it_is_gone(a, mono_now_ms());
+    } else {
+        keep(a, &c->supervisor->tenure, mono_now_ms());
+    }
+}
+
+static void stop(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
+
+    (void)c;
+    a->not_removed = 0;
+    a->gone_at = mono_after(mono_now_ms(), lifetime_linger_ms(&a->lifetime));
+    make_sure_it_is_gone(a, mono_now_ms());
+}
+
+/* ---- The options ---- */
+
+int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_ms,
                  struct ctl_error *e)
 {
-    struct address *a = (struct address *)addon;
-    int code = make_sure_it_is_gone(a);
+    static const struct resource_kind probe = {
+        .start = start_probe, .turn = turn_probe, .stop = stop_probe};
+    static const struct resource_kind kind = {
+        .why_unfit = why_down, .start = start, .turn = turn, .stop = stop};
 
-    (void)h, (void)j, (void)e;
-    if (code) {
-        ctl_warn("lock", "could not remove %s from %s at once, so the release has waited: %s",
-                 cidr_text(&a->cidr).text, a->link.name, err_text(code));
-    }
-    return result;
-}
-
-static void orphaned(struct addon *addon)
-{
-    (void)make_sure_it_is_gone((struct address *)addon);
-}
-
-/* ---- The command ---- */
-
-static int address_open(struct address *a, const struct invocation *inv, struct ctl_error *e)
-{
-    static const struct addon_kind kind = {.why_unfit = why_down,
-                                           .vet = vet,
-                                           .won = won,
-                                           .turn = turn,
-                                           .ended = ended,
-                                           .orphaned = orphaned};
-    uint64_t ttl_ms = inv->set[OPT_TTL] ? inv->number[OPT_TTL] : LOCK_TTL_MS_DEFAULT;
-
+    *a = (struct address){.probe = {.kind = &probe, .self = a},
+                          .resource = {.kind = &kind, .self = a},
+                          .lifetime = lifetime_of(ttl_ms),
+                          .prober = -1};
+    a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
     if (ttl_ms < LIFETIME_TTL_MIN_MS) {
         return ctl_fail(e, -RD_EINVALID,
                         "--ttl %s is too short for --address: the kernel could not remove the "
                         "address before the lease ends. Use --ttl %ds or more",
                         human_duration_text(ttl_ms).text, LIFETIME_TTL_MIN_MS / 1000);
     }
-    a->lifetime = lifetime_of(ttl_ms);
-    a->addon =
-        (struct addon){.kind = &kind, .fd = -1, .linger_ms = lifetime_linger_ms(&a->lifetime)};
     int code = host_find(inv->text[OPT_FLOATING], inv->text[OPT_INTERFACE], &a->cidr, &a->link, e);
     a->announcer = code ? code : host_open(&a->cidr, e);
     if (a->announcer < 0) {
@@ -344,28 +338,4 @@ static int address_open(struct address *a, const struct invocation *inv, struct 
     a->put_on =
         mmap(NULL, sizeof *a->put_on, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     return a->put_on == MAP_FAILED ? not_put(a, -errno, e) : 0;
-}
-
-int address_lock_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
-{
-    struct address a = {.prober = -1};
-    struct invocation with_value = *inv;
-    int code;
-
-    if (inv->set[OPT_FLOATING]) {
-        code = address_open(&a, inv, e);
-    } else if (inv->set[OPT_INTERFACE] || inv->set[OPT_FORCE]) {
-        code = ctl_fail(e, -RD_EUSAGE, "--%s has no effect without an address. Add --address IP",
-                        inv->set[OPT_FORCE] ? "force" : "interface");
-    } else {
-        return lock_run(ctl, inv, e);
-    }
-    if (code) {
-        e->status = EXEC_FAILED;
-        return code;
-    }
-    const struct cidr_text value = cidr_text(&a.cidr);
-    with_value.text[OPT_VALUE] = inv->set[OPT_VALUE] ? inv->text[OPT_VALUE] : value.text;
-    with_value.set[OPT_VALUE] = true;
-    return lock_run_with(ctl, &with_value, &a.addon, e);
 }

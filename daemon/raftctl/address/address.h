@@ -1,11 +1,36 @@
-/* address.h - the command `lock`, which may have a floating address. That is on this host only while
- * raftctl holds the lock: it is added before the program starts, and is gone before the lease is
- * released or expires. Threads: one. */
+/* address.h - the floating address of a lock, as two resources. The probe is up when no other host
+ * answers for the address. The address is added after that, and is gone before the lease is released or
+ * expires. Threads: one. */
 #ifndef RAFTD_RAFTCTL_ADDRESS_ADDRESS_H
 #define RAFTD_RAFTCTL_ADDRESS_ADDRESS_H
 
-#include "raftctl/client/command.h"
+#include "raftctl/address/netlink.h"
+#include "raftctl/process/resource.h"
+#include "supervisor/vacancy.h"
 
-run_fn address_lock_run;
+struct address {
+    struct resource probe, resource;
+    struct cidr cidr;
+    struct link link;
+    struct lifetime lifetime;
+    int announcer;
+    int prober; /* -1 with --force */
+    struct vacancy vacancy;
+    uint64_t probe_at, warn_at; /* of a holder; warn_at is 0 until its first probe */
+    bool told_answered;
+    /* The interface that may have the address; 0: none has. The guardians share this memory. */
+    volatile uint32_t *put_on;
+    bool needs_route;
+    bool told_unannounced;
+    uint64_t down_since; /* 0: the link works */
+    uint64_t retry_at;
+    uint64_t gone_at; /* the kernel has removed it by then; 0: it is not being stopped */
+    int not_removed;  /* the error of the first removal */
+    char why_down[128];
+};
+
+/* Reads the options, and checks the rights of this process. 0, or the error. */
+int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_ms,
+                 struct ctl_error *e);
 
 #endif

@@ -14,8 +14,7 @@ enum { RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, PROBE_EVERY_MS = 1000 };
 
 void stream_init(struct stream *s, struct ctl *ctl, const char *lock, uint64_t silence_ms)
 {
-    *s = (struct stream){
-        .ctl = ctl, .lock = lock, .silence_ms = silence_ms, .retry_ms = RETRY_MIN_MS};
+    *s = (struct stream){.ctl = ctl, .lock = lock, .silence_ms = silence_ms};
 }
 
 void stream_close(struct stream *s)
@@ -28,8 +27,7 @@ void stream_close(struct stream *s)
 static enum stream_news lost(struct stream *s)
 {
     stream_close(s);
-    s->next = mono_now_ms() + s->retry_ms;
-    s->retry_ms = s->retry_ms * 2 < RETRY_MAX_MS ? s->retry_ms * 2 : RETRY_MAX_MS;
+    s->next = retry_later(&s->retry, mono_now_ms(), RETRY_MIN_MS, RETRY_MAX_MS);
     return STREAM_LOST;
 }
 
@@ -87,7 +85,7 @@ static int take_reply(struct stream *s, const struct admin_reply *reply, json_t 
         json_decref(*state);
         *state = told;
         s->live = true;
-        s->retry_ms = RETRY_MIN_MS;
+        s->retry.last_ms = 0;
     } else {
         json_decref(told);
     }

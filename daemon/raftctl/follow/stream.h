@@ -11,6 +11,7 @@
 
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
+#include "supervisor/retry.h"
 
 struct stream {
     struct ctl *ctl;     /* borrowed; ctl->client is the connection, NULL if there is none */
@@ -18,11 +19,11 @@ struct stream {
     uint64_t silence_ms; /* after this time without an answer raftd counts as lost */
     uint64_t watch_id, probe_id;
     bool probe_open;
-    bool is_refused;   /* raftd does not give this client the stream of the lock */
-    bool live;         /* a state has come on this connection */
-    uint64_t heard;    /* when raftd last sent something */
-    uint64_t next;     /* when to connect or, if connected, to probe */
-    uint64_t retry_ms; /* the time from the next loss to the next attempt */
+    bool is_refused; /* raftd does not give this client the stream of the lock */
+    bool live;       /* a state has come on this connection */
+    uint64_t heard;  /* when raftd last sent something */
+    uint64_t next;   /* when to connect or, if connected, to probe */
+    struct retry retry;
 };
 
 enum stream_news {

@@ -78,7 +78,7 @@ static void take_report(struct job *j, const struct guard_report *r)
         break;
     case GUARD_ENDED:
         j->signal = r->value;
-        j->is_ending = true;
+        j->is_ending = j->has_ended = true;
         break;
     case GUARD_GONE:
         j->status = r->value;

@@ -16,6 +16,7 @@ struct job {
     uint64_t kill_by;     /* a working guardian has sent SIGKILL by then */
     uint64_t stop_by;     /* the same after job_stop(), whatever is renewed; 0: not stopped */
     bool is_ending;       /* the program was told to end, or has ended */
+    bool has_ended;       /* the program itself */
     bool killing;         /* SIGKILL was sent */
     bool forsaken;        /* the guardian died before it had finished, or was killed */
 

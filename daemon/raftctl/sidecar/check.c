@@ -1,34 +1,24 @@
 #include "raftctl/sidecar/check.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "raftctl/process/checker.h"
+#include "raftctl/sidecar/program.h"
 
 enum { END_MS = 2000 }; /* for the checker to kill the last check */
 
-struct check {
-    struct addon addon; /* its fd is the socket while reports matter */
-    struct checker_task task;
-    pid_t checker;
-    int socket;
-    bool has_begun;
-};
-
 /* The checker exists before the program, so the job does not count it as one of its processes. */
-static int won(struct addon *a, struct holder *h, const struct spawn *how, struct ctl_error *e)
+static int start_checker(struct check *c, const struct scene *scene, struct ctl_error *e)
 {
-    struct check *c = (struct check *)a;
     int ends[2] = {-1, -1};
 
-    c->task.ctl = h->ctl;
+    c->task.ctl = scene->ctl;
     c->checker = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 ? fork() : -1;
     if (c->checker == 0) {
         (void)close(ends[0]);
-        checker_run(&c->task, how, ends[1]);
+        checker_run(&c->task, &scene->how, ends[1]);
     }
     int error = errno;
     (void)close(ends[1]);
@@ -36,83 +26,111 @@ static int won(struct addon *a, struct holder *h, const struct spawn *how, struc
         (void)close(ends[0]);
         return ctl_fail(e, -RD_EINVALID, "cannot start the check: %s", err_text(-error));
     }
-    a->fd = c->socket = ends[0];
+    c->resource.fds[0] = c->socket = ends[0];
     return 0;
+}
+
+static void start(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    c->checker = -1;
+    if (program_set_environment(scene, &r->error) || start_checker(c, scene, &r->error)) {
+        (void)resource_report_error(r, EVENT_FAILED);
+    } else {
+        resource_report(r, EVENT_UP)->is_starting = true;
+    }
 }
 
 static void end_checks(struct check *c)
 {
     (void)shutdown(c->socket, SHUT_WR);
-    c->addon.fd = -1;
+    c->resource.fds[0] = -1;
 }
 
-/* A program that was told to end may fail its check, and must still get its time to stop. */
-static int turn(struct addon *a, struct holder *h, const struct job *j, struct ctl_error *e)
+static void take_report(struct check *c, pid_t program)
 {
-    struct check *c = (struct check *)a;
-    struct checker_report r;
+    struct checker_report report;
 
-    if (a->fd >= 0 && j->is_ending) {
-        end_checks(c);
-    }
-    if (a->fd < 0 || !j->group) {
-        return 0;
-    }
     if (!c->has_begun) {
         c->has_begun = true;
-        (void)send(c->socket, &j->group, sizeof j->group, MSG_NOSIGNAL | MSG_DONTWAIT);
+        (void)send(c->socket, &program, sizeof program, MSG_NOSIGNAL | MSG_DONTWAIT);
     }
-    ssize_t n = recv(c->socket, &r, sizeof r, MSG_DONTWAIT);
-    if (n < 0 && errno == EAGAIN) {
-        return 0;
+    ssize_t n = recv(c->socket, &report, sizeof report, MSG_DONTWAIT);
+    if (n > 0 && report.news == CHECKER_PASSED) {
+        (void)resource_report(&c->resource, EVENT_UP);
+    } else if (n >= 0 || errno != EAGAIN) {
+        end_checks(c);
+        (void)ctl_fail(&c->resource.error, -RD_ENOT_READY, "%s",
+                       n > 0 ? report.why
+                             : "the process exec-check, which runs the check, has died");
+        struct trouble *trouble = resource_report_error(&c->resource, EVENT_FAILED);
+        trouble->is_routine = true;
+        trouble->ending = ENDING_CHECK_FAILED;
     }
-    if (n > 0 && r.news == CHECKER_PASSED) {
-        a->is_starting = false;
-        return 0;
-    }
-    end_checks(c);
-    h->lock.end = LOCK_END_CHECK_FAILED;
-    return ctl_fail(e, -RD_EINVALID, "%s",
-                    n > 0 ? r.why : "the process exec-check, which runs the check, has died");
 }
 
 /* On a terminal the checker is a child of the front (relay.h). The front never reaps it, so its id
  * is valid there, too. */
-static int ended(struct addon *a, struct holder *h, const struct job *j, int result,
-                 struct ctl_error *e)
+static void await_end(struct check *c)
 {
-    struct check *c = (struct check *)a;
+    struct checker_report ignored;
+    ssize_t n;
 
-    (void)j;
-    end_checks(c);
-    (void)kill(c->checker, SIGCONT);
-    (void)poll(&(struct pollfd){.fd = c->socket}, 1, END_MS);
-    (void)kill(c->checker, SIGKILL);
-    (void)waitpid(c->checker, NULL, 0);
-    (void)close(c->socket);
-    if (result < 0 && h->lock.end == LOCK_END_CHECK_FAILED) { /* nothing was lost */
-        e->code = result = -RD_ENOT_READY;
-        e->is_routine = true;
+    while ((n = recv(c->socket, &ignored, sizeof ignored, MSG_DONTWAIT)) > 0) {
     }
-    return result;
+    if (n == 0 || errno != EAGAIN || mono_now_ms() >= c->resource.due) {
+        (void)kill(c->checker, SIGKILL);
+        (void)waitpid(c->checker, NULL, 0);
+        (void)close(c->socket);
+        (void)resource_report(&c->resource, EVENT_DOWN);
+    }
 }
 
-int check_attach(const struct invocation *inv, struct addon **list, struct ctl_error *e)
+/* A program that was told to end may fail its check, and must still get its time to stop. */
+static void turn(struct resource *r, struct scene *scene)
 {
-    static const struct addon_kind kind = {.won = won, .turn = turn, .ended = ended};
-    static struct check c;
+    struct check *c = r->self;
+
+    if (r->due != UINT64_MAX) {
+        await_end(c);
+    } else if (r->fds[0] >= 0 && scene->job.is_ending) {
+        end_checks(c);
+    } else if (r->fds[0] >= 0 && scene->job.group) {
+        take_report(c, scene->job.group);
+    }
+}
+
+static void stop(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    (void)scene;
+    if (c->checker < 0) {
+        (void)resource_report(r, EVENT_DOWN);
+        return;
+    }
+    end_checks(c);
+    (void)kill(c->checker, SIGCONT);
+    r->fds[0] = c->socket;
+    r->due = ctl_deadline(END_MS);
+}
+
+int check_open(struct check *c, const struct invocation *inv, struct ctl_error *e)
+{
+    static const struct resource_kind kind = {.start = start, .turn = turn, .stop = stop};
     const struct {
         enum option_id id;
         uint64_t *value;
-    } settings[] = {{OPT_CHECK_INTERVAL, &c.task.rules.interval_ms},
-                    {OPT_CHECK_TIMEOUT, &c.task.rules.timeout_ms},
-                    {OPT_CHECK_FAILURES, &c.task.rules.failures},
-                    {OPT_CHECK_START, &c.task.rules.start_ms}};
+    } settings[] = {{OPT_CHECK_INTERVAL, &c->task.rules.interval_ms},
+                    {OPT_CHECK_TIMEOUT, &c->task.rules.timeout_ms},
+                    {OPT_CHECK_FAILURES, &c->task.rules.failures},
+                    {OPT_CHECK_START, &c->task.rules.start_ms}};
 
-    c = (struct check){.addon = {.kind = &kind, .next = *list, .fd = -1, .is_starting = true},
-                       .task = {.name = inv->command->name,
-                                .script = inv->text[OPT_CHECK],
-                                .rules = check_rules_default}};
+    *c = (struct check){.resource = {.kind = &kind, .self = c},
+                        .task = {.name = inv->command->name,
+                                 .script = inv->text[OPT_CHECK],
+                                 .rules = check_rules_default}};
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         enum option_id id = settings[i].id;
 
@@ -122,6 +140,5 @@ int check_attach(const struct invocation *inv, struct addon **list, struct ctl_e
         }
         *settings[i].value = inv->set[id] ? inv->number[id] : *settings[i].value;
     }
-    *list = inv->set[OPT_CHECK] ? &c.addon : *list;
     return 0;
 }

@@ -1,13 +1,20 @@
-/* check.h - the add-on of --check: it stops a program whose check fails (checker.h). Threads: one. */
+/* check.h - the resource of --check: it fails when the program's check does (process/checker.h).
+ * Threads: one. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_CHECK_H
 #define RAFTD_RAFTCTL_SIDECAR_CHECK_H
 
-#include "raftctl/sidecar/addon.h"
+#include "raftctl/process/checker.h"
+#include "raftctl/process/resource.h"
 
-#define CHECK_OPTIONS                                                                              \
-    OPT_CHECK, OPT_CHECK_INTERVAL, OPT_CHECK_TIMEOUT, OPT_CHECK_FAILURES, OPT_CHECK_START
+struct check {
+    struct resource resource; /* it has the socket while reports matter */
+    struct checker_task task;
+    pid_t checker;
+    int socket;
+    bool has_begun;
+};
 
-/* With --check, put the add-on at the front of the list. Call it once. 0, or -RD_EUSAGE. */
-int check_attach(const struct invocation *inv, struct addon **list, struct ctl_error *e);
+/* Reads the options, also without --check. 0, or -RD_EUSAGE. */
+int check_open(struct check *c, const struct invocation *inv, struct ctl_error *e);
 
 #endif

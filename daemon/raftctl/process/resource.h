@@ -1,0 +1,70 @@
+/* resource.h - something that is on this host only under the supervisor's claim, such as the program or
+ * an address.
+ *
+ * No function of a resource waits, and none changes the supervisor. Each may make one report
+ * (supervisor/events.h). The command line is overwritten when the program starts (spawn_rename()), so a
+ * resource copies the texts that it needs after that. Threads: one. */
+#ifndef RAFTD_RAFTCTL_PROCESS_RESOURCE_H
+#define RAFTD_RAFTCTL_PROCESS_RESOURCE_H
+
+#include "raftctl/client/command.h"
+#include "raftctl/process/job.h"
+#include "raftctl/process/relay.h"
+#include "supervisor/supervisor.h"
+
+struct scene { /* what the resources and the link share */
+    const struct supervisor *supervisor;
+    const struct ctl *ctl;
+    const struct invocation *inv;
+    const char *around; /* RAFTD_HELD as raftctl got it: "CLUSTER:FENCE," for each lock around it */
+    struct spawn how;   /* without a program */
+    struct relay relay;
+    struct guard stand_in; /* the guardian until the program starts */
+    struct job job;
+    struct client *client;             /* of the link; NULL: it is closed */
+    char cgroup[ADMIN_CGROUP_MAX + 1]; /* of raftctl when it got the claim; "": it has none */
+};
+
+struct resource;
+
+struct resource_kind { /* `why_unfit`, `turn` and `renew` may be NULL */
+    /* Several times a second while raftctl waits. If it returns a reason why this host could not have
+     * the resource, raftctl stays out of the line. NULL: it could. */
+    const char *(*why_unfit)(struct resource *r);
+    void (*start)(struct resource *r, struct scene *c);
+    /* Until it is down: when a descriptor is readable, at `due`, and after each change of the claim. */
+    void (*turn)(struct resource *r, struct scene *c);
+    void (*renew)(struct resource *r, struct scene *c); /* gives its enforcer the deadline */
+    /* If it lingers, a guardian calls this, too. Its copy of the memory may be from before `start`. */
+    void (*stop)(struct resource *r, struct scene *c);
+};
+
+struct resource {
+    const struct resource_kind *kind;
+    void *self;
+    struct resource_traits traits;
+    int fds[2];  /* -1: none. The loop resets these two before `start` */
+    mono_ms due; /* UINT64_MAX: never */
+    bool has_report;
+    struct supervisor_event report;
+    struct ctl_error error; /* of the report */
+};
+
+static inline struct supervisor_event *resource_report(struct resource *r, enum event_type type)
+{
+    r->has_report = true;
+    r->report = (struct supervisor_event){.type = type};
+    return &r->report;
+}
+
+/* With r->error as its trouble. */
+static inline struct trouble *resource_report_error(struct resource *r, enum event_type type)
+{
+    struct trouble *trouble = &resource_report(r, type)->trouble;
+
+    *trouble = (struct trouble){
+        .code = r->error.code, .status = r->error.status, .text = r->error.message};
+    return trouble;
+}
+
+#endif

@@ -1,0 +1,16 @@
+/* commands.h - `exec` and `lock`: their options become a plan for the loop. Threads: one. */
+#ifndef RAFTD_RAFTCTL_SIDECAR_COMMANDS_H
+#define RAFTD_RAFTCTL_SIDECAR_COMMANDS_H
+
+#include "raftctl/process/resource.h"
+
+#define CHECK_OPTIONS                                                                              \
+    OPT_CHECK, OPT_CHECK_INTERVAL, OPT_CHECK_TIMEOUT, OPT_CHECK_FAILURES, OPT_CHECK_START
+
+run_fn exec_run, lock_run;
+
+/* For `once`: as `raftctl -q lock --wait-timeout 0`, with one more resource before the program. */
+int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resource *record,
+             struct ctl_error *e);
+
+#endif

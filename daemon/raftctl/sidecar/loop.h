@@ -1,0 +1,21 @@
+/* loop.h - runs a supervisor (supervisor/supervisor.h) until it is done: the only poll() of a holder.
+ * Threads: one. */
+#ifndef RAFTD_RAFTCTL_SIDECAR_LOOP_H
+#define RAFTD_RAFTCTL_SIDECAR_LOOP_H
+
+#include "raftctl/process/resource.h"
+
+struct loop_plan { /* all borrowed */
+    const struct ctl *ctl;
+    const struct invocation *inv;
+    struct supervisor_settings settings; /* the loop fills in the traits and the texts */
+    struct resource *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the program */
+    struct blob *name, *value;                            /* of the lock; NULL: there is none */
+};
+
+void loop_plan_add(struct loop_plan *plan, struct resource *r); /* NULL is ignored */
+
+/* The exit status, or an error with its status. It does not return if a signal ends raftctl. */
+int loop_run(const struct loop_plan *plan, struct ctl_error *e);
+
+#endif

@@ -1,0 +1,29 @@
+/* record.h - the resource of `once`: raftd's record of a run. It is up when raftd has recorded the
+ * start, and down when it has recorded the end. Threads: one. */
+#ifndef RAFTD_RAFTCTL_SIDECAR_RECORD_H
+#define RAFTD_RAFTCTL_SIDECAR_RECORD_H
+
+#include "raftctl/process/resource.h"
+
+struct record {
+    struct resource resource;
+    struct ctl ctl;    /* with a connection of its own */
+    struct blob *name; /* of the job; borrowed */
+    struct admin_run run;
+    mono_ms fired_at;
+    bool has_begun; /* raftd has confirmed that this process runs the job */
+
+    enum { RECORD_IDLE, RECORD_BEGINS, RECORD_ENDS } request; /* that is repeated until answered */
+    mono_ms give_up_at;
+    struct retry retry;
+    bool is_stopped;
+};
+
+void record_init(struct record *r, const struct ctl *ctl, const struct invocation *inv,
+                 struct blob *name);
+
+/* A request about this run, which raftd has to answer by `deadline`. */
+struct admin_request record_request(const struct record *r, const char *command, mono_ms deadline);
+bool record_says(const json_t *answer, const char *verdict);
+
+#endif

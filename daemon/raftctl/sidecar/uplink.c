@@ -1,0 +1,253 @@
+#include "raftctl/sidecar/uplink.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/units.h"
+#include "node/locks/lock_end.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/client.h"
+#include "raftctl/client/leases.h"
+#include "raftctl/client/status.h"
+
+/* raftd may also have too many clients, or not be in a cluster yet. */
+bool uplink_may_pass(int code)
+{
+    return ctl_may_pass(code) || code == -RD_ETOO_LARGE || code == -RD_EUNCONFIGURED;
+}
+
+void uplink_open(struct uplink *l)
+{
+    memset(l->ids, 0, sizeof l->ids);
+    l->is_broken = client_open(l->scene->ctl->socket, 0, &l->scene->client, &l->error) != 0;
+    l->is_new = !l->is_broken;
+}
+
+void uplink_close(struct uplink *l)
+{
+    client_close(&l->scene->client);
+    l->is_new = l->is_broken = false;
+}
+
+/* ---- Answers ---- */
+
+static bool says(const json_t *answer, const char *field)
+{
+    return json_is_true(json_object_get(answer, field));
+}
+
+static void read_lease(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *id = answer_text(json, "lease");
+
+    (void)units_parse_hex_id(id ? id : "", &a->lease);
+    a->ttl_ms = answer_number(json, "ttl_ms", 0);
+    lease_note_ttl(l->scene->ctl, l->scene->inv, json);
+}
+
+static void read_entry(struct uplink *l, const json_t *json, struct answer *a)
+{
+    (void)l;
+    a->revision = answer_number(json, "revision", UINT64_MAX);
+}
+
+static void read_claim(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *cluster_id = answer_text(json, "cluster_id"), *reason = answer_text(json, "reason");
+
+    (void)snprintf(l->cluster_id, sizeof l->cluster_id, "%s", cluster_id ? cluster_id : "");
+    (void)snprintf(l->where, sizeof l->where, "%s", reason ? reason : "");
+    a->cluster_id = cluster_id ? l->cluster_id : NULL;
+    a->where = reason ? l->where : NULL;
+    a->holds = says(json, "is_leader");
+    a->fence = answer_number(json, "fence", 0);
+    a->remaining_ms = answer_number(json, "lease_remaining_ms", 0);
+    a->term = answer_number(json, "term", 0);
+    a->node = (uint32_t)answer_number(json, "node", 0);
+}
+
+static void refuse_own_holder(struct uplink *l, const struct answer *a)
+{
+    char holder[sizeof l->cluster_id + 24];
+
+    (void)snprintf(holder, sizeof holder, "%s:%" PRIu64 ",", l->cluster_id, a->fence);
+    if (!a->holds && !l->scene->supervisor->tenure.deadline.fence &&
+        strstr(l->scene->around, holder)) {
+        (void)ctl_fail(&l->error, -RD_EINVALID,
+                       "this command runs under the lock %.*s already, and would wait for itself. "
+                       "Remove the inner raftctl lock, or give it another name",
+                       (int)l->name->size, (const char *)l->name->data);
+    }
+}
+
+static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *value = answer_text(json, "value");
+
+    read_claim(l, json, a);
+    (void)snprintf(l->where, sizeof l->where, "%.100s holds %.*s with fence %" PRIu64,
+                   value && value[0] ? value : "another client", (int)l->name->size,
+                   (const char *)l->name->data, a->fence);
+    a->where = l->where;
+    a->holds = says(json, "holds");
+    a->is_asked = says(json, "stopping");
+    a->is_awaited = says(json, "starting");
+    refuse_own_holder(l, a);
+}
+
+static void read_change(struct uplink *l, const json_t *json, struct answer *a)
+{
+    const char *state = answer_or_dash(json, "state");
+    struct buf words = BUF_INIT;
+
+    if (json) {
+        render_where(json, &words);
+        (void)snprintf(l->where, sizeof l->where, "%s", buf_str(&words));
+        a->where = l->where;
+    }
+    buf_done(&words);
+    a->holds = says(json, "is_leader");
+    a->leader = (uint32_t)answer_number(json_object_get(json, "leader"), "id", 0);
+    a->is_taken = a->leader && strcmp(state, "leader") != 0 && strcmp(state, "handing_over") != 0;
+    if (!a->has_more) {
+        (void)ctl_fail(&l->error, -RD_EDAEMON, "raftd at %s ended the stream: it is stopping",
+                       l->scene->ctl->socket);
+    }
+}
+
+/* ---- Requests ---- */
+
+static void name_lock(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    (void)q;
+    r->key = l->name;
+}
+
+/* raftctl may be moved while it waits. Once the program runs, program.c checks the group. */
+static void fill_renewal(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    struct scene *c = l->scene;
+    const bool waits = !c->supervisor->tenure.deadline.fence;
+
+    if (waits && !family_cgroup(c->cgroup, sizeof c->cgroup)) {
+        c->cgroup[0] = 0;
+    }
+    r->cgroup = q->names_group && c->cgroup[0] ? blob_copy(c->cgroup, strlen(c->cgroup)) : NULL;
+    r->linger_ms = q->linger_ms;
+    r->ttl_ms = q->ttl_ms;
+    r->runs = q->runs;
+    r->yields = true;
+    r->key = q->lease ? l->name : NULL;
+    r->value = q->type == QUERY_ENTER_LOCK ? l->value : NULL;
+    r->unfit = q->lease && waits && c->inv->rest[0] && spawn_look(c->inv->rest[0]) != 0;
+}
+
+static void fill_removal(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    static const enum lock_end reasons[] = {[ENDING_RELEASED] = LOCK_END_RELEASED,
+                                            [ENDING_DIED] = LOCK_END_DIED,
+                                            [ENDING_CHECK_FAILED] = LOCK_END_CHECK_FAILED,
+                                            [ENDING_STOPPED] = LOCK_END_STOPPED};
+
+    r->yields = true;
+    r->reason = reasons[q->ending];
+    if (q->only_entry) {
+        r->key = l->name;
+        r->fence_set = true;
+        r->fence = q->only_entry;
+        (void)snprintf(r->text, sizeof r->text,
+                       "raftctl has died, and no process of its program is left");
+    }
+}
+
+static const struct {
+    const char *command;
+    void (*fill)(struct uplink *l, const struct query *q, struct admin_request *r);
+    void (*read)(struct uplink *l, const json_t *json, struct answer *a); /* may set l->error */
+} queries[QUERY_TYPES] = {
+    [QUERY_ADD_LEASE] = {"add-lease", fill_renewal, read_lease},
+    [QUERY_ENTER_LOCK] = {"enter-lock", fill_renewal, read_entry},
+    [QUERY_HOLD_LOCK] = {"hold-lock", fill_renewal, read_holder},
+    [QUERY_WATCH_HOLDER] = {"watch-holder", name_lock, NULL},
+    [QUERY_REMOVE_LEASE] = {"remove-lease", fill_removal, NULL},
+    [QUERY_HOLD] = {"hold", NULL, read_claim},
+    [QUERY_WATCH] = {"watch", NULL, read_change},
+    [QUERY_RELEASE] = {"release", NULL, NULL},
+};
+
+/* So few requests are open that the socket always has room. */
+void uplink_send(struct uplink *l, const struct query *query)
+{
+    struct admin_request request = {.lease = query->lease, .timeout_ms = CTL_TIMEOUT_DEFAULT_MS};
+
+    if (l->is_broken) {
+        return;
+    }
+    (void)snprintf(request.command, sizeof request.command, "%s", queries[query->type].command);
+    if (queries[query->type].fill) {
+        queries[query->type].fill(l, query, &request);
+    }
+    l->is_broken = client_send(l->scene->client, &request, 0, &l->error) != 0;
+    l->ids[query->type] = request.id;
+    blob_unref(request.cgroup);
+}
+
+/* ---- Events ---- */
+
+static bool report(const struct uplink *l, enum event_type type, struct supervisor_event *out)
+{
+    out->type = type;
+    out->trouble = (struct trouble){.code = l->error.code,
+                                    .may_pass = uplink_may_pass(l->error.code),
+                                    .text = l->error.message};
+    return true;
+}
+
+/* False: nothing waits for this reply. */
+static bool take(struct uplink *l, const struct admin_reply *reply, struct supervisor_event *out)
+{
+    enum query_type to = 0;
+
+    l->error.code = reply->code ? command_refused(l->scene->inv->command, reply, &l->error) : 0;
+    if (client_is_refusal(reply)) {
+        return report(l, EVENT_LINK_DOWN, out);
+    }
+    while (to < QUERY_TYPES && (!reply->id || l->ids[to] != reply->id)) {
+        to++;
+    }
+    if (to == QUERY_TYPES) {
+        return false;
+    }
+    json_t *json = client_json(reply);
+    out->answer =
+        (struct answer){.to = to, .has_more = reply->more, .is_evicted = says(json, "evicted")};
+    if (!reply->code && queries[to].read) {
+        queries[to].read(l, json, &out->answer);
+    }
+    json_decref(json);
+    return report(l, EVENT_ANSWER, out);
+}
+
+bool uplink_next(struct uplink *l, struct supervisor_event *out)
+{
+    struct admin_reply reply;
+    bool has_event = l->is_new;
+
+    *out = (struct supervisor_event){.type = EVENT_LINK_UP};
+    l->is_new = false;
+    while (!has_event && !l->is_broken && l->scene->client) {
+        const int code = client_receive(l->scene->client, 0, &reply, &l->error);
+
+        if (code == -RD_ETIMEOUT) { /* no more replies */
+            return false;
+        }
+        l->is_broken = code != 0;
+        if (code == 0) {
+            has_event = take(l, &reply, out);
+            admin_reply_done(&reply);
+        }
+    }
+    return has_event || (l->is_broken && report(l, EVENT_LINK_DOWN, out));
+}

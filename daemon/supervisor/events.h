@@ -1,0 +1,121 @@
+/* events.h - what the supervisor is told, and what it orders. Texts are borrowed for one step. */
+#ifndef RAFTD_SUPERVISOR_EVENTS_H
+#define RAFTD_SUPERVISOR_EVENTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    SUPERVISOR_TEXT_SIZE = 4200, /* holds the longest message of raftd */
+    SUPERVISOR_EFFECTS_MAX = 12,
+};
+
+enum ending {                  /* the reason for a release, which is only for people */
+              ENDING_RELEASED, /* the work is done, so raftd misses no holder */
+              ENDING_DIED,
+              ENDING_CHECK_FAILED,
+              ENDING_STOPPED,
+};
+
+/* The requests of proto/PROTOCOL.md. */
+enum query_type {
+    QUERY_ADD_LEASE,
+    QUERY_ENTER_LOCK,
+    QUERY_HOLD_LOCK,
+    QUERY_WATCH_HOLDER,
+    QUERY_REMOVE_LEASE,
+    QUERY_HOLD,
+    QUERY_WATCH,
+    QUERY_RELEASE,
+    QUERY_TYPES,
+};
+
+struct query {
+    enum query_type type;
+    uint64_t lease, ttl_ms;
+    uint64_t only_entry; /* remove the lease only if its key has this revision; 0: in any case */
+    uint32_t linger_ms;  /* for how long a resource can outlast all processes */
+    bool names_group;    /* raftd may end the lease when raftctl's control group is empty */
+    bool runs;           /* all resources are ready */
+    enum ending ending;
+};
+
+struct answer { /* also a message of a stream */
+    enum query_type to;
+    bool has_more; /* the stream goes on */
+    uint64_t lease, ttl_ms, revision;
+    bool holds;
+    uint64_t fence, remaining_ms, term;
+    uint32_t node, leader;
+    const char *cluster_id; /* NULL: it has none */
+    const char *where; /* who holds or leads, or why this node does not; NULL: it does not say */
+    bool is_taken;     /* another node leads */
+    bool is_asked;     /* to step down */
+    bool is_awaited;   /* a step-down waits until the resources are ready */
+    bool is_evicted;   /* the lease still has the time of its last renewal */
+};
+
+struct trouble {
+    int code;         /* negative; 0: there is no trouble */
+    int status;       /* the exit status; 0: the usual one */
+    bool may_pass;    /* the next attempt may succeed */
+    bool is_routine;  /* nothing was lost, so people are not shown the code */
+    const char *text; /* NULL: none */
+    enum ending ending;
+};
+
+enum event_type {
+    EVENT_TIMER,  /* all other events that had come are handled */
+    EVENT_SIGNAL, /* `signal` ends raftctl before the program has started */
+    EVENT_ORPHANED, /* this is a guardian's copy. raftctl has died, and none of its processes is left */
+    EVENT_FITNESS, /* trouble.text says why this host could not hold the resources; NULL: it could */
+
+    EVENT_LINK_UP,
+    EVENT_LINK_DOWN, /* or it was not made: `trouble` */
+    EVENT_ANSWER,    /* `answer`; with `trouble` if it is a refusal, or the end of a stream */
+
+    /* From the resource with the number `resource`: */
+    EVENT_UP,      /* the next one may start. With `is_starting`, it is reported again when ready */
+    EVENT_FAILED,  /* `trouble`. It still has to be stopped */
+    EVENT_ENDS,    /* its work is done, or not needed. It still has to be stopped */
+    EVENT_EXPIRED, /* its enforcer ends it, because the deadline has passed. May have trouble.text */
+    EVENT_ESCAPED, /* it has left the control group */
+    EVENT_DOWN,    /* nothing is left of it. From the program, `trouble` says how it has ended */
+};
+
+struct supervisor_event {
+    enum event_type type;
+    struct answer answer;
+    struct trouble trouble;
+    int signal;
+    uint32_t resource;
+    bool is_starting;
+    bool was_killed;  /* EVENT_DOWN: the program needed SIGKILL */
+    bool is_recorded; /* EVENT_DOWN: raftd knows the exit status, so a failure is no death */
+};
+
+enum effect_type {
+    EFFECT_CONNECT,    /* EVENT_LINK_UP or EVENT_LINK_DOWN follows */
+    EFFECT_DISCONNECT, /* no event of that link follows */
+    EFFECT_SEND,       /* `query` */
+    EFFECT_GUARD,      /* a new guardian takes over the place in the line, if there is a place */
+    EFFECT_START,      /* `resource`. Its enforcer first gets the present deadline */
+    EFFECT_STOP,       /* `resource`. EVENT_DOWN follows */
+    EFFECT_DEADLINE,   /* all enforcers get the present deadline */
+    EFFECT_NOTE,
+    EFFECT_WARNING,
+};
+
+struct effect {
+    enum effect_type type;
+    struct query query;
+    uint32_t resource;
+};
+
+struct supervisor_effects { /* to be carried out in this order, before the next step */
+    struct effect items[SUPERVISOR_EFFECTS_MAX];
+    uint32_t count;
+    char note[SUPERVISOR_TEXT_SIZE], warning[SUPERVISOR_TEXT_SIZE];
+};
+
+#endif

@@ -1,0 +1,126 @@
+/* supervisor.h - decides when the resources of `raftctl exec`, `lock` and `once` are up.
+ *
+ * They are up only under a *claim*: the leadership of the local node, or a lock. They start in their
+ * order, and stop in reverse. The last one is the program. docs/design/supervisor.md has the phases
+ * and the rules S1 to S5.
+ *
+ * Pure: events in, effects out, and the time is an argument. Threads: one. Ownership: plain data, so
+ * a guardian can continue with a copy. The texts of the settings are borrowed. */
+#ifndef RAFTD_SUPERVISOR_SUPERVISOR_H
+#define RAFTD_SUPERVISOR_SUPERVISOR_H
+
+#include "supervisor/deadline.h"
+#include "supervisor/events.h"
+#include "supervisor/retry.h"
+
+enum { /* exit statuses, see raftctl(1) */
+       SUPERVISOR_LOST = 75,
+       SUPERVISOR_WAITED = 124,
+       SUPERVISOR_FAILED = 125,
+};
+
+enum { SUPERVISOR_RESOURCES_MAX = 4 };
+
+enum phase {
+    PHASE_OUTSIDE,   /* this host could not hold the resources, or that is not known yet */
+    PHASE_WAITING,   /* for the claim */
+    PHASE_STARTING,  /* one resource after the other */
+    PHASE_ACTIVE,    /* all are up */
+    PHASE_STOPPING,  /* one resource after the other */
+    PHASE_RELEASING, /* all are down, and raftd is told */
+    PHASE_DONE,      /* `outcome` is final */
+};
+
+enum resource_state { RESOURCE_DOWN, RESOURCE_STARTING, RESOURCE_UP, RESOURCE_STOPPING };
+
+struct resource_traits { /* what ends it if raftctl is dead */
+    uint32_t linger_ms;  /* the kernel does, so long after the last process; 0: it ends with them */
+    bool outlasts_group; /* an empty control group proves nothing about it */
+};
+
+struct claim_kind;
+extern const struct claim_kind claim_of_leadership, claim_of_lock;
+
+struct supervisor_settings {
+    const struct claim_kind *kind;
+    uint64_t ttl_ms; /* of a lock */
+    uint64_t grace_ms;
+    uint64_t wait_ms; /* for the claim; UINT64_MAX: no limit */
+    bool tries_once;  /* the wait also ends when another client has the claim */
+    struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
+    uint32_t resources_count;
+    const char *program, *socket; /* for messages */
+    const char *absent;           /* why the program cannot be run now; NULL: it can */
+};
+
+struct tenure { /* all that belongs to one place in the line, and so to one fence */
+    struct deadline deadline;
+    uint64_t lease;   /* 0: none yet */
+    uint64_t entered; /* the revision at which its key was written; 0: not yet */
+    uint64_t term;    /* these three are from the last answer */
+    uint32_t node;
+    char cluster_id[64];
+    bool is_asked, is_awaited; /* as in struct answer */
+    bool is_replaced;          /* the lock is lost, and the next holder may be starting */
+
+    enum resource_state resources[SUPERVISOR_RESOURCES_MAX];
+    uint32_t started;   /* the number of resources that were told to start */
+    uint32_t unready;   /* a bit for each one that is up, and still starts */
+    bool runs;          /* all were ready */
+    bool has_escaped;   /* one has left the control group */
+    bool is_orphan;     /* see EVENT_ORPHANED */
+    bool returns;       /* to PHASE_OUTSIDE, after the release */
+    mono_ms stopped_at; /* when the program was stopped against its will; 0: it was not */
+    enum ending ending;
+    mono_ms release_by;
+    bool has_sent_release; /* on this link */
+};
+
+struct outcome {
+    int code;   /* negative: an error with a message; 0: the program has ended by itself */
+    int status; /* the exit status */
+    int signal; /* raftctl has to end by this signal; 0: none */
+    uint32_t leader;
+    bool is_routine;
+    char message[SUPERVISOR_TEXT_SIZE];
+};
+
+struct supervisor { /* read only, outside this directory */
+    struct supervisor_settings settings;
+    enum phase phase;
+    struct tenure tenure;
+    struct outcome outcome;
+    mono_ms began;
+    uint64_t guarded; /* the entry that the last EFFECT_GUARD was for */
+
+    enum { LINK_CLOSED, LINK_OPENING, LINK_OPEN } link;
+    bool has_stream;
+    struct retry retry;
+
+    /* What is known about the wait */
+    bool has_to_wait; /* raftd has answered no */
+    bool is_taken;    /* its last answer named another holder, or another node as the leader */
+    uint32_t leader;  /* 0: none is known */
+    uint64_t other_fence, other_since; /* the last other holder, and when it was first seen; or 0 */
+    char where[1024];                  /* raftd's reason, as part of a sentence; "": none yet */
+    char missing[SUPERVISOR_TEXT_SIZE];    /* why raftd does not answer; "": it does */
+    char unfit[1024];                      /* why this host stays outside; "": it does not */
+    bool told_missing, told_waiting, told; /* by a note; the last: by any */
+};
+
+void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now);
+
+/* Not in PHASE_DONE. `out` is overwritten. */
+void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_event *in,
+                     struct supervisor_effects *out);
+
+/* When EVENT_TIMER is needed. It also has to follow each group of other events. */
+mono_ms supervisor_due(const struct supervisor *s);
+
+/* Was the last resource told to start? From then on, the claim is never sought again. */
+static inline bool supervisor_has_program(const struct supervisor *s)
+{
+    return s->tenure.started == s->settings.resources_count;
+}
+
+#endif
