@@ -101,14 +101,16 @@ static void on_signal(const struct step *x)
     x->s->outcome.status = 128 + x->in->signal;
 }
 
-/* The copy may be older than the start of a resource, so each one that can linger is stopped (S4). */
+/* The copy may be older than the start of a resource, so each one that can be left is stopped (S4). */
 static void on_orphaned(const struct step *x)
 {
     struct tenure *t = x->t;
 
     t->started = x->s->settings.resources_count;
     for (uint32_t i = 0; i < t->started; i++) {
-        t->resources[i] = x->s->settings.resources[i].linger_ms ? RESOURCE_UP : RESOURCE_DOWN;
+        const struct resource_traits *traits = &x->s->settings.resources[i];
+
+        t->resources[i] = traits->linger_ms || traits->outlasts_group ? RESOURCE_UP : RESOURCE_DOWN;
     }
     step_disconnect(x);
     deadline_lose(&t->deadline);

@@ -331,7 +331,7 @@ static void leave(struct sim *s, struct sim_host *h, const struct node_out *out,
     for (uint32_t i = 0; i < answers; i++) {
         if (calls_own(out->answers[i].token)) {
             engine_answer(s, h, &out->answers[i]);
-        } else {
+        } else if (!s->outage) { /* which does not wait for its hand-overs */
             client_answer(s, h, &out->answers[i]);
         }
     }

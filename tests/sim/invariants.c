@@ -76,4 +76,8 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
         "time of a vote, unless the vote is split. The hints of a minority change no term.",
     [31] = "No change that is accepted without force needs a voter that the leader knows to be "
            "silent, to have a stalled disk, or to need a snapshot. Only a new address is exempt.",
+    [32] =
+        "Under `raftctl lock` or `exec`, two copies never have a resource up, unless `recover` or "
+        "`restore` came between their claims. Their fences do not go back, and a copy starts "
+        "after the faults.",
 };

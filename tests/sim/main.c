@@ -5,6 +5,7 @@
  *       [--failures N]                    stop after so many violations (default 5)
  *   --level-1                             with both: no leases, no watches and no upgrades
  *   --no-contests                         with both: no contestants
+ *   --copies                              with both: only the simulation of supervisors (copies.h)
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -47,10 +48,9 @@ static void where(void *arg, char *text, unsigned text_size)
 
 static int usage(void)
 {
-    (void)fprintf(
-        stderr,
-        "usage: sim --seed N [--verbose] [--level-1] [--no-contests]\n"
-        "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1] [--no-contests]\n");
+    (void)fprintf(stderr, "usage: sim --seed N [--verbose] [--level-1] [--no-contests] [--copies]\n"
+                          "       sim --seeds FROM..TO [--jobs N] [--failures N] [--level-1] "
+                          "[--no-contests] [--copies]\n");
     return 2;
 }
 
@@ -83,6 +83,10 @@ static bool parse(int argc, char **argv, struct options *o)
             o->run.no_contests = true;
             continue;
         }
+        if (strcmp(argv[i], "--copies") == 0) {
+            o->run.only_copies = true;
+            continue;
+        }
         if (strcmp(argv[i], "--level-1") == 0) {
             o->run.level_1 = true;
             continue;
@@ -107,6 +111,9 @@ static bool parse(int argc, char **argv, struct options *o)
 
 static void work(struct shared *sh, const struct options *o, uint64_t slot)
 {
+    struct sim_options quiet = o->run;
+
+    quiet.verbose = false;
     for (;;) {
         uint64_t *chunk = sh->resume[slot];
 
@@ -122,10 +129,7 @@ static void work(struct shared *sh, const struct options *o, uint64_t slot)
             uint64_t seed = chunk[0]++;
 
             sh->seed[slot] = seed;
-            sim_run(
-                seed,
-                &(struct sim_options){.level_1 = o->run.level_1, .no_contests = o->run.no_contests},
-                &sh->stats[slot]);
+            sim_run(seed, &quiet, &sh->stats[slot]);
             atomic_fetch_add(&sh->done, 1);
         }
     }
@@ -168,9 +172,10 @@ static void report(const struct shared *sh, const struct options *o, time_t star
                  " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
                  " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64
                  " moves, %" PRIu64 " evictions, %" PRIu64 " recoveries, %" PRIu64
-                 " memberships of 9 voters\n",
+                 " memberships of 9 voters, %" PRIu64 " starts of copies\n",
                  t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories,
-                 t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest);
+                 t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest,
+                 t.copies);
     (void)fflush(stdout);
 }
 

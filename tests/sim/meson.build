@@ -1,6 +1,7 @@
 # scripts/test runs more seeds.
 sim_sources = files(
-  'ability.c', 'check.c', 'claims.c', 'client.c', 'contestants.c', 'disks.c', 'engines.c', 'execs.c', 'expiry.c',
+  'ability.c', 'check.c', 'claims.c', 'client.c', 'contestants.c', 'copies.c', 'copy_links.c', 'disks.c',
+  'engines.c', 'execs.c', 'expiry.c',
   'gate.c', 'grants.c', 'heap.c', 'hints.c', 'host.c', 'invariants.c', 'main.c', 'members.c', 'model.c', 'nemesis.c',
   'network.c', 'operator.c', 'outage.c', 'outcome.c', 'owners.c', 'promises.c', 'recovery.c', 'sickness.c', 'sim.c',
   'states.c', 'subscriber.c', 'tenants.c',
@@ -8,7 +9,7 @@ sim_sources = files(
   '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
 sim = executable('sim', sim_sources,
-  dependencies: [base, raft, state, node, wire, call, native, etcd], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
+  dependencies: [base, supervisor, raft, state, node, wire, call, native, etcd], include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'])
 test('sim', sim, args: ['--seeds', '1..2000'], suite: 'long', timeout: 600)
 
 # Each of these seeds has found a mistake that the regular seeds do not show. With the clients that were

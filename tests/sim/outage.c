@@ -1,6 +1,6 @@
 /* The faults and the operator of an outage. `recover` and `restore` are done as in raftctl/data, on
  * the simulated disks. Invariants 28 and 29, as far as they concern the line of the lock. */
-#include "outage.h"
+#include "copies.h"
 
 #include <stdio.h>
 
@@ -217,6 +217,9 @@ static void disturb(struct sim *s)
     struct sim_host *h = &s->hosts[sim_dice(s, s->knobs.hosts)];
     uint64_t dice = sim_dice(s, 12);
 
+    if (o->copies) {
+        copies_disturb(s);
+    }
     if (s->now >= o->loss_at) {
         lose_majority(s);
     } else if (dice < 3) {
@@ -280,16 +283,22 @@ bool outage_is_over(struct sim *s)
     if (!s->recovering) {
         return false;
     }
+    const bool copies_run = !o->copies || copies_have_begun(s, calm);
+    if (s->now > calm + 4 * OUTAGE_TENANTS * time_to_expire(s) && !copies_run) {
+        sim_breaks(s, NULL, 32, "no copy of an application starts after the recovery");
+    }
     if (s->now > calm + 4 * OUTAGE_TENANTS * time_to_expire(s)) {
         sim_breaks(s, NULL, 29, "no client gets the lock after the recovery");
     }
-    return o->begun_at > calm && s->now > calm + sim_timeouts(s, 6);
+    return copies_run && o->begun_at > calm && s->now > calm + sim_timeouts(s, 6);
 }
 
 bool outage_takes(struct sim *s, const struct sim_event *e)
 {
     if (e->type == SIM_EV_CONTESTANT) {
         tenant_act(s, e->number);
+    } else if (e->type == SIM_EV_EXEC) {
+        copy_act(s, e->number);
     } else if (e->type == SIM_EV_LINKS) {
         network_links(s);
         look(s);

@@ -64,6 +64,7 @@ struct subscriber {
 };
 
 struct outage {
+    struct copies *copies; /* copies.h; NULL: there are none */
     struct subscriber subscriber;
     struct tenant tenants[OUTAGE_TENANTS];
     struct errand eviction, move;
@@ -98,6 +99,8 @@ bool outage_is_over(struct sim *s);
 void tenants_setup(struct sim *s);
 void tenant_act(struct sim *s, uint64_t number);
 void tenants_evict(struct sim *s);
+/* The text after `name` in a JSON answer, valid until the next call; NULL: it is not there. */
+const char *tenants_field(const void *answer, const char *name);
 void tenants_recovered(struct sim *s, const struct state *data);
 
 /* ---- subscriber.c ---- */

@@ -1,6 +1,7 @@
 /* One simulation: the settings of a seed, the loop of events, and the end. */
 #include "sim.h"
 #include "contestants.h"
+#include "copies.h"
 #include "hints.h"
 #include "outage.h"
 
@@ -583,6 +584,7 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *from)
     to->evictions += from->evictions;
     to->recoveries += from->recoveries;
     to->largest += from->largest;
+    to->copies += from->copies;
 }
 
 /* A long log that is sent in small pieces to one new member after the other needs time. That is no
@@ -674,6 +676,7 @@ static void end(struct sim *s, struct sim_stats *total)
         vdisk_done(&s->outage->backup.disk);
         states_done(&s->outage->backup.rows);
         mem_free(s->outage->subscriber.revisions);
+        mem_free(s->outage->copies);
         mem_free(s->outage);
     }
     current = NULL;
@@ -691,13 +694,17 @@ static void run_hints(uint64_t seed, const struct sim_options *options, struct s
     end(s, total);
 }
 
-static void run_outage(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
+static void run_outage(uint64_t seed, bool has_copies, const struct sim_options *options,
+                       struct sim_stats *total)
 {
     struct sim *s = begin(seed, 0x07a6e, options);
 
     limits_usual(&s->config);
     outage_setup(s);
     setup_hosts(s);
+    if (has_copies) {
+        copies_setup(s);
+    }
     (void)sim_run_until(s, SIM_NEVER, outage_is_over);
     end(s, total);
 }
@@ -749,10 +756,14 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
 
 void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats *total)
 {
+    if (options->only_copies) {
+        run_outage(seed, true, options, total);
+        return;
+    }
     run_with_model(seed, options, total);
-    /* One seed in four, so that it takes less than a twentieth of the time. */
-    if (!options->level_1 && !options->no_contests && seed % 4 == 0) {
-        run_outage(seed, options, total);
+    /* Each kind in one seed of four, so that they take little of the time. */
+    if (!options->level_1 && !options->no_contests && seed % 2 == 0) {
+        run_outage(seed, seed % 4 == 2, options, total);
     }
     if (seed % 3 == 0) {
         run_hints(seed, options, total);

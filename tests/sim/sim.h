@@ -62,7 +62,7 @@ enum sim_event_type {
     SIM_EV_CALM,     /* a burst of loss or delay ends */
     SIM_EV_OPERATOR, /* asks for a change of the membership or of the leader */
     SIM_EV_SIDECAR,  /* a sidecar asks a host whether it leads */
-    SIM_EV_EXEC,     /* the program `number` beside `host` acts (execs.c) */
+    SIM_EV_EXEC,     /* the program `number` beside `host` acts (execs.c), or a copy (copies.c) */
     SIM_EV_AIM,      /* a fault hits `host`, which a change concerns */
     SIM_EV_OWNER,    /* an owner of leases acts; `number`: a lease that is about to expire, or 0 */
     SIM_EV_WATCHER,  /* watcher `number` acts */
@@ -427,13 +427,14 @@ struct sim_stats {
     uint64_t changes, handovers, claims, releases, shortened, wipes, refusals, restored, trims,
         snapshots;
     uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
-        wins, moves, evictions, recoveries, largest;
+        wins, moves, evictions, recoveries, largest, copies;
 };
 
 struct sim_options {
     bool verbose;
     bool level_1; /* no leases, no watches and no upgrades */
     bool no_contests;
+    bool only_copies; /* only an outage with copies.h */
 };
 
 struct sim {
@@ -530,7 +531,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 31 };
+enum { SIM_INVARIANTS = 32 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */

@@ -100,7 +100,7 @@ static void stop_soon(struct sim *s, struct tenant *t)
 
 /* ---- Answers ---- */
 
-static const char *field(const void *answer, const char *name)
+const char *tenants_field(const void *answer, const char *name)
 {
     static char text[1024];
     const struct buf *json = answer;
@@ -112,12 +112,12 @@ static const char *field(const void *answer, const char *name)
 
 static uint64_t fence_in(const void *answer)
 {
-    return strtoull(field(answer, "\"fence\":"), NULL, 10);
+    return strtoull(tenants_field(answer, "\"fence\":"), NULL, 10);
 }
 
 static uint64_t lease_in(const void *answer)
 {
-    return strtoull(field(answer, "\"lease\":\""), NULL, 16);
+    return strtoull(tenants_field(answer, "\"lease\":\""), NULL, 16);
 }
 
 static void take_grant(struct errand *e, const void *answer)
@@ -136,10 +136,10 @@ static void take_entry(struct errand *e, const void *answer)
 static void take_standing(struct errand *e, const void *answer)
 {
     extend(e);
-    if (!e->tenant->fence && field(answer, "\"holds\":true")) {
+    if (!e->tenant->fence && tenants_field(answer, "\"holds\":true")) {
         win(e->sim, e->tenant, fence_in(answer));
     }
-    if (field(answer, "\"holds\":true") && field(answer, "\"stopping\":true")) {
+    if (tenants_field(answer, "\"holds\":true") && tenants_field(answer, "\"stopping\":true")) {
         e->tenant->stops_at =
             mono_earlier(e->tenant->stops_at, e->sim->now + sim_dice(e->sim, 1000000));
     }
@@ -159,7 +159,7 @@ static void take_campaign(struct errand *e, const void *answer)
 /* An answer that was made before the win may lack the key. The client then stops all the same. */
 static void take_renewal(struct errand *e, const void *answer)
 {
-    if (e->tenant->fence && !field(answer, "\"m/")) {
+    if (e->tenant->fence && !tenants_field(answer, "\"m/")) {
         stop_soon(e->sim, e->tenant);
     } else {
         extend(e);

@@ -1,0 +1,364 @@
+/* What raftctl/sidecar/loop.c, the resources and their enforcers do for a copy, and its faults. A
+ * resource may take longer than the TTL to start or to stop, and only SIGKILL is sure to end it. */
+#include "copies.h"
+
+#include "base/err.h"
+
+typedef unsigned long long ull;
+
+enum {
+    LINGER_MS = 2250,
+    SLACK_MS = 250, /* of the linger time, which the kernel does not need (supervisor/lifetime.h) */
+};
+
+/* ---- The clock of a copy ---- */
+
+static mono_ms clock_of(const struct copy *c)
+{
+    return 1000 + (mono_ms)((double)c->sim->now * c->host->rate) / 1000;
+}
+
+static sim_us when(const struct copy *c, mono_ms shown)
+{
+    if (shown == UINT64_MAX) {
+        return SIM_NEVER;
+    }
+    return shown <= 1000 ? 0 : (sim_us)((double)(shown - 1000) * 1000 / c->host->rate) + 2;
+}
+
+/* ---- Resources ---- */
+
+static sim_us gone_at(const struct part *p)
+{
+    return mono_earlier(p->kill_at, p->ends_at);
+}
+
+static bool has_resource_up(const struct copy *c)
+{
+    for (const struct part *p = c->parts; p < c->parts + SUPERVISOR_RESOURCES_MAX; p++) {
+        if (c->sim->now < gone_at(p)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* After a recovery, the data may not know the earlier holder (invariant 29). */
+static void check_alone(const struct copy *c)
+{
+    const struct copies *copies = c->sim->outage->copies;
+
+    for (const struct copy *other = copies->all; other < copies->all + copies->count; other++) {
+        if (other != c && other->kind == c->kind && other->won_in == c->won_in &&
+            has_resource_up(other)) {
+            sim_breaks(c->sim, c->host, 32,
+                       "fence %llu has a resource up, and so has a copy on host %u",
+                       (ull)c->supervisor.tenure.deadline.fence, other->host->id);
+        }
+    }
+}
+
+static void note_begin(const struct copy *c)
+{
+    const uint64_t fence = c->supervisor.tenure.deadline.fence;
+    struct start *last = &c->sim->outage->copies->begun[c->kind == &claim_of_lock];
+
+    if (fence < last->fence && c->won_in >= last->won_in) {
+        sim_breaks(c->sim, c->host, 32, "fence %llu starts after fence %llu", (ull)fence,
+                   (ull)last->fence);
+    }
+    last->fence = fence;
+    last->won_in = c->won_in;
+    last->at = c->sim->now;
+    c->sim->stats.copies++;
+}
+
+static bool lingers(const struct copy *c, uint32_t number)
+{
+    return c->supervisor.settings.resources[number].linger_ms != 0;
+}
+
+/* An address that the kernel has removed is put again. A program that was killed stays dead. */
+static void give_deadline(struct copy *c, uint32_t number)
+{
+    const struct deadline *d = &c->supervisor.tenure.deadline;
+    struct part *p = &c->parts[number];
+
+    if (!lingers(c, number) && c->sim->now < p->kill_at) {
+        p->term_at = when(c, deadline_term_at(d));
+        p->kill_at = when(c, deadline_kill_at(d));
+    } else if (lingers(c, number) && clock_of(c) + LINGER_MS < d->ends_at) {
+        p->kill_at = when(c, d->ends_at - SLACK_MS);
+    }
+    if (c->sim->now < gone_at(p)) {
+        check_alone(c);
+    }
+}
+
+static sim_us time_to_work(struct sim *s)
+{
+    return sim_dice(s, s->recovering || sim_dice(s, 8) ? 20000 : 5000000);
+}
+
+static void start(struct copy *c, uint32_t number)
+{
+    struct sim *s = c->sim;
+    const bool is_program = supervisor_has_program(&c->supervisor);
+
+    c->parts[number] =
+        (struct part){.term_at = SIM_NEVER,
+                      .kill_at = lingers(c, number) ? 0 : SIM_NEVER,
+                      .ends_at = is_program ? s->now + sim_dice(s, 6000000) : SIM_NEVER,
+                      .up_at = s->now + time_to_work(s)};
+    give_deadline(c, number);
+    if (is_program) {
+        note_begin(c);
+        c->guardian = c->supervisor;
+        c->has_guardian = c->kind == &claim_of_lock;
+    }
+}
+
+static void stop(struct copy *c, struct part *p)
+{
+    p->is_stopped = true;
+    p->ends_at = mono_earlier(p->ends_at, c->sim->now + time_to_work(c->sim));
+}
+
+/* ---- The loop ---- */
+
+static void carry_out(struct copy *c, const struct effect *effect)
+{
+    if (effect->type == EFFECT_CONNECT) {
+        copy_connect(c);
+    } else if (effect->type == EFFECT_DISCONNECT) {
+        copy_disconnect(c);
+    } else if (effect->type == EFFECT_SEND) {
+        copy_send(c, &effect->query);
+    } else if (effect->type == EFFECT_GUARD) {
+        c->guardian = c->supervisor;
+        c->has_guardian = c->supervisor.guarded != 0;
+    } else if (effect->type == EFFECT_START) {
+        start(c, effect->resource);
+    } else if (effect->type == EFFECT_STOP) {
+        stop(c, &c->parts[effect->resource]);
+    }
+    for (uint32_t i = 0; effect->type == EFFECT_DEADLINE && i < c->supervisor.tenure.started; i++) {
+        give_deadline(c, i);
+    }
+}
+
+static void tell(struct copy *c, const struct supervisor_event *event)
+{
+    static struct supervisor_effects effects;
+    const enum phase before = c->supervisor.phase;
+
+    if (before == PHASE_DONE) {
+        return;
+    }
+    supervisor_step(&c->supervisor, clock_of(c), event, &effects);
+    if (c->supervisor.phase != before) {
+        sim_trace(c->sim, c->host, "copy %d enters phase %d, fence %llu. %s",
+                  (int)(c - c->sim->outage->copies->all), (int)c->supervisor.phase,
+                  (ull)c->supervisor.tenure.deadline.fence, c->supervisor.outcome.message);
+    }
+    for (uint32_t i = 0; i < effects.count; i++) {
+        carry_out(c, &effects.items[i]);
+    }
+}
+
+static void report(struct copy *c, uint32_t number)
+{
+    struct supervisor_event event = {.resource = number, .trouble.text = "a fault"};
+    struct part *p = &c->parts[number];
+    struct sim *s = c->sim;
+
+    if (s->now >= p->term_at && !p->is_stopped && p->term_at < p->ends_at) {
+        event.type = EVENT_EXPIRED;
+        p->term_at = SIM_NEVER;
+    } else if (s->now >= gone_at(p) && (p->is_stopped || p->ends_at != SIM_NEVER)) {
+        event.type = EVENT_DOWN;
+        p->ends_at = 0;
+    } else if (s->now >= p->up_at) {
+        event.type = s->recovering || sim_dice(s, 20) ? EVENT_UP : EVENT_FAILED;
+        event.trouble.code = -RD_EINVALID;
+        p->up_at = SIM_NEVER;
+    } else {
+        return;
+    }
+    tell(c, &event);
+}
+
+static void take_turn(struct copy *c)
+{
+    const struct tenure *t = &c->supervisor.tenure;
+    const struct parcel *p;
+
+    if (c->supervisor.phase <= PHASE_WAITING) {
+        const bool is_unfit =
+            c->kind == &claim_of_lock && !c->sim->recovering && !sim_dice(c->sim, 200);
+
+        tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
+                                           .trouble.text = is_unfit ? "unfit" : NULL});
+    }
+    for (uint32_t i = SUPERVISOR_RESOURCES_MAX; i-- > 0;) {
+        if (t->resources[i] != RESOURCE_DOWN) {
+            report(c, i);
+        }
+    }
+    while ((p = copy_receive(c)) != NULL) {
+        c->won_in = t->deadline.fence || has_resource_up(c) ? c->won_in : p->recoveries;
+        tell(c, &p->event);
+    }
+    tell(c, &(struct supervisor_event){.type = EVENT_TIMER});
+}
+
+/* ---- Processes ---- */
+
+static void begin(struct copy *c)
+{
+    static const struct resource_traits others[] = {
+        {0}, {.linger_ms = LINGER_MS}, {.outlasts_group = true}};
+    struct sim *s = c->sim;
+    struct supervisor_settings settings = {.kind = c->kind,
+                                           .ttl_ms = OUTAGE_TTL_MAX_MS,
+                                           .grace_ms = sim_dice(s, 3000),
+                                           .wait_ms =
+                                               sim_dice(s, 8) ? UINT64_MAX : sim_dice(s, 3000),
+                                           .resources_count = 1 + (uint32_t)sim_dice(s, 3),
+                                           .socket = "a socket"};
+
+    for (uint32_t i = 0; i + 1 < settings.resources_count; i++) {
+        settings.resources[i] = others[sim_dice(s, c->kind == &claim_of_lock ? 3 : 1)];
+    }
+    supervisor_init(&c->supervisor, &settings, clock_of(c));
+    c->starts_at = SIM_NEVER;
+    c->has_guardian = false;
+    c->tie = (struct query){0};
+}
+
+static void end(struct copy *c)
+{
+    copy_disconnect(c);
+    c->frozen_until = 0;
+    c->starts_at = c->sim->now + sim_dice(c->sim, 500000);
+}
+
+/* With the guardian, if `is_all`. Otherwise that takes over, with its copy of the supervisor. */
+static void kill_raftctl(struct copy *c, bool is_all)
+{
+    struct sim *s = c->sim;
+
+    sim_trace(s, c->host, "a copy is killed%s", is_all ? ", with its control group" : "");
+    for (uint32_t i = 0; i < SUPERVISOR_RESOURCES_MAX; i++) {
+        const struct resource_traits *traits = &c->supervisor.settings.resources[i];
+        const sim_us left = lingers(c, i) ? (traits->linger_ms - SLACK_MS) * 1000ULL : 0;
+
+        c->parts[i].ends_at =
+            mono_earlier(c->parts[i].ends_at, traits->outlasts_group ? SIM_NEVER : s->now + left);
+    }
+    end(c);
+    if (is_all && c->tie.names_group) {
+        c->tie_ends_at = s->now + (sim_us)(c->tie.linger_ms * 1000.0 / c->host->rate);
+    } else if (!is_all && c->has_guardian) {
+        c->has_guardian = false;
+        c->starts_at = SIM_NEVER;
+        c->supervisor = c->guardian;
+        tell(c, &(struct supervisor_event){.type = EVENT_ORPHANED});
+    }
+}
+
+void copy_act(struct sim *s, uint64_t number)
+{
+    struct copy *c = &s->outage->copies->all[number];
+
+    if (s->now < c->wake_at) {
+        return;
+    }
+    c->wake_at = SIM_NEVER;
+    copy_serve(c);
+    if (s->now >= c->starts_at && !has_resource_up(c) && c->tie_ends_at == SIM_NEVER) {
+        begin(c);
+    }
+    if (c->starts_at == SIM_NEVER && s->now >= c->frozen_until) {
+        take_turn(c);
+        if (c->supervisor.phase == PHASE_DONE) {
+            end(c);
+        } else {
+            copy_wake(c, mono_later(when(c, supervisor_due(&c->supervisor)), s->now + 1));
+        }
+    }
+    copy_wake(c, s->now + 1 + sim_dice(s, 100000));
+}
+
+/* ---- Faults ---- */
+
+/* Mostly a holder. */
+static struct copy *pick_victim(struct sim *s)
+{
+    struct copies *copies = s->outage->copies;
+    struct copy *c = NULL;
+
+    for (int tries = 0; tries < 4 && !(c && has_resource_up(c)); tries++) {
+        c = &copies->all[sim_dice(s, copies->count)];
+    }
+    return c;
+}
+
+static void hand_over(struct sim *s, struct sim_host *h)
+{
+    if (host_is_up(h)) {
+        host_begin(s, h);
+        node_change(h->node, ++s->outage->copies->hand_overs,
+                    &(struct peer_change){.kind = PEER_CHANGE_TRANSFER},
+                    host_clock(s, h) + 2 * h->timeout_ms);
+        host_end(s, h);
+    }
+}
+
+void copies_disturb(struct sim *s)
+{
+    struct copy *c = pick_victim(s);
+    const uint64_t dice = sim_dice(s, 8);
+    const bool runs = c->starts_at == SIM_NEVER && !c->supervisor.tenure.is_orphan;
+
+    if (dice < 2 && runs) {
+        kill_raftctl(c, dice == 0);
+    } else if (dice == 2) {
+        sim_trace(s, c->host, "a copy is frozen");
+        c->frozen_until = s->now + sim_dice(s, 5000000);
+    } else if (dice == 3 && runs && c->supervisor.phase < PHASE_STOPPING &&
+               !supervisor_has_program(&c->supervisor)) {
+        tell(c, &(struct supervisor_event){.type = EVENT_SIGNAL, .signal = 15});
+    } else if (dice == 4) {
+        copy_operate(c);
+    } else if (dice == 5) {
+        hand_over(s, c->host);
+    }
+}
+
+bool copies_have_begun(const struct sim *s, sim_us since)
+{
+    return s->outage->copies->begun[0].at > since && s->outage->copies->begun[1].at > since;
+}
+
+/* Each clock is up to DRIFT too fast or too slow. */
+void copies_setup(struct sim *s)
+{
+    static const double DRIFT = 0.1;
+    struct copies *copies = s->outage->copies = mem_zalloc(sizeof *copies);
+
+    for (struct sim_host *h = s->hosts; h < s->hosts + s->knobs.hosts; h++) {
+        h->rate = 1 + DRIFT * ((double)sim_dice(s, 3) - 1);
+    }
+    s->outage->loss_at += sim_dice(s, 10000000);
+    copies->count = COPIES_UNDER_LOCK + s->knobs.hosts;
+    for (uint32_t i = 0; i < copies->count; i++) {
+        struct copy *c = &copies->all[i];
+
+        c->sim = s;
+        c->host = &s->hosts[i % s->knobs.hosts];
+        c->kind = i < COPIES_UNDER_LOCK ? &claim_of_lock : &claim_of_leadership;
+        c->wake_at = c->tie_ends_at = SIM_NEVER;
+        copy_wake(c, sim_timeouts(s, 1));
+    }
+}

@@ -1,0 +1,89 @@
+/* copies.h - copies of two applications, beside the clients of an outage: one under `raftctl lock`, and
+ * one under `raftctl exec`. Each copy runs the product's supervisor. Its resources, their enforcers and
+ * its link are simulated. Invariant 32. */
+#ifndef RAFTD_TESTS_SIM_COPIES_H
+#define RAFTD_TESTS_SIM_COPIES_H
+
+#include "outage.h"
+#include "supervisor/supervisor.h"
+
+enum { COPIES_UNDER_LOCK = 3, COPY_PARCELS = 64, COPY_CALLS = 8 };
+
+struct parcel { /* on a link */
+    sim_us at;
+    struct query query;
+    struct supervisor_event event;
+    char cluster_id[40];
+    uint32_t recoveries; /* when it was sent */
+};
+
+struct parcels { /* first in, first out */
+    struct parcel items[COPY_PARCELS];
+    uint32_t first, count;
+};
+
+struct copy_call {
+    struct copy *copy;
+    struct call *call; /* NULL: it is free */
+    uint64_t link;     /* 0: its answer is not needed */
+    enum query_type to;
+};
+
+struct part { /* a resource, as it is in truth. It is up until `kill_at` or `ends_at` */
+    sim_us term_at, kill_at; /* of its enforcer */
+    sim_us ends_at;
+    sim_us up_at; /* when it reports that; SIM_NEVER: it has */
+    bool is_stopped;
+};
+
+struct copy {
+    struct sim *sim;
+    struct sim_host *host;
+    const struct claim_kind *kind;
+    sim_us wake_at, frozen_until;
+    sim_us starts_at; /* SIM_NEVER: raftctl or its guardian runs */
+    struct supervisor supervisor, guardian;
+    bool has_guardian;
+    struct part parts[SUPERVISOR_RESOURCES_MAX];
+    uint32_t won_in; /* the number of recoveries before its last claim */
+
+    uint64_t link, life; /* the number of its connection, or 0; and of the host then */
+    struct parcels requests, events;
+    struct copy_call calls[COPY_CALLS];
+    bool watches, saw_claim; /* the stream of `watch` */
+    struct query tie;        /* the last request for its lease that raftd has got */
+    sim_us tie_ends_at;      /* raftd then revokes that lease; SIM_NEVER: it does not */
+};
+
+struct start { /* of a program */
+    uint64_t fence;
+    uint32_t won_in;
+    sim_us at;
+};
+
+struct copies {
+    struct copy all[COPIES_UNDER_LOCK + SIM_HOSTS_USUAL];
+    uint32_t count;
+    struct start begun[2]; /* the last one under the leadership, and under the lock */
+    uint64_t hand_overs;
+};
+
+/* ---- copies.c ---- */
+
+void copies_setup(struct sim *s);
+void copy_act(struct sim *s, uint64_t number);
+void copies_disturb(struct sim *s);
+bool copies_have_begun(const struct sim *s, sim_us since); /* of both applications */
+
+/* ---- copy_links.c ---- */
+
+void copy_wake(struct copy *c, sim_us at);
+void copy_connect(struct copy *c);
+void copy_disconnect(struct copy *c);
+void copy_send(struct copy *c, const struct query *query);
+void copy_serve(struct copy *c); /* raftd's part: it takes the requests that have arrived */
+/* NULL: no event has arrived. It is valid until the next call. */
+const struct parcel *copy_receive(struct copy *c);
+void copy_operate(struct copy *c); /* an operator moves or evicts the holder, through its host */
+
+#endif

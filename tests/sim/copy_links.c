@@ -1,0 +1,315 @@
+/* What raftctl/sidecar/uplink.c and raftd's admin socket do for a copy. Some messages are very late. */
+#include "copies.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/err.h"
+#include "native/native.h"
+
+void copy_wake(struct copy *c, sim_us at)
+{
+    struct sim *s = c->sim;
+
+    if (at < c->wake_at) {
+        c->wake_at = mono_later(at, s->now);
+        sim_push(s, SIM_EV_EXEC, c->wake_at, 0)->number = (uint64_t)(c - s->outage->copies->all);
+    }
+}
+
+static struct parcel *post(struct copy *c, struct parcels *queue)
+{
+    struct sim *s = c->sim;
+    struct parcel *p = &queue->items[(queue->first + queue->count) % COPY_PARCELS];
+    const bool is_late = !s->recovering && sim_dice(s, 40) == 0;
+
+    rd_assert(queue->count < COPY_PARCELS);
+    queue->count++;
+    *p = (struct parcel){.at = s->now + sim_dice(s, is_late ? sim_timeouts(s, 6) : 500),
+                         .recoveries = s->outage->recoveries};
+    copy_wake(c, p->at);
+    return p;
+}
+
+static struct parcel *take(struct copy *c, struct parcels *queue)
+{
+    struct parcel *p = &queue->items[queue->first];
+
+    if (!queue->count || p->at > c->sim->now) {
+        copy_wake(c, queue->count ? p->at : SIM_NEVER);
+        return NULL;
+    }
+    queue->first = (queue->first + 1) % COPY_PARCELS;
+    queue->count--;
+    return p;
+}
+
+static void lose_link(struct copy *c)
+{
+    c->link = c->requests.count = 0;
+    post(c, &c->events)->event = (struct supervisor_event){
+        .type = EVENT_LINK_DOWN,
+        .trouble = {.code = -RD_EDAEMON, .may_pass = true, .text = "no raftd"}};
+}
+
+void copy_connect(struct copy *c)
+{
+    if (!host_is_up(c->host)) {
+        lose_link(c);
+        return;
+    }
+    c->link = ++c->host->clients;
+    c->life = c->host->life;
+    c->watches = false;
+    post(c, &c->events)->event.type = EVENT_LINK_UP;
+}
+
+void copy_disconnect(struct copy *c)
+{
+    c->link = c->requests.count = c->events.count = 0;
+}
+
+void copy_send(struct copy *c, const struct query *query)
+{
+    if (c->link) {
+        post(c, &c->requests)->query = *query;
+    }
+}
+
+const struct parcel *copy_receive(struct copy *c)
+{
+    static struct parcel arrived;
+    const struct parcel *p = take(c, &c->events);
+
+    if (p) {
+        arrived = *p;
+        arrived.event.answer.cluster_id = arrived.cluster_id;
+    }
+    return p ? &arrived : NULL;
+}
+
+static struct parcel *answer(struct copy *c, enum query_type to)
+{
+    struct parcel *p = post(c, &c->events);
+
+    p->event =
+        (struct supervisor_event){.type = EVENT_ANSWER, .answer = {.to = to, .where = "a host"}};
+    return p;
+}
+
+/* ---- The leadership, as in raftd/commands/claims.c ---- */
+
+static void tell_claim(struct copy *c, enum query_type to)
+{
+    struct sim_host *h = c->host;
+    const mono_ms now = host_clock(c->sim, h);
+    struct answer *a = &answer(c, to)->event.answer;
+    struct node_public p;
+
+    host_begin(c->sim, h);
+    node_public_get(h->node, now, &p);
+    if (p.is_leader) {
+        rd_assert(holders_hold(&h->holders, c->link, now, now + p.lease_remaining_ms));
+        node_claim_held(h->node);
+    }
+    a->has_more = to == QUERY_WATCH;
+    a->holds = p.is_leader;
+    a->fence = p.fence;
+    a->remaining_ms = p.lease_remaining_ms;
+    c->watches |= to == QUERY_WATCH;
+    c->saw_claim = to == QUERY_WATCH ? p.is_leader : c->saw_claim;
+    host_end(c->sim, h);
+}
+
+static void release_claim(struct copy *c)
+{
+    struct sim_host *h = c->host;
+
+    (void)answer(c, QUERY_RELEASE);
+    host_begin(c->sim, h);
+    if (holders_release(&h->holders, c->link, host_clock(c->sim, h))) {
+        node_claims_released(h->node);
+    }
+    host_end(c->sim, h);
+}
+
+/* ---- The lock "s", with the calls of daemon/native ---- */
+
+static uint64_t number_in(const void *json, const char *name, int base)
+{
+    const char *text = tenants_field(json, name);
+
+    return text ? strtoull(text, NULL, base) : 0;
+}
+
+static void read_answer(const void *json, struct parcel *p)
+{
+    struct answer *a = &p->event.answer;
+    const char *cluster = tenants_field(json, "\"cluster_id\":\"");
+
+    (void)snprintf(p->cluster_id, sizeof p->cluster_id, "%.32s", cluster ? cluster : "");
+    a->lease = number_in(json, "\"lease\":\"", 16);
+    a->ttl_ms = number_in(json, "\"ttl_ms\":", 10);
+    a->revision = number_in(json, "\"revision\":", 10);
+    a->fence = number_in(json, "\"fence\":", 10);
+    a->remaining_ms = number_in(json, "\"lease_remaining_ms\":", 10);
+    a->holds = tenants_field(json, "\"holds\":true");
+    a->is_asked = tenants_field(json, "\"stopping\":true");
+    a->is_awaited = tenants_field(json, "\"starting\":true");
+}
+
+static bool is_wanted(const struct copy_call *k)
+{
+    return k->link && k->link == k->copy->link;
+}
+
+static void on_message(void *call, const void *message)
+{
+    struct copy_call *k = call;
+
+    (void)message;
+    if (is_wanted(k)) {
+        answer(k->copy, k->to)->event.answer.has_more = true;
+    }
+}
+
+static void on_end(void *call, const void *json, const struct call_error *error)
+{
+    struct copy_call *k = call;
+    struct parcel *p = is_wanted(k) ? answer(k->copy, k->to) : NULL;
+
+    if (p && error) {
+        p->event.trouble = (struct trouble){
+            .code = error->code, .may_pass = error->code != -RD_ENO_LEASE, .text = "refused"};
+        p->event.answer.is_evicted = error->json && strstr(error->json, "evicted");
+    } else if (p && json) {
+        read_answer(json, p);
+    }
+    k->call = NULL;
+}
+
+static void on_cut(void *call, const struct call_error *why)
+{
+    on_end(call, NULL, why ? why : &(struct call_error){.code = -RD_EDAEMON});
+}
+
+static void on_hold(void *call)
+{
+    (void)call;
+}
+
+static bool has_room(void *call)
+{
+    return ((struct copy_call *)call)->copy->events.count < COPY_PARCELS / 2;
+}
+
+static bool fits(void *call, size_t answer_size)
+{
+    (void)call;
+    (void)answer_size;
+    return true;
+}
+
+static const struct sink sink = {on_message, on_end, on_cut, on_hold, has_room, fits};
+
+static void call_raftd(struct copy *c, enum native_op op, const struct query *q, uint64_t link)
+{
+    struct sim_host *h = c->host;
+    struct copy_call *k = c->calls;
+
+    while (k->call && k + 1 < c->calls + COPY_CALLS) {
+        k++;
+    }
+    if (k->call) { /* raftd has too many requests */
+        lose_link(c);
+        return;
+    }
+    struct admin_request r = {.key =
+                                  op == NATIVE_REVOKE && !q->only_entry ? NULL : blob_copy("s", 1),
+                              .value = blob_copy("v", 1),
+                              .lease = q->lease,
+                              .ttl_ms = q->ttl_ms,
+                              .fence_set = q->only_entry != 0,
+                              .fence = q->only_entry,
+                              .yields = true,
+                              .runs = q->runs};
+    host_begin(c->sim, h);
+    calls_begin(h->calls, host_clock(c->sim, h));
+    *k = (struct copy_call){.copy = c, .link = link, .to = q->type};
+    k->call = native_call(h->calls->entrances, &native_methods[op], &r, &(struct native_options){0},
+                          &sink, k);
+    calls_start(k->call);
+    host_end(c->sim, h);
+}
+
+void copy_operate(struct copy *c)
+{
+    if (host_is_up(c->host)) {
+        call_raftd(c, sim_dice(c->sim, 3) ? NATIVE_MOVE : NATIVE_EVICT, &(struct query){0}, 0);
+    }
+}
+
+/* ---- raftd's part ---- */
+
+static void serve(struct copy *c, struct query q)
+{
+    static const enum native_op ops[] = {[QUERY_ADD_LEASE] = NATIVE_GRANT,
+                                         [QUERY_ENTER_LOCK] = NATIVE_ENTER,
+                                         [QUERY_HOLD_LOCK] = NATIVE_HOLD,
+                                         [QUERY_WATCH_HOLDER] = NATIVE_WATCH_HOLDER,
+                                         [QUERY_REMOVE_LEASE] = NATIVE_REVOKE};
+
+    c->tie = q.type == QUERY_HOLD_LOCK ? q : c->tie;
+    if (q.type == QUERY_RELEASE) {
+        release_claim(c);
+    } else if (q.type == QUERY_HOLD || q.type == QUERY_WATCH) {
+        tell_claim(c, q.type);
+    } else {
+        call_raftd(c, ops[q.type], &q, c->link);
+    }
+}
+
+static void abandon_old_calls(struct copy *c)
+{
+    for (struct copy_call *k = c->calls; k < c->calls + COPY_CALLS; k++) {
+        if (k->call && k->link && !is_wanted(k) && host_is_up(c->host)) {
+            k->link = 0;
+            host_begin(c->sim, c->host);
+            calls_abandon(k->call);
+            host_end(c->sim, c->host);
+        }
+    }
+}
+
+static bool is_linked(struct copy *c)
+{
+    if (c->link && (!host_is_up(c->host) || c->life != c->host->life)) {
+        lose_link(c);
+    }
+    return c->link != 0;
+}
+
+void copy_serve(struct copy *c)
+{
+    const struct parcel *p;
+    struct node_public view;
+
+    abandon_old_calls(c);
+    while (is_linked(c) && (p = take(c, &c->requests)) != NULL) {
+        serve(c, p->query);
+    }
+    if (is_linked(c) && c->watches && c->events.count < COPY_PARCELS / 2) {
+        node_public_get(c->host->node, host_clock(c->sim, c->host), &view);
+        if (view.is_leader != c->saw_claim) {
+            tell_claim(c, QUERY_WATCH);
+        }
+    }
+    if (c->sim->now >= c->tie_ends_at) {
+        c->tie_ends_at = SIM_NEVER;
+        if (host_is_up(c->host)) {
+            call_raftd(c, NATIVE_REVOKE, &c->tie, 0);
+        }
+    }
+}
