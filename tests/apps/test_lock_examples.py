@@ -18,13 +18,29 @@ from lan import ip
 from shaped import can_make_namespaces
 
 
-def blocks(page):
-    return re.findall(r"^```sh\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+def example(name, page="docs/locks.md"):
+    """The block of commands below the line `<!-- example: NAME -->`."""
+    found = re.findall(rf"^<!-- example: {name} -->\n```sh\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+    assert len(found) == 1, f"{page} has {len(found)} examples with the name {name}, instead of one"
+    return found[0]
 
 
-LOCK, HOLDER, HEALTH, DIG, ADDRESS, MOVE, EMPTY, PREFER, EVICT, CHECK, WATCH, ONCE, FENCED_PUT = blocks("docs/locks.md")
+LOCK = example("lock")
+HOLDER = example("holder")
+HEALTH = example("health")
+DIG = example("dig")
+ADDRESS = example("address")
+MOVE = example("move")
+EMPTY = example("empty")
+PREFER = example("prefer")
+EVICT = example("evict")
+CHECK = example("check")
+WATCH = example("watch")
+ONCE = example("once")
+FENCED_PUT = example("fenced-put")
+CURL = example("curl", "docs/api.md")
+EXAMPLES = example("programs", "docs/api.md")
 MOVE, PREFER = (text.replace("transfer web", "transfer n") for text in (MOVE, PREFER))  # the names of the tests' nodes
-CURL, EXAMPLES = blocks("docs/api.md")[-3:-1]
 
 
 @pytest.fixture(name="shell")
@@ -75,6 +91,11 @@ def built_examples(shell, node):
 
 def until_started(node, copies):
     wait_until(lambda: node.ctl("get", "jobs/7").obj.get("version") == copies, 30, f"copy {copies} writes")
+
+
+def test_each_example_of_locks_has_a_name():
+    unnamed = re.findall(r"(?<! -->\n)^```sh\n(.*)", (ROOT / "docs/locks.md").read_text(), re.M)
+    assert not unnamed, "put `<!-- example: NAME -->` above the block, and run it in a test of this file"
 
 
 def test_finding_and_evicting(make_cluster, shell):
