@@ -1,4 +1,6 @@
 """scripts/tidy, scripts/rules and the linters that they run find mistakes in a small repository."""
+import json
+import os
 import shutil
 import subprocess
 
@@ -102,3 +104,43 @@ def test_scripts_are_checked_in_each_language(tree, name, text, expected):
     (tree / name).write_text(text)
     found = tidy(tree, "--scripts")
     assert len(found) == 1 and found[0].startswith(name + expected)
+
+
+# In place of clang-tidy: it records each file, and finds the word `bad`.
+CLANG_TIDY = """#!/bin/sh
+for source; do :; done
+basename "$source" >>"$0.log"
+! grep -q bad "$source" || echo "$source:1:1: error: bad"
+"""
+
+
+def test_clang_tidy_leaves_out_only_what_has_passed(tree, tmp_path_factory, monkeypatch):
+    def checked(root, *options, flags="", findings=()):
+        (root / "build").mkdir(exist_ok=True)
+        (root / "build/compile_commands.json").write_text(json.dumps([
+            {"directory": f"{root}/build", "file": f"../daemon/{name}.c",
+             "command": f"cc -I{root}/daemon {flags} -MD -MQ x.o -MF x.o.d -o x.o -c ../daemon/{name}.c"}
+            for name in "ab"]))
+        log.write_text("")
+        assert tidy(root, "--clang-tidy", root / "build", *options) == list(findings)
+        return sorted(log.read_text().split())
+
+    outside = tmp_path_factory.mktemp("outside")
+    log, both = outside / "clang-tidy.log", ["a.c", "b.c"]
+    (outside / "clang-tidy").write_text(CLANG_TIDY)
+    (outside / "clang-tidy").chmod(0o755)
+    monkeypatch.setenv("PATH", str(outside), prepend=os.pathsep)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(outside))
+    for name, text in {".clang-tidy": "", "daemon/a.c": '#include "a.h"\n', "daemon/a.h": "", "daemon/b.c": ""}.items():
+        (tree / name).write_text(text)
+    assert (checked(tree), checked(tree), checked(tree, "--all-files")) == (both, [], both)
+    assert checked(shutil.copytree(tree, outside / "clone")) == []
+    assert checked(tree, flags="-DOTHER") == both
+    for path, expected in {tree / "daemon/a.h": ["a.c"], tree / "daemon/b.c": ["b.c"], tree / ".clang-tidy": both,
+                           outside / "clang-tidy": both}.items():
+        path.write_text(path.read_text() + "\n")
+        assert checked(tree) == expected, path
+    (tree / "daemon/a.h").unlink()
+    (tree / "daemon/b.c").write_text("int bad;\n")
+    for _ in range(2):
+        assert checked(tree, findings=["daemon/b.c:1: bad"]) == both
