@@ -1,15 +1,22 @@
 #!/usr/bin/python3
 """run.py - check that the tests find every mutant of the .toml files.
 
-usage: run.py BUILD [--seeds N] [--jobs N] [--only PART_OF_A_NAME]
+usage: run.py BUILD [--seeds N] [--jobs N] [--only PART_OF_A_NAME] [--changed] [--list]
 
 First build the programs with all mutants, in the build directory BUILD:
-meson compile -C BUILD sim-mutants golden-mutants unit-mutants. The script switches on one mutant
-after the other. The simulator has to find it within N seeds (default 2000), or a golden trace or a
+meson compile -C BUILD sim-mutants golden-mutants unit-mutants. Each run of a program switches on one
+mutant. The simulator has to find it within N seeds (default 2000), or a golden trace or a
 unit test has to if its row says so. Without a mutant, the first 100 seeds and these tests have to pass.
 Prints one line for each mutant. Exit status 1 if one was not found.
+
+--jobs N    use N cores (default: all)
+--changed   only the mutants whose source file, row or unit test differs from the commit where HEAD left
+            origin/main, or main if there is no origin/main. Changes that are not committed count, too.
+            Exit status 77 if git cannot name that commit
+--list      print the names of the selected mutants, and run nothing
 """
 import argparse
+import concurrent.futures
 import functools
 import os
 import pathlib
@@ -17,10 +24,12 @@ import re
 import subprocess
 import sys
 import time
+import tomllib
 
 from weave import mutants
 
-TRACES = pathlib.Path(__file__).resolve().parents[1] / "golden"
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+TRACES = ROOT / "tests/golden"
 FOUND = re.compile(r"^FAILED seed (\d+)", re.M)
 STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
 
@@ -60,34 +69,83 @@ UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
 SEEKERS = {"sim": simulate, "golden": compare} | {name: functools.partial(run_unit, name) for name in UNITS}
 
 
+def git(*words):
+    return subprocess.run(["git", "-C", ROOT, *words], check=True, capture_output=True, text=True).stdout.splitlines()
+
+
+def base_commit():
+    for branch in ("origin/main", "main"):
+        try:
+            return git("merge-base", "HEAD", branch)[0]
+        except (OSError, subprocess.CalledProcessError):
+            continue
+    print("git finds no branch main to compare with", file=sys.stderr)
+    sys.exit(77)
+
+
+def changed(rows):
+    """The rows that --changed selects."""
+    base = base_commit()
+    files = {*git("diff", "--name-only", "--relative", base), *git("ls-files", "--others", "--exclude-standard")}
+    tables = [name for name in git("ls-tree", "-r", "--name-only", base, "tests/mutants") if name.endswith(".toml")]
+    before = {row["name"]: {"by": "sim", **row} for name in tables
+              for row in tomllib.loads("\n".join(git("show", f"{base}:./{name}")))["mutant"]}
+
+    def is_changed(row):
+        unit_test = f"tests/unit/{row['by'].replace('/', '/test_')}.c"
+        old = {**before.get(row["name"], {}), "number": row["number"]}
+        return row != old or {f"daemon/{row['file']}", unit_test} & files
+
+    print(f"changes since {base[:8]}", file=sys.stderr)
+    return [row for row in rows if is_changed(row)]
+
+
+def hunt(rows, options):
+    """Run the mutants side by side, because most are found by their first seeds. Returns the exit status."""
+    began = time.monotonic()
+    passed = failed = 0
+    rows = sorted(rows, key=lambda row: row["by"] != "sim")  # the longest runs must not come last
+    names = sorted({row["by"] for row in rows})
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        options.jobs = max(1, options.jobs // len(rows))
+        for name, (by, story) in zip(names, pool.map(lambda name: SEEKERS[name](options.build, 0, options), names)):
+            if by:
+                print(f"FAILED: without a mutant {name} fails: {by}: {story}")
+                return 1
+        results = pool.map(lambda row: SEEKERS[row["by"]](options.build, row["number"], options), rows)
+        for row, (by, story) in zip(rows, results):
+            if by:
+                passed += 1
+                print(f"found by {by}: {row['name']}: {story[:120]}", flush=True)
+            else:
+                failed += 1
+                print(f"NOT FOUND by {row['by']}: {row['name']} ({row['file']}), RAFT_MUTANT={row['number']}",
+                      flush=True)
+    print(f"{passed} mutants found, {failed} not, {time.monotonic() - began:.0f} s")
+    return 1 if failed else 0
+
+
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser = argparse.ArgumentParser(description=__doc__, usage=argparse.SUPPRESS,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build")
     parser.add_argument("--seeds", type=int, default=2000)
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--only", default="")
+    parser.add_argument("--changed", action="store_true")
+    parser.add_argument("--list", action="store_true")
     options = parser.parse_args()
-    began = time.monotonic()
-    passed = failed = 0
-    for name, seek in SEEKERS.items():
-        by, story = seek(options.build, 0, options)
-        if by:
-            print(f"FAILED: without a mutant {name} fails: {by}: {story}")
-            return 1
-    for row in mutants():
-        if options.only not in row["name"] or row.get("by") == "attack":
-            continue
-        name = row.get("by", "sim")
-        by, story = SEEKERS[name](options.build, row["number"], options)
-        if by:
-            passed += 1
-            print(f"found by {by}: {row['name']}: {story[:120]}", flush=True)
-        else:
-            failed += 1
-            print(f"NOT FOUND by {name}: {row['name']} ({row['file']}), RAFT_MUTANT={row['number']}",
-                  flush=True)
-    print(f"{passed} mutants found, {failed} not, {time.monotonic() - began:.0f} s")
-    return 1 if failed or not passed else 0
+    rows = [{"by": "sim", **row} for row in mutants() if options.only in row["name"] and row.get("by") != "attack"]
+    if options.changed:
+        rows = changed(rows)
+    if options.list:
+        for row in rows:
+            print(row["name"])
+        return 0
+    if not rows:
+        print("FAILED: no mutant is selected")
+        return 1
+    return hunt(rows, options)
 
 
 if __name__ == "__main__":
