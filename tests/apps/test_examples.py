@@ -24,6 +24,7 @@ def run(*words, **options):
     return subprocess.run([*map(str, words)], capture_output=True, text=True, check=False, timeout=60, **options)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("unit", UNITS, ids=name)
 def test_systemd_accepts_the_unit(unit, tmp_path):
     """With the other units, and with programs that exist here. systemd only prints a line for an
@@ -51,6 +52,7 @@ def test_the_pause_for_a_floating_address_follows_sigkill():
     assert "sleep" in said["ExecStop"] and "SIGKILL" in said["SuccessExitStatus"].split()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("conf", sorted(EXAMPLES.glob("haproxy*.cfg")), ids=name)
 def test_haproxy_accepts_its_configuration(conf):
     done = run("haproxy", "-c", "-f", conf)

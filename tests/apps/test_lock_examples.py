@@ -182,6 +182,7 @@ def test_lock_by_curl(api_node, shell):
     assert (api_node.ok("get", "jobs/8")["value"], api_node.ctl("holder", "mail").code) == ("done", 7)
 
 
+@pytest.mark.heavy
 def test_examples_through_a_fail_over(api_trio, shell):
     def start(node):
         return {command.split()[-1]: shell(node, "exec " + command) for command in commands}
@@ -253,6 +254,7 @@ def stand_in(name, renew):
             server.shutdown()
 
 
+@pytest.mark.heavy
 def test_the_order_of_the_requests_of_the_examples(shell):
     """Rules 2, 3, 5 and 6. The test above has rule 4, and the end of the lease."""
     def writes_until_sigterm(command, renew, is_time, terminated):

@@ -172,11 +172,13 @@ def fish(*words, env=None):
     return {x.split("\t")[0] for x in done.stdout.splitlines()}
 
 
-SHELLS = pytest.mark.parametrize("complete", [bash, zsh, fish])
+HEAVY = pytest.mark.heavy
+SHELLS = pytest.mark.parametrize("complete", [bash, pytest.param(zsh, marks=HEAVY), pytest.param(fish, marks=HEAVY)])
 
 
 @pytest.mark.parametrize("words", [["bash", "-n", "raftctl"], ["shellcheck", "raftctl"],
-                                   ["zsh", "-n", "_raftctl"], ["fish", "--no-execute", "raftctl.fish"]],
+                                   pytest.param(["zsh", "-n", "_raftctl"], marks=HEAVY),
+                                   pytest.param(["fish", "--no-execute", "raftctl.fish"], marks=HEAVY)],
                          ids=lambda x: x[0])
 def test_shells_accept_the_completions(words):
     done = run(*words, cwd=CONF)

@@ -423,6 +423,7 @@ def read_all(client):
         pieces.append(piece)
 
 
+@pytest.mark.slow
 def test_a_client_that_stops_reading_costs_nothing(make_cluster):
     """The node needs no more memory and sends its heartbeats. The client can continue to read
     later."""

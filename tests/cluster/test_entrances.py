@@ -155,6 +155,7 @@ NEED_A_LEADER = [("put", {"key": "k", "value": b""}), ("get", {"key": "k"}), ("a
                  ("renew-lease", {"lease": 7})]
 
 
+@pytest.mark.slow
 def test_without_a_quorum_only_the_published_codes_differ(make_cluster):
     cluster = make_cluster(3, api=True).formed()
     node = cluster[1]

@@ -194,6 +194,7 @@ def test_leader_that_hangs_for_a_moment(calm, words, error):
     assert done.returncode == 5 and error in done.stderr and done.stdout == ""
 
 
+@pytest.mark.slow
 def test_paused_leader_never_claims_nor_reads_stale(trio):
     """SIGSTOP for 10 s. Requests wait in the leader's sockets, and it answers them first."""
     leader = trio.leader()
@@ -278,6 +279,7 @@ def test_claims_never_overlap_over_short_pauses(trio, pause_ms):
     assert len(claims) > 10
 
 
+@pytest.mark.slow
 def test_paused_follower_costs_no_term(make_cluster):
     """It was stopped for longer than its election timeout."""
     trio = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()

@@ -11,6 +11,7 @@ from load import Load
 SLACK_S = 3  # time to start processes on a busy machine
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["step-down", "transfer", "rolling"])
 def test_no_request_fails(make_cluster, mode):
     run = run_hand_overs(make_cluster(3), mode, rounds=10, clients=16)
@@ -96,6 +97,7 @@ def test_to_a_target_that_lags_by_50000_entries(make_cluster):
     cluster.settled(seconds=30)
 
 
+@pytest.mark.slow
 def test_during_a_change_of_the_membership(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "10s"}).formed()
     leader = cluster.leader()

@@ -53,6 +53,7 @@ def test_a_key_expires_but_not_early(single):
     assert single[1].status()["key_leases"] == 0
 
 
+@pytest.mark.slow
 def test_a_renewed_lease_outlives_its_leaders(trio):
     """It is renewed until an equal lease, which was granted later, has expired."""
     ttl = f"{16 * ELECTION_TIMEOUT_S:g}s"
@@ -78,6 +79,7 @@ def test_a_lease_ends_during_frequent_hand_overs(trio):
     assert trio[3].ok("get", "renewed")["lease"] == lease
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size, all_crash", [(1, False), (3, False), (3, True)])
 def test_a_lease_ends_although_each_leader_crashes(make_cluster, size, all_crash):
     """Each leader lasts for a quarter of the TTL, by its own count of the renewed lease's time."""

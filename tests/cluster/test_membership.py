@@ -80,6 +80,7 @@ def test_add_without_waiting_promotes_later(make_cluster):
     cluster.agree_on({1: "voter", 2: "voter", 3: "voter", 4: "voter"})
 
 
+@pytest.mark.slow
 def test_a_new_leader_promotes_a_server_added_before(make_cluster):
     """The entry has the flag for the promotion, so the next leader promotes."""
     cluster = make_cluster(3).formed()
@@ -369,6 +370,7 @@ def test_every_node_shows_every_member(make_cluster):
                 assert m["match_index"] > 0 and m["lag"] is not None and m["contact_ms"] is not None
 
 
+@pytest.mark.slow
 def test_one_five_three_five_under_load(make_cluster):
     """No request fails. Clients write through all members while nodes join and leave."""
     cluster = make_cluster(1, founding=False)

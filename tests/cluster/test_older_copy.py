@@ -136,6 +136,7 @@ def test_a_copy_from_before_the_cluster_is_refused(make_cluster):
     add_again(trio, victim)
 
 
+@pytest.mark.slow
 def test_the_only_witness_was_stopped_meanwhile(trio):
     """Only one node knows of the newer data. It is stopped while the directory is put back, with
     acknowledgements unread. The newest data are accepted afterwards."""
@@ -166,6 +167,7 @@ def test_the_only_witness_was_stopped_meanwhile(trio):
     assert victim.ok("get", "late19")["value"] == "v"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_the_newest_copy_is_as_good_as_the_original(trio, end):
     for victim in trio.nodes * 2:

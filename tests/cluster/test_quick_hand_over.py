@@ -98,6 +98,7 @@ def test_writes_and_watchers_do_not_delay_it(slow, watcher):
     ("/health/follower", False), ("/replica", False), ("/readyz?verbose", False), ("/livez", False),
     ("/v1/members", False),
 ])
+@pytest.mark.slow
 def test_a_hand_over_waits_for_reported_claims(slow, path, counts):
     leader = leader_of(slow)
     wait_until(lambda: leader.ctl("is-leader").code == 0, 20, "the leader may act")

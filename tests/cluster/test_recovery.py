@@ -191,6 +191,7 @@ def test_one_survivor_of_three(make_cluster, options):
     cluster.settled(cluster.running())
 
 
+@pytest.mark.slow
 def test_two_survivors_of_five(make_cluster):
     cluster = make_cluster(5, options=SMALL_LOG).formed()
     leader = cluster.leader()
@@ -476,6 +477,7 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(single):
     assert data_of(node) == done
 
 
+@pytest.mark.slow
 @needs_strace
 def test_a_recover_killed_anywhere_happened_or_did_not(trio):
     node = trio.others(trio.leader())[0]

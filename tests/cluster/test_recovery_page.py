@@ -80,6 +80,7 @@ def assert_whole(cluster, data):
     wait_until(lambda: len(cluster[1].ok("members")["members"]) == len(cluster.nodes), 15, "no other member is left")
 
 
+@pytest.mark.slow
 def test_quorum_lost(make_cluster):
     cluster = invited(make_cluster, 5)
     done = write(cluster[1], 50, "a")

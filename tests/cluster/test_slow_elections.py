@@ -20,16 +20,19 @@ def lose_leaders(make_cluster, **slow):
     assert re.search(r"slowly: a commit takes \d+ ms, an answer \d+ ms: raise raft.election_timeout", log)
 
 
+@pytest.mark.slow
 @needs_strace
 def test_disks_that_are_slow_everywhere(make_cluster):
     """Each sync takes 800 ms, so a vote takes longer than an election timeout."""
     lose_leaders(make_cluster, sync_ms=800)
 
 
+@pytest.mark.slow
 def test_links_that_are_slow_everywhere(make_cluster):
     lose_leaders(make_cluster, delay_ms=260)
 
 
+@pytest.mark.slow
 @needs_strace
 def test_a_hand_over_goes_to_the_fast_disk(make_cluster):
     """There are no writes, so both followers have all entries. The one with the lower id would need
@@ -47,6 +50,7 @@ def test_a_hand_over_goes_to_the_fast_disk(make_cluster):
         assert cluster.leader().id == ({2, 3} - {leader.id}).pop()
 
 
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.skipif(not can_make_namespaces(), reason="no network namespaces here")
 def test_a_follower_with_a_hung_disk_does_not_keep_a_leader(make_cluster):

@@ -23,6 +23,7 @@ def _slow(make_cluster):
         cluster.shut_down()  # before close() ends its network
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("via", ["leader", "follower"])
 def test_eight_writers_of_a_megabyte(slow, via):
     leader = slow.leader()
@@ -35,5 +36,6 @@ def test_eight_writers_of_a_megabyte(slow, via):
     assert max(sent.values()) < 1.2e6 * len(writers.done), f"some entries were sent twice: {sent}"
 
 
+@pytest.mark.slow
 def test_a_member_comes_back_while_clients_write(slow):
     assert come_back(slow, 12, MBIT * 1e6 / 8)

@@ -1,6 +1,8 @@
 """Logs stay short. A member that needs entries from before their start gets a snapshot."""
 import os
 
+import pytest
+
 from endless import Endless
 from far_behind import bench, longest_log, run_far_behind, write_until
 from harness import CALM, wait_until
@@ -36,6 +38,7 @@ def installed(node):
     return node.log_text().count("installed a snapshot")
 
 
+@pytest.mark.slow
 def test_endless_overwrites(make_cluster):
     cluster = make_cluster(3, options={"storage.log_keep_entries": "1000"})
     for node in cluster:  # AddressSanitizer would keep freed memory, which would grow
@@ -49,6 +52,7 @@ def test_endless_overwrites(make_cluster):
     wait_until(short, 15, "the logs are trimmed")
 
 
+@pytest.mark.slow
 def test_away_for_long_and_new(make_cluster):
     run_far_behind(make_cluster(3, options={**SHORT, **CALM}), 3000, 8, 3)
 

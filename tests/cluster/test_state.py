@@ -1,6 +1,8 @@
 """The state on disk is written later than the log. After a restart, the log completes it."""
 import re
 
+import pytest
+
 from harness import EXIT_DATA, wait_until
 from journal_file import JOURNAL, LOG
 
@@ -31,6 +33,7 @@ def test_a_clean_stop_leaves_nothing_to_replay(trio):
     assert {s["digest"]["value"] for s in trio.settled()} == {digest}
 
 
+@pytest.mark.slow
 def test_after_a_kill_the_log_completes_the_state(trio):
     trio[1].ok("put", "early", "1")
 

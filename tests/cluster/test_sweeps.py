@@ -23,8 +23,8 @@ needs_strace = pytest.mark.skipif(not strace_works(), reason="strace cannot trac
 
 @needs_strace
 @pytest.mark.parametrize("kind, phases, points", [
-    (KillSweep, ["creation", "bootstrap"], 5),
-    (KillSweep, ["truncation", "stop"], 4),
+    pytest.param(KillSweep, ["creation", "bootstrap"], 5, marks=pytest.mark.slow),
+    pytest.param(KillSweep, ["truncation", "stop"], 4, marks=pytest.mark.slow),
     (ErrorSweep, ["leads"], 6),
     (ErrorSweep, ["journal", "replay"], 4),
 ])
@@ -117,7 +117,8 @@ def test_power_cuts_find_a_sync_that_lies(tmp_path, threads):
     shutil.rmtree(re.search(r"the cluster is in (.*)", done.stdout).group(1))
 
 
-@pytest.mark.parametrize("killed, cases", [(False, 24), pytest.param(True, 5, marks=needs_strace)])
+@pytest.mark.parametrize("killed, cases", [pytest.param(False, 24, marks=pytest.mark.slow),
+                                           pytest.param(True, 5, marks=needs_strace)])
 def test_bit_flips(make_cluster, killed, cases):
     cluster = make_cluster(1, options=bit_flips.OPTIONS)
     run = bit_flips.run_bit_flips(cluster, range(cases), 1, print, killed)

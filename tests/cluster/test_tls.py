@@ -442,6 +442,7 @@ def reload_all(cluster):
         wait_linked(cluster)
 
 
+@pytest.mark.slow
 def test_all_certificates_are_changed_under_load(secure, certs):
     old = certs.client(1)
     with Load(lambda: list(secure), 6) as load:

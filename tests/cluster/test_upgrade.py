@@ -222,6 +222,7 @@ def test_a_rolling_upgrade_with_quotes_and_comments(make_cluster, old):
     assert not any(node.data.exists() for node in cluster)
 
 
+@pytest.mark.slow
 @each_version
 def test_a_rolling_upgrade_within_tls(make_cluster, old, tmp_path):
     cluster = make_cluster(3)
@@ -294,6 +295,7 @@ def test_a_wrong_lease_keeps_level_1(make_cluster, old):
     assert node.status()["level"] == 1
 
 
+@pytest.mark.slow
 @with_each(LEVEL_1_FOUNDERS)
 def test_up_and_down_and_then_to_level_2(make_cluster, old):
     cluster = make_cluster(3)
