@@ -50,6 +50,7 @@ def log_of(project):
     return (project / "build/dev-cluster.log").read_text()
 
 
+@pytest.mark.slow
 def test_a_build_directory_made_by_hand_is_kept(project):
     subprocess.run(["meson", "setup", "build", "-Dmine=mine", "-Dbuildtype=release"], cwd=project, check=True,
                    capture_output=True)
@@ -63,6 +64,7 @@ def test_a_build_directory_made_by_hand_is_kept(project):
     assert options_of(project)["mine"] == "mine" and (project / "build/precious").exists()
 
 
+@pytest.mark.slow
 def test_a_build_directory_of_the_scripts_is_made_anew_for_other_options(project):
     assert build_in(project, "-Dmine=theirs", "-Dwanted=yes") == ""
     (project / "build/test-logs").mkdir()
@@ -77,6 +79,7 @@ def test_a_build_directory_of_the_scripts_is_made_anew_for_other_options(project
     assert log_of(project).startswith(before) and len(log_of(project)) > len(before)
 
 
+@pytest.mark.slow
 def test_a_broken_build_directory_is_made_anew(project):
     subprocess.run(["meson", "setup", "build"], cwd=project, check=True, capture_output=True)
     (project / "build/meson-private/coredata.dat").write_bytes(b"damaged")
@@ -119,14 +122,19 @@ def no_apt(project):
     return WithoutApt(project)
 
 
+@pytest.mark.slow
 def test_without_apt_the_tests_run(no_apt):
     for name, text in {"build/tests/sim/sim": "#!/bin/sh\n", "tests/cluster/test_one.py": "def test(): pass\n"}.items():
         path = no_apt.project / name
         path.parent.mkdir(parents=True)
         path.write_text(text)
         path.chmod(0o755)
-    done = no_apt.run("test")
+    done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
     assert done.returncode == 0 and re.search(r"cluster +1 passed, 0 failed", done.stdout), done
+    assert re.search(r"sim +10 passed, 0 failed", done.stdout), done
+    parts, slowest = done.stdout.partition("time of each part:\n")[2].split("slowest tests:\n")
+    assert re.findall(r"\d s  (\S+)", parts) == ["packages", "build", "unit", "cluster", "sim"]
+    assert set(re.findall(r"\d s  (.*)", slowest)) == {"unit: unit", "cluster: tests.cluster.test_one::test"}
 
 
 def missing(done):
@@ -134,12 +142,13 @@ def missing(done):
     return re.findall(r"^  (.*) \(in Debian: \S+\)$", done.stderr, re.M)
 
 
+@pytest.mark.slow
 def test_without_apt_the_scripts_name_what_their_parts_lack(no_apt, tmp_path):
-    for program in ("ninja", "strace", "git", "chromium", "psql", "shellcheck", "clang"):
+    for program in ("ninja", "strace", "git", "chromium", "psql", "shellcheck", "clang", "mandoc", "jq"):
         (no_apt.bin / program).unlink(missing_ok=True)
     assert missing(no_apt.run("dev-cluster", "--dir", tmp_path / "c")) == ["program ninja"]
     assert missing(no_apt.run("test", "--quick")) == ["program ninja"]
-    assert missing(no_apt.run("test")) == ["program ninja", "program strace"]
+    assert missing(no_apt.run("test")) == [f"program {x}" for x in ("jq", "mandoc", "ninja", "shellcheck", "strace")]
     assert missing(no_apt.run("test", "--only", "upgrade")) == ["program git", "program ninja", "program strace"]
     assert {"program chromium", "program psql", "program shellcheck"} < set(missing(no_apt.run("test", "--all")))
     (tmp_path / "xdist.py").write_text("raise ImportError\n")
@@ -148,6 +157,7 @@ def test_without_apt_the_scripts_name_what_their_parts_lack(no_apt, tmp_path):
     assert not (tmp_path / "build").exists()
 
 
+@pytest.mark.slow
 def test_dev_cluster_runs_without_apt_and_opens_the_api_ports(no_apt, make_cluster):
     """The second cluster cannot have the usual port."""
     directories = [make_cluster(0).dir for _ in range(2)]
