@@ -41,22 +41,11 @@ struct net_ops raftd_inbox_ops(struct server *s); /* they fill the inbox */
 void raftd_inbox_feed(struct server *s);          /* passes everything in it on to the node */
 void raftd_inbox_free(struct server *s);
 
-/* history.c: while the store is open */
-void raftd_history_open(struct server *s);
-void raftd_history_turn(struct server *s); /* after show_notes_turn() */
-void raftd_history_close(struct server *s);
-
-/* lock_history.c: the same for the history of locks */
-void raftd_lock_history_open(struct server *s);
-void raftd_lock_history_turn(struct server *s);
-mono_ms raftd_lock_history_due(const struct server *s); /* UINT64_MAX: nothing waits */
-void raftd_lock_history_close(struct server *s);
-
-/* names.c: the same for the names of the members */
-void raftd_names_open(struct server *s);
-void raftd_names_turn(struct server *s);
-mono_ms raftd_names_due(const struct server *s); /* UINT64_MAX: nothing waits */
-void raftd_names_close(struct server *s);
+/* memos.c: while the store is open */
+void raftd_memos_open(struct server *s);
+void raftd_memos_turn(struct server *s);
+mono_ms raftd_memos_due(const struct server *s); /* UINT64_MAX: nothing waits */
+void raftd_memos_close(struct server *s);
 
 /* key_history.c */
 void raftd_key_history_load(struct server *s); /* before node_start() */

@@ -446,9 +446,7 @@ int raftd_open(struct config *config, const struct config_source *source, struct
     }
     s->ran = true;
     store_remove_history(s->store); /* only now: a start that fails leaves it for the next */
-    raftd_history_open(s);
-    raftd_lock_history_open(s);
-    raftd_names_open(s);
+    raftd_memos_open(s);
     net_bound(s->net, s->bound, sizeof s->bound);
     raftd_introduce(s);
     server_address_review(s);
@@ -499,9 +497,7 @@ void raftd_close(struct server *s)
             /* the store, which snapshots are read from, is about to be closed */
             node_close_source(s->node);
             raftd_checkpoint_last(s);
-            raftd_history_close(s);
-            raftd_lock_history_close(s);
-            raftd_names_close(s);
+            raftd_memos_close(s);
             raftd_key_history_save(s);
         }
         store_close(s->store); /* before the node, because it may be reading the node's batch */

@@ -116,11 +116,10 @@ static int take_output(struct server *s, const struct node_out *out)
     }
     /* before answers to clients, because other members wait for these messages */
     net_flush(s->net);
-    raftd_names_turn(s);
     commands_answer(s, out->answers, out->answers_count);
     commands_status_forget(s); /* it is rendered once for all of these answers */
     show_notes_turn(s, out);
-    raftd_history_turn(s);
+    node_witness(s->node, &s->leaders);
     if (out->hello_changed) {
         update_hello(s);
     }
@@ -174,7 +173,8 @@ static int turn(struct server *s)
         calls_checkpoint(&s->calls);
     }
     commands_backups_turn(s);
-    raftd_lock_history_turn(s);
+    show_lock_notes(s);
+    raftd_memos_turn(s);
     raftd_certs_turn(s);
     server_health_turn(s);
     admin_flush(s->admin); /* 6 */
@@ -197,6 +197,13 @@ static mono_ms claim_ends(const struct server *s)
     return p.is_leader ? mono_after(s->now, p.lease_remaining_ms) : UINT64_MAX;
 }
 
+static mono_ms lock_history_due(const struct server *s)
+{
+    const struct lock_history *locks = node_lock_history(s->node);
+
+    return locks->search.is_on ? s->now : lock_news_due(&s->lock_history.news, locks);
+}
+
 /* When the next turn is due, even if nothing arrives. */
 static mono_ms next_turn(struct server *s)
 {
@@ -212,8 +219,8 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, owners_due(s->owners));
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, raftd_checkpoint_due(s));
-    at = mono_earlier(at, raftd_lock_history_due(s));
-    at = mono_earlier(at, raftd_names_due(s));
+    at = mono_earlier(at, lock_history_due(s));
+    at = mono_earlier(at, raftd_memos_due(s));
     at = mono_earlier(at, raftd_certs_due(s));
     at = mono_earlier(at, commands_backups_due(s));
     if (s->draining) {

@@ -46,24 +46,18 @@ struct server_shown {
     struct node_public public;    /* as `status` has it */
 };
 
-struct server_history {
-    struct leader_history leaders;
+enum memo { MEMO_LEADERS, MEMO_LOCKS, MEMO_NAMES, MEMOS };
+
+struct server_memo {
     struct store_memo *file; /* may be NULL */
-    uint64_t saved;          /* leaders.edits as of the last write */
+    uint64_t saved;          /* the edits of its content as of the last write */
+    mono_ms save_at;         /* no write begins earlier */
 };
 
 struct server_lock_history { /* the node has the history itself */
     struct lock_news news;
-    struct store_memo *file; /* may be NULL */
-    uint64_t saved;          /* the history's edits as of the last write */
-    mono_ms save_at;         /* no write begins earlier */
-    uint64_t shown;          /* its edits as of the last overview that they hastened */
-    mono_ms show_at;         /* they hasten none earlier */
-};
-
-struct server_names {        /* the node has the names themselves */
-    struct store_memo *file; /* may be NULL */
-    uint64_t saved;          /* their edits as of the last write */
+    uint64_t shown;  /* its edits as of the last overview that they hastened */
+    mono_ms show_at; /* they hasten none earlier */
 };
 
 struct server_lock_list {
@@ -186,9 +180,9 @@ struct server {
     struct node_public view;    /* this node, as queries and watchers see it in this turn */
     struct buf json;            /* the reply being written */
     struct server_shown shown;
-    struct server_history history;
+    struct leader_history leaders;
     struct server_lock_history lock_history;
-    struct server_names names;
+    struct server_memo memos[MEMOS];
     struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
 };
 

@@ -28,7 +28,7 @@ static void note_change(void *server, const struct lock_record *r, const struct 
     uint64_t now_ms = mono_wall_ms();
     bool is_newest = c == &r->log->changes[r->log->count - 1];
     bool is_bad = lock_verdict_is_failure(c) || (is_newest && lock_verdict_is_abandoned(r, now_ms));
-    uint64_t gap_max_ms = lock_verdict_gap_max(r->log, c, &s->history.leaders);
+    uint64_t gap_max_ms = lock_verdict_gap_max(r->log, c, &s->leaders);
     char gap[TEXT_SIZE] = "", gap_max[TEXT_SIZE] = "", ago[TEXT_SIZE] = "";
     struct buf name = BUF_INIT, why = BUF_INIT;
 

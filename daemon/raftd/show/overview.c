@@ -45,7 +45,7 @@ static void put_overview(struct server *s, enum lock_list_access access, struct 
                                                    .lease_ms = lease_ms ? lease_ms : REPORT_UNKNOWN,
                                                    .reads = s->calls.counts[CALL_READ].answered,
                                                    .lock_list = lock_list(s, access),
-                                                   .leader_history = &s->history.leaders});
+                                                   .leader_history = &s->leaders});
 }
 
 static enum lock_list_access public_access(const struct server *s)
@@ -80,7 +80,7 @@ void show_history(void *server, struct buf *out)
 {
     const struct server *s = server;
 
-    report_history(out, &s->history.leaders, mono_wall_ms());
+    report_history(out, &s->leaders, mono_wall_ms());
 }
 
 bool show_lock_history(const struct server *s, bool has_rights, struct cursor name, struct buf *out)
@@ -88,7 +88,7 @@ bool show_lock_history(const struct server *s, bool has_rights, struct cursor na
     if (!has_rights && public_access(s) == LOCK_LIST_NOTHING) {
         return false;
     }
-    lock_changes_report(out, s->node, &s->history.leaders, name, mono_wall_ms());
+    lock_changes_report(out, s->node, &s->leaders, name, mono_wall_ms());
     return true;
 }
 
@@ -113,8 +113,8 @@ static uint64_t locks_mark(struct server *s)
 uint64_t show_overview_mark(void *server)
 {
     struct server *s = server;
-    const uint64_t own[] = {s->history.leaders.edits, s->seen.state,      s->seen.leader,
-                            s->seen.is_leader,        s->seen_membership, locks_mark(s)};
+    const uint64_t own[] = {s->leaders.edits,  s->seen.state,      s->seen.leader,
+                            s->seen.is_leader, s->seen_membership, locks_mark(s)};
     struct node_health health;
 
     node_health_get(s->node, s->now, &health);

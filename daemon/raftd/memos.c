@@ -1,0 +1,146 @@
+/* Keeps the history of leadership, the history of locks and the names of the members in their files. */
+#include <stdio.h>
+
+#include "base/log.h"
+#include "node/locks/lock_history_file.h"
+#include "raftd/internal.h"
+
+enum { RETRY_MS = 50 }; /* the end of a write causes no turn */
+
+static bool restore_leaders(struct server *s, const struct buf *in)
+{
+    bool is_whole = leader_history_decode(&s->leaders, &s->info.cluster, in->data, in->size);
+
+    s->memos[MEMO_LEADERS].saved = s->leaders.edits; /* decoding counts as edits */
+    return is_whole;
+}
+
+static bool restore_locks(struct server *s, const struct buf *in)
+{
+    return lock_history_decode(node_lock_history(s->node), &s->info.cluster, in->data, in->size);
+}
+
+static bool restore_names(struct server *s, const struct buf *in)
+{
+    return node_restore_names(s->node, in->data, in->size);
+}
+
+static void encode_leaders(const struct server *s, struct buf *out)
+{
+    leader_history_encode(&s->leaders, &s->seen_view.cluster, out);
+}
+
+static void encode_locks(const struct server *s, struct buf *out)
+{
+    lock_history_encode(node_lock_history(s->node), &s->seen_view.cluster, out);
+}
+
+static void encode_names(const struct server *s, struct buf *out)
+{
+    node_save_names(s->node, out);
+}
+
+static const struct {
+    const char *name;
+    size_t size_max;
+    bool (*restore)(struct server *s, const struct buf *in);
+    void (*encode)(const struct server *s, struct buf *out);
+    const char *if_unusable;
+    bool needs_cluster;
+    /* The file shares the disk with the journal, so a large one is written less often. */
+    uint32_t pause_ms, bytes_per_ms;
+} kinds[MEMOS] = {
+    [MEMO_LEADERS] = {"leaders", LEADER_HISTORY_FILE_MAX, restore_leaders, encode_leaders,
+                      "the history of leadership begins again", .needs_cluster = true},
+    [MEMO_LOCKS] = {"locks", LOCK_HISTORY_FILE_MAX, restore_locks, encode_locks,
+                    "the history of locks begins again", .needs_cluster = true, .pause_ms = 1000,
+                    .bytes_per_ms = 16},
+    [MEMO_NAMES] = {"names", NODE_NAMES_BYTES_MAX, restore_names, encode_names,
+                    "the names of the members are learned again from the other members",
+                    .needs_cluster = false},
+};
+
+static uint64_t edits_of(const struct server *s, enum memo m)
+{
+    const uint64_t edits[MEMOS] = {[MEMO_LEADERS] = s->leaders.edits,
+                                   [MEMO_LOCKS] = node_lock_history(s->node)->edits,
+                                   [MEMO_NAMES] = node_names_edits(s->node)};
+
+    return edits[m];
+}
+
+static bool is_unsaved(const struct server *s, enum memo m)
+{
+    return s->memos[m].file && s->memos[m].saved != edits_of(s, m) &&
+           (!kinds[m].needs_cluster || uuid_is_set(&s->seen_view.cluster));
+}
+
+static void save(struct server *s, enum memo m)
+{
+    struct buf content = BUF_INIT;
+
+    kinds[m].encode(s, &content);
+    store_memo_write(s->memos[m].file, &content);
+    s->memos[m].saved = edits_of(s, m);
+    s->memos[m].save_at += kinds[m].bytes_per_ms ? content.size / kinds[m].bytes_per_ms : 0;
+    buf_done(&content);
+}
+
+void raftd_memos_open(struct server *s)
+{
+    for (enum memo m = 0; m < MEMOS; m++) {
+        struct buf found = BUF_INIT;
+        char why[80];
+
+        s->memos[m].file =
+            store_memo_open(s->config->data_dir, kinds[m].name, kinds[m].size_max, &found);
+        if (found.size && !kinds[m].restore(s, &found)) {
+            (void)snprintf(why, sizeof why,
+                           "log/%s is incomplete, or of another cluster or version", kinds[m].name);
+            log_notice("raftd", kinds[m].if_unusable, LOG_STR("why", why));
+        }
+        buf_done(&found);
+    }
+}
+
+void raftd_memos_turn(struct server *s)
+{
+    for (enum memo m = 0; m < MEMOS; m++) {
+        struct server_memo *memo = &s->memos[m];
+        bool is_ready = memo->file && store_memo_is_ready(memo->file); /* logs a failed write */
+
+        if (is_unsaved(s, m) && s->now >= memo->save_at) {
+            memo->save_at = s->now + kinds[m].pause_ms;
+            if (is_ready) {
+                save(s, m);
+            }
+        }
+    }
+}
+
+mono_ms raftd_memos_due(const struct server *s)
+{
+    mono_ms due = UINT64_MAX;
+
+    for (enum memo m = 0; m < MEMOS; m++) {
+        due = is_unsaved(s, m) ? mono_earlier(due, s->memos[m].save_at) : due;
+    }
+    return due > s->now ? due : s->now + RETRY_MS;
+}
+
+void raftd_memos_close(struct server *s)
+{
+    leader_history_stop(&s->leaders, mono_wall_ms());
+    /* Also without an edit: the revision in the file shows the next process that it has missed nothing. */
+    if (node_lock_history(s->node)->count > 0) {
+        s->memos[MEMO_LOCKS].saved = UINT64_MAX;
+    }
+    for (enum memo m = 0; m < MEMOS; m++) {
+        if (is_unsaved(s, m) && store_memo_wait(s->memos[m].file)) {
+            save(s, m);
+        }
+        if (s->memos[m].file) {
+            store_memo_close(s->memos[m].file);
+        }
+    }
+}
