@@ -81,7 +81,6 @@ if not lmdb.version().version_compare('>=0.9') or not lmdb.version().version_com
 endif
 inih = dependency('inih')
 libbsd = dependency('libbsd')
-libmd = dependency('libmd')
 libmnl = dependency('libmnl')
 openssl = dependency('openssl', version: '>=3.0')
 jansson = dependency('jansson')

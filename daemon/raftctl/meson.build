@@ -34,7 +34,7 @@ raftctl_sources = files(
   'data/owner.c', 'data/place.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,
-  include_directories: inc, dependencies: [base, config, health, supervisor, raft, state, node, wire, store, net, jansson, libmd, libmnl, ncurses],
+  include_directories: inc, dependencies: [base, config, health, supervisor, raft, state, node, wire, store, net, jansson, libmnl, ncurses, openssl],
   c_args: warnings)
 raftctl = declare_dependency(link_with: raftctl_lib, include_directories: inc,
   dependencies: [base, config, health, supervisor, raft, state, node, wire, store, net, jansson])

@@ -43,6 +43,11 @@ def test_a_node_without_tls_needs_no_openssl_cnf(make_cluster, broken):
     cluster.formed()[1].ok("put", "k", "v")
 
 
+def test_a_new_user_needs_no_openssl_cnf(broken):
+    done = run(RAFTCTL, "new-user", "ann", OPENSSL_CONF=broken)
+    assert done.returncode == 0 and done.stdout.startswith("ann sha256:"), done
+
+
 def test_users_need_hashes(make_cluster, tmp_path):
     node = make_cluster(1, api=True)[1]
     (tmp_path / "openssl.cnf").write_text(BROKEN_OPENSSL["FIPS without its provider"])

@@ -1,9 +1,11 @@
 #include "raftctl/client/new_user.h"
 
 #include <errno.h>
-#include <sha2.h> /* libmd, because OpenSSL would slow down the start of each command */
+#include <openssl/crypto.h>
+#include <openssl/sha.h>
 #include <sys/random.h>
 
+#include "base/check.h"
 #include "base/jw.h"
 #include "base/user_line.h"
 #include "raftctl/client/output.h"
@@ -38,7 +40,6 @@ int new_user_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
     uint8_t random[SECRET_BYTES];
     struct buf secret = BUF_INIT;
     struct user user;
-    SHA2_CTX hash;
     const char *wrong =
         user_line_init(&user, inv->args[0], inv->args_count > 1 ? inv->args[1] : "");
 
@@ -51,9 +52,9 @@ int new_user_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
         return ctl_fail(e, -errno, "the system gives no random numbers: %s", err_text(-errno));
     }
     buf_put_hex(&secret, random, sizeof random);
-    SHA256Init(&hash);
-    SHA256Update(&hash, secret.data, secret.size);
-    SHA256Final(user.hash, &hash);
+    /* A broken openssl.cnf would leave OpenSSL without algorithms. */
+    rd_assert(OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
+    rd_assert(SHA256(secret.data, secret.size, user.hash) != NULL);
     int code = print(ctl, &user, buf_str(&secret), e);
     buf_done(&secret);
     return code;

@@ -11,7 +11,7 @@ raftctl_fake = executable('fake_raftd', 'fake_raftd.c', dependencies: [base, wir
 foreach file : ['commands', 'changes', 'client', 'batch', 'watch', 'bench', 'exec', 'new_user']
   test('raftctl/' + file,
     executable('test_raftctl_' + file, 'test_' + file + '.c', 'harness.c',
-      dependencies: [raftctl, libmd, cmocka], include_directories: inc, c_args: warnings),
+      dependencies: [raftctl, openssl, cmocka], include_directories: inc, c_args: warnings),
     args: [raftctl_exe, raftctl_fake], timeout: 120)
 endforeach
 

@@ -1,20 +1,29 @@
 #include "harness.h"
 
-#include <sha2.h>
+#include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
 
+static const char *hash_of(const char *secret, struct buf *hex)
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+
+    hex->size = 0;
+    buf_put_hex(hex, SHA256((const uint8_t *)secret, strlen(secret), hash), sizeof hash);
+    return buf_str(hex);
+}
+
 static void the_line_has_the_hash_of_a_new_secret(void **state)
 {
-    char first[41], second[41], hash[SHA256_DIGEST_STRING_LENGTH], expected[256];
+    char first[41], second[41], expected[256];
+    struct buf hash = BUF_INIT;
     struct run r;
 
     (void)state;
     ctl_run(&r, "new-user ann /p/");
     assert_int_equal(r.status, 0);
     assert_int_equal(sscanf(buf_str(&r.err), "secret of ann, shown only now: %40s", first), 1);
-    (void)snprintf(expected, sizeof expected, "ann sha256:%s /p/\n",
-                   SHA256Data((uint8_t *)first, 40, hash));
+    (void)snprintf(expected, sizeof expected, "ann sha256:%s /p/\n", hash_of(first, &hash));
     assert_string_equal(buf_str(&r.out), expected);
     run_done(&r);
 
@@ -22,10 +31,11 @@ static void the_line_has_the_hash_of_a_new_secret(void **state)
     assert_true(r.status == 0 && r.err.size == 0);
     assert_int_equal(sscanf(buf_str(&r.out), "{\"name\":\"ann\",\"secret\":\"%40s", second), 1);
     (void)snprintf(expected, sizeof expected, "\",\"line\":\"ann sha256:%s\"}\n",
-                   SHA256Data((uint8_t *)second, 40, hash));
+                   hash_of(second, &hash));
     assert_non_null(strstr(buf_str(&r.out), expected));
     assert_string_not_equal(first, second);
     run_done(&r);
+    buf_done(&hash);
 }
 
 static void it_prints_no_line_that_raftd_would_refuse_or_misread(void **state)
