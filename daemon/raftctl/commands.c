@@ -474,7 +474,7 @@ const struct command command_table[] = {
          "with 75. The next holder is the first suitable contestant, on another member if "
          "possible. A raftctl lock is suitable if it answers within 2s and can run its program. "
          "The command waits until the next program runs and "
-         "has passed its --check. "
+         "has passed its --check, if it has one. "
          "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
          "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
          "--lock.",

@@ -81,9 +81,9 @@ static int look(struct wait *w, struct ctl_error *e)
 static const char *what_is_awaited(const struct wait *w, struct buf *out)
 {
     if (has_left(w)) {
-        buf_put_str(out, "the program on ");
+        buf_put_str(out, "the new holder on ");
         (void)place_of(w->chosen, out);
-        buf_put_str(out, " runs, and has passed its check");
+        buf_put_str(out, " reports that its program is ready");
     } else if (w->chosen) {
         buf_put_str(out, "the program on ");
         (void)place_of(w->previous, out);
@@ -216,8 +216,8 @@ static int missed_chosen(const struct wait *w, struct ctl_error *e)
 
     (void)ctl_fail(
         e, -RD_ETRANSFER_FAILED,
-        "the holder has stepped down, but the program on %s has ended or failed its check, or "
-        "another move has passed it: %s%s. raftctl history --lock has the reason",
+        "the holder has stepped down, but the program on %s has ended before it was ready, or "
+        "was passed over: %s%s. raftctl history --lock has the reason",
         place_of(w->chosen, &chosen), w->now ? "the lock is held on " : "the lock is free",
         w->now ? place_of(w->now, &now) : "");
     buf_done(&chosen);

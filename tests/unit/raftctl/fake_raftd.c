@@ -9,7 +9,8 @@
  * refused with that code, vanish closes the connection without an answer, silent gets no answer,
  * chatty is put with a reply that more follow, late gets its answer ("too late") when the next
  * request comes, exit ends the process. Modes refusing and cut-off: permission_denied, no_quorum to
- * everything. Mode doubtful: a put is done, and answered with unknown_outcome.
+ * everything. Mode doubtful: a put is done, and answered with unknown_outcome. Mode starting: a lock
+ * moves to node 2, whose program never becomes ready.
  *
  * `hold` gets its claims in the modes of `holds`, and after some of them what the mode is about.
  *
@@ -542,6 +543,15 @@ static bool trouble(struct conn *c, const struct admin_request *r)
     return true;
 }
 
+static void starting(struct conn *c, const struct admin_request *r)
+{
+    answer(c, r, false,
+           strcmp(r->command, "move-lock") == 0
+               ? "{\"from\":{\"lease\":\"5\",\"fence\":5,\"member\":1},\"to\":{\"lease\":\"6\","
+                 "\"fence\":6,\"member\":2}}"
+               : "{\"lease\":\"6\",\"fence\":6,\"member\":2,\"starting\":true}");
+}
+
 static void handle(struct conn *c, const struct admin_request *r)
 {
     static const struct {
@@ -594,6 +604,8 @@ static void handle(struct conn *c, const struct admin_request *r)
         answer(c, r, false,
                mode_is("leader") ? "{\"is_leader\":true,\"fence\":7,\"lease_remaining_ms\":790}"
                                  : "{\"is_leader\":false,\"fence\":7,\"lease_remaining_ms\":0}");
+    } else if (mode_is("starting")) {
+        starting(c, r);
     } else if (strcmp(r->command, "bootstrap") == 0) {
         answer(c, r, false, "{\"cluster_id\":\"00112233445566778899aabbccddeeff\"}");
     } else if (strcmp(r->command, "log-level") == 0 || strcmp(r->command, "reload") == 0) {

@@ -149,6 +149,15 @@ static void refusals(void **state)
     expect("step-down", 8, "", "permission_denied: not permitted: needs root, raftd's own user");
 }
 
+/* raftd does not know whether the new holder has a check. */
+static void a_move_of_a_lock_claims_no_check(void **state)
+{
+    (void)state;
+    fake_start("starting");
+    expect("step-down --lock m --timeout 200ms", 5, "",
+           "until the new holder on node 2 reports that its program is ready. The move continues");
+}
+
 #define REPEAT "It may or may not have been done: repeat the command, it is idempotent\n"
 
 static void no_answer(void **state)
@@ -318,6 +327,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(bad_arguments_exit_2),
         cmocka_unit_test(an_address_too_long),
         cmocka_unit_test(refusals),
+        cmocka_unit_test(a_move_of_a_lock_claims_no_check),
         cmocka_unit_test(no_answer),
         cmocka_unit_test(progress_is_for_people),
         cmocka_unit_test(a_shown_step_is_not_repeated),
