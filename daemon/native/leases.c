@@ -73,6 +73,17 @@ static bool is_settled(const struct call *call)
     return call->code == 0 || call->code == -RD_ENO_LEASE || call->code == -RD_EREMOVED;
 }
 
+/* It ends no later lease with the same id. */
+static struct blob *release_txn(const struct call *call)
+{
+    const struct state_op revoke = {.type = STATE_OP_REVOKE,
+                                    .flags = STATE_IN_PARTS,
+                                    .lease = call->lease,
+                                    .granted_by = native_of(call)->told};
+
+    return lock_end_txn(&revoke, reason_of(call));
+}
+
 static void repeat_release(struct call *call);
 
 static void repeated_release(struct call *call)
@@ -89,13 +100,9 @@ static void repeated_release(struct call *call)
 static void repeat_release(struct call *call)
 {
     const struct state_lease *lease = state_lease(call_state(call), call->lease);
-    const struct state_op revoke = {.type = STATE_OP_REVOKE,
-                                    .flags = STATE_IN_PARTS,
-                                    .lease = call->lease,
-                                    .granted_by = native_of(call)->told};
 
-    if (lease && lease->granted <= revoke.granted_by) {
-        call_write(call, lock_end_txn(&revoke, reason_of(call)), repeated_release);
+    if (lease && lease->granted <= native_of(call)->told) {
+        call_write(call, release_txn(call), repeated_release);
     } else {
         call_reply(call, NULL);
     }
@@ -125,16 +132,32 @@ static bool look_for_holder(void *search, const struct state_kv *kv)
     return !native_note_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
 }
 
+/* Whatever became of the contestants that were to be passed. */
+static void release(struct call *call)
+{
+    call_write(call, release_txn(call), revoked);
+}
+
+/* After the release, the next contestant may have been told that it holds the lock. So it can only be
+ * passed before. */
 static void revoke_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);
+    struct native *own = native_of(call);
+    bool yields = r->yields && !call->user;
 
-    if (!call_failed(call)) {
-        native_of(call)->marks = own_contestant(call_state(call), call->lease).marks;
-        state_each_leased(call_state(call), call->lease, look_for_holder,
-                          &(struct search){call, 0});
-        native_of(call)->told = state_index(call_state(call));
-        call->undo = r->yields && !call->user ? repeat_release : NULL;
+    if (call_failed(call)) {
+        return;
+    }
+    own->marks = own_contestant(call_state(call), call->lease).marks;
+    state_each_leased(call_state(call), call->lease, look_for_holder, &(struct search){call, 0});
+    own->told = state_index(call_state(call));
+    call->undo = yields ? repeat_release : NULL;
+    struct blob *passing =
+        yields && own->released ? native_pass_stranded(call, own->released) : NULL;
+    if (passing) {
+        call_write(call, passing, release);
+    } else {
         call_revoke(call, r->fence_set, reason_of(call), revoked);
     }
 }

@@ -1,6 +1,7 @@
 /* A planned move of a lock. The holder is asked to step down, and the contestants between it and the
  * chosen one lose their place, in one transaction. Nothing is taken from the holder, so a move cannot
- * make two holders. A passed contestant has never held the lock, because the holder is still ahead. */
+ * make two holders. A passed contestant has never held the lock, because the holder is still ahead.
+ * A holder's release passes contestants in the same way. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -49,20 +50,24 @@ static bool yields(const struct call *call, const struct state_kv *contestant)
     return c.yields && own_is_named_by(&c, contestant->key, contestant->key_size);
 }
 
-/* False: the call has ended. */
-static bool read_line(struct call *call, struct line *line)
+static void read_waiting(const struct call *call, struct line *line)
 {
-    struct state_kv next;
+    struct state_kv next = line->holder;
 
-    if (!native_find_holder(call, &line->holder)) {
-        return false;
-    }
-    next = line->holder;
     line->count = 0;
     while ((line->has_more = state_behind(call_state(call), next.key, next.key_size, &next)) &&
            line->count < WAITING_MAX) {
         line->waiting[line->count++] = next;
     }
+}
+
+/* False: the call has ended. */
+static bool read_line(struct call *call, struct line *line)
+{
+    if (!native_find_holder(call, &line->holder)) {
+        return false;
+    }
+    read_waiting(call, line);
     return true;
 }
 
@@ -249,23 +254,29 @@ static const struct state_kv *choose(struct call *call, const struct line *line)
 
 /* ---- The move ---- */
 
+static void begin_passing(const struct line *line, const struct state_kv *chosen,
+                          struct state_txn *txn)
+{
+    state_txn_init(txn);
+    contest_require(&line->holder, txn);
+    contest_require(chosen, txn);
+    for (const struct state_kv *passed = line->waiting; passed < chosen; passed++) {
+        txn->compares[txn->compares_count++] =
+            (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
+                                   .key = passed->key,
+                                   .key_size = passed->key_size,
+                                   .number = passed->mod_revision};
+        txn->ops[txn->ops_count++] = (struct state_op){
+            .type = STATE_OP_DELETE, .key = passed->key, .key_size = passed->key_size};
+    }
+}
+
 static struct blob *move_txn(const struct line *line, const struct state_kv *chosen)
 {
     struct own_key mark;
     struct state_txn txn;
 
-    state_txn_init(&txn);
-    contest_require(&line->holder, &txn);
-    contest_require(chosen, &txn);
-    for (const struct state_kv *passed = line->waiting; passed < chosen; passed++) {
-        txn.compares[txn.compares_count++] =
-            (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
-                                   .key = passed->key,
-                                   .key_size = passed->key_size,
-                                   .number = passed->mod_revision};
-        txn.ops[txn.ops_count++] = (struct state_op){
-            .type = STATE_OP_DELETE, .key = passed->key, .key_size = passed->key_size};
-    }
+    begin_passing(line, chosen, &txn);
     txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, line->holder.lease, &mark);
     return state_txn_blob(&txn);
 }
@@ -432,4 +443,33 @@ void native_move(struct call *call)
     if (contestant_begin(call, name->data, name->size)) {
         call_read(call, name_member);
     }
+}
+
+/* ---- Before a release ---- */
+
+/* The leader is not asked, because that would delay each release. A mistake costs only a place. */
+static bool is_stranded(const struct call *call, const struct state_kv *contestant)
+{
+    const struct own_contestant c = own_contestant(call_state(call), contestant->lease);
+
+    return yields(call, contestant) && !c.is_evicted &&
+           (member_trouble(call, c.member) ||
+            node_has_just_lost(node_of(call), c.member, call->calls->now));
+}
+
+struct blob *native_pass_stranded(const struct call *call, const struct blob *name)
+{
+    struct line line = {.holder = lock_holder(call_state(call), name)};
+    struct state_txn txn;
+    uint32_t passed = 0;
+
+    read_waiting(call, &line);
+    while (passed < line.count && is_stranded(call, &line.waiting[passed])) {
+        passed++;
+    }
+    if (passed == 0 || passed == line.count) {
+        return NULL;
+    }
+    begin_passing(&line, &line.waiting[passed], &txn);
+    return state_txn_blob(&txn);
 }

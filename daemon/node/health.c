@@ -106,6 +106,15 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
     }
 }
 
+/* A follower asks for the report once in each election timeout. */
+bool node_has_just_lost(const struct node *n, raft_id id, mono_ms now)
+{
+    const struct node_peer *peer = known_find(n, id);
+
+    return peer && !peer->up && peer->lost &&
+           now < peer->lost + 2 * (mono_ms)n->config.raft.election_timeout_ms;
+}
+
 uint32_t node_voters_reachable(const struct node *n, mono_ms now)
 {
     struct node_health health;

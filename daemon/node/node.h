@@ -445,6 +445,8 @@ struct node_health {
     struct node_member_health members[RAFT_MEMBERS_MAX];
 };
 void node_health_get(const struct node *n, mono_ms now, struct node_health *out);
+/* The link to this member went down so recently that the leader's report may not show it yet. */
+bool node_has_just_lost(const struct node *n, raft_id id, mono_ms now);
 /* The number of voters that answer, by the same view. */
 uint32_t node_voters_reachable(const struct node *n, mono_ms now);
 /* A majority answers, but too few of it can store a write. Reads may still work. */

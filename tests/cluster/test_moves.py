@@ -1,6 +1,7 @@
 """step-down and transfer with --lock."""
 import signal
 
+import pytest
 from exec_jobs import LOST
 from gateway import Client, b64
 from harness import BUILD, CALM, RAFTCTL, wait_until
@@ -28,6 +29,23 @@ def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_clus
     assert third.wait() == LOST and holding(second).fence > move["to"]["fence"]
     wait_until(lambda: log.read_text().split() == ["1", "3", "2"], 10, "each program has started once")
     assert [key["key"] for key in c.ok("list", "")["kvs"]] == [f"m/{c.ok('holder', 'm')['lease']}"]
+
+
+@pytest.mark.parametrize("leader", ["holder", "next", "third"])
+def test_a_release_passes_a_contestant_that_has_lost_its_raftd(make_cluster, start, leader):
+    cluster = make_cluster(3).formed()
+    nodes = dict(zip(("holder", "next", "third"), cluster.nodes))
+    cluster[1].ok("transfer", nodes[leader].id, timeout="30s")
+    first, second = holding(start(nodes["holder"])), waiting(start(nodes["next"]))
+    third = waiting(start(nodes["third"]))
+    nodes["next"].kill()
+    first.signal(signal.SIGTERM)
+    assert holding(third).fence > first.fence
+    nodes["next"].start()
+    wait_until(lambda: nodes["third"].ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed contestant waits again")
+    assert not second.commands()
+    third.signal(signal.SIGTERM)
+    assert holding(second).fence > third.fence
 
 
 def test_a_move_says_what_it_waits_for_and_what_went_wrong(node, start):

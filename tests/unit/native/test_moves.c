@@ -262,6 +262,65 @@ static void a_release_is_repeated_until_the_quorum_is_back(void **state)
     assert_string_equal(line_text(), "2");
 }
 
+/* Node 2 follows, so the leader's report still says that node 3 answers. */
+static void a_release_passes_a_contestant_whose_member_has_just_failed(void **state)
+{
+    desk_open(state, 3, 2);
+    enter(1, 2, true, LONG_S);
+    enter(2, 3, true, LONG_S);
+    enter(3, 3, true, LONG_S);
+    enter(4, 1, true, LONG_S);
+    enter(5, 3, true, LONG_S);
+    desk_run(100);
+    rig_kill(desk.rig, 3);
+    assert_has(desk_answer(ask(NATIVE_REVOKE, LEASE(1))), "\"deleted\":1,");
+    assert_has(c.text, "\"released\":\"a\"");
+    desk_run(100);
+    assert_string_equal(line_text(), "45");
+    assert_non_null(state_lease(state_now(), 2));
+}
+
+static void assert_release_leaves(uint64_t lease, const char *line)
+{
+    (void)desk_answer(ask(NATIVE_REVOKE, LEASE(lease)));
+    desk_run(100);
+    assert_string_equal(line_text(), line);
+}
+
+static void a_release_passes_only_contestants_that_yield_and_only_for_another(void **state)
+{
+    desk_open(state, 3, 2);
+    for (uint64_t lease = 1; lease <= 9; lease++) {
+        enter(lease, lease == 2 || lease == 7 ? 1 : 3, lease != 4, LONG_S);
+    }
+    evict(5);
+    rig_cut(desk.rig, 3, true);
+    desk_run(11000);
+    assert_release_leaves(1, "23456789"); /* the next one is able */
+    assert_release_leaves(2, "456789");   /* 4 may use any member */
+    assert_release_leaves(4, "56789");    /* 5 may have held the lock in lost entries */
+    assert_release_leaves(5, "789");
+    assert_release_leaves(7, "89"); /* none is able */
+}
+
+/* The next one becomes the holder by an entry that this node has not applied yet. */
+static void a_late_release_passes_no_holder(void **state)
+{
+    struct client other;
+
+    desk_open(state, 3, 2);
+    enter(1, 2, true, LONG_S);
+    enter(2, 3, true, LONG_S);
+    enter(3, 1, true, LONG_S);
+    rig_cut(desk.rig, 3, true);
+    desk_run(11000);
+    desk_native(&other, desk.socket, NATIVE_REVOKE, NULL, NULL, (struct admin_request){.lease = 1},
+                0);
+    assert_int_equal(desk_failure(ask(NATIVE_REVOKE, LEASE(1))), -RD_ENO_LEASE);
+    desk_run(100);
+    assert_string_equal(line_text(), "23");
+}
+
 static void a_renewal_gives_a_contestant_its_missing_member(void **state)
 {
     struct client other;
@@ -309,6 +368,9 @@ int main(void)
         desk_test(a_move_looks_at_100_contestants),
         desk_test(a_second_lock_of_a_lease_changes_nothing_for_the_first),
         desk_test(a_release_is_repeated_until_the_quorum_is_back),
+        desk_test(a_release_passes_a_contestant_whose_member_has_just_failed),
+        desk_test(a_release_passes_only_contestants_that_yield_and_only_for_another),
+        desk_test(a_late_release_passes_no_holder),
         desk_test(a_renewal_gives_a_contestant_its_missing_member),
         desk_test(a_revocation_carries_its_reason),
     };
