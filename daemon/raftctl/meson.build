@@ -17,7 +17,7 @@ raftctl_sources = files(
   'sidecar/check.c', 'sidecar/commands.c', 'sidecar/details.c', 'sidecar/uplink.c', 'sidecar/loop.c', 'sidecar/program.c',
   # the floating address of a lock
   'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/netlink.c', 'address/probe.c',
-  'address/timely.c',
+  'address/source.c', 'address/timely.c',
   # once
   'top/runs.c', 'sidecar/once.c', 'sidecar/record.c', 'once.c',
   # top, locks and history

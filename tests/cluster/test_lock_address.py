@@ -223,6 +223,38 @@ def test_in_a_subnet_of_its_own(lan):
     assert lan.a.has("10.8.0.2") and not lan.a.has("10.8.0.1")
 
 
+def sources(host):
+    return {re.search(r"src (\S+)", host.ip(f"route get {each}"))[1] for each in ("10.9.0.9", "192.0.2.200")}
+
+
+def restore_own_address(host):
+    host.ip("address add 10.9.0.1/24 dev eth1")
+    host.ip("route replace default via 10.9.0.9")
+
+
+def test_it_is_not_the_source_after_a_flush(lan):
+    job = holding(lan.lock(lan.a, V4))
+    lan.a.ip("address flush dev eth1")
+    wait_until(lambda: "10.9.0.0/24" in lan.a.ip("route"), 30, "it is back, and can answer its clients")
+    restore_own_address(lan.a)
+    assert sources(lan.a) == {"10.9.0.1"}
+    wait_until(lambda: re.findall(rf"{V4}/\d+", lan.a.ip("address")) == [f"{V4}/24"], 30, "it has its prefix again")
+    assert sources(lan.a) == {"10.9.0.1"}
+    lan.a.ip("address flush dev eth1")
+    wait_until(lambda: lan.a.has(V4), 30, "it is back")
+    job.signal(signal.SIGTERM)
+    job.wait()
+    assert not lan.a.has(V4) and not lan.a.ip("route")
+
+
+def test_it_makes_way_for_an_address_that_the_host_gets_later(lan):
+    lan.a.ip("address flush dev eth1")
+    holding(lan.lock(lan.a, f"{V4}/24", *LONG, "--interface", "eth1"))
+    restore_own_address(lan.a)
+    wait_until(lambda: f"{V4}/24 scope global secondary" in lan.a.ip("address"), 30, "it is the second one")
+    assert sources(lan.a) == {"10.9.0.1"}
+
+
 def test_the_program_inherits_only_other_capabilities(lan):
     three = "+net_admin,+net_raw,+net_bind_service"
     prefix = ["setpriv", "--securebits=+noroot", f"--inh-caps={three}", f"--ambient-caps={three}"]

@@ -66,16 +66,18 @@ static int settle_in(struct address *a)
     struct survey s = {0};
     bool has_company =
         netlink_survey(&a->cidr, a->link.index, &s) == 0 && s.subnet_prefix == a->cidr.prefix;
-    bool is_first = !has_company && !cidr_is_single(&a->cidr);
+    bool is_first = !has_company && !cidr_is_single(&a->source.form);
 
     a->needs_route = is_first && a->cidr.family == AF_INET6;
-    return is_first && a->cidr.family == AF_INET ? netlink_keep_secondaries(a->link.index) : 0;
+    return is_first && a->cidr.family == AF_INET
+               ? netlink_keep_secondaries(a->link.index)
+               : source_settle(&a->source, &a->cidr, a->link.index);
 }
 
 /* The first request fails if the address is there, which shows whether it has to be announced. */
 static int put(struct address *a, uint64_t ends_at)
 {
-    const struct cidr *c = &a->cidr;
+    const struct cidr *c = source_choose(&a->source, &a->cidr, a->link.index);
     uint64_t now = mono_now_ms(), by = lifetime_put_by(&a->lifetime, ends_at);
     uint32_t index = a->link.index, seconds = a->lifetime.seconds;
 

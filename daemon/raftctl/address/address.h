@@ -5,12 +5,14 @@
 #define RAFTD_RAFTCTL_ADDRESS_ADDRESS_H
 
 #include "raftctl/address/netlink.h"
+#include "raftctl/address/source.h"
 #include "raftctl/process/resource.h"
 #include "supervisor/vacancy.h"
 
 struct address {
     struct resource probe, resource;
     struct cidr cidr;
+    struct source source;
     struct link link;
     struct lifetime lifetime;
     int announcer;

@@ -41,6 +41,14 @@ struct cidr_text cidr_text(const struct cidr *c)
     return out;
 }
 
+struct cidr cidr_alone(const struct cidr *c)
+{
+    struct cidr alone = *c;
+
+    alone.prefix = (uint8_t)(8 * cidr_size(c));
+    return alone;
+}
+
 bool cidr_is_single(const struct cidr *c)
 {
     return c->prefix == 8 * cidr_size(c);

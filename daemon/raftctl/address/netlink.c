@@ -174,6 +174,8 @@ static int take_address(const struct nlmsghdr *m, void *arg)
     }
     memcpy(c.bytes, bytes, cidr_size(&c));
     if (cidr_is_same(&c, s->wanted)) {
+        s->out->is_primary |= c.prefix == s->wanted->prefix && info->ifa_index == s->index &&
+                              !(info->ifa_flags & IFA_F_SECONDARY);
         if (seconds >= s->out->found_s) {
             s->out->found_on = info->ifa_index;
             s->out->found_s = seconds;
@@ -242,13 +244,21 @@ int netlink_put(const struct cidr *c, uint32_t index, uint32_t seconds, bool rep
 }
 
 /* -ENXIO: the interface has no IPv6 any more. */
-int netlink_remove(const struct cidr *c, uint32_t index)
+int netlink_remove_form(const struct cidr *c, uint32_t index)
 {
     struct request r = {0};
 
     begin_address(&r, RTM_DELADDR, 0, c, index);
     int code = ask(&r);
     return code == -EADDRNOTAVAIL || code == -ENODEV || code == -ENXIO ? 0 : code;
+}
+
+int netlink_remove(const struct cidr *c, uint32_t index)
+{
+    const struct cidr alone = cidr_alone(c);
+    int code = netlink_remove_form(c, index);
+
+    return code || c->family != AF_INET ? code : netlink_remove_form(&alone, index);
 }
 
 /* If the route exists, the kernel takes the new lifetime, and answers EEXIST. */
@@ -262,10 +272,19 @@ int netlink_put_route(const struct cidr *c, uint32_t index, uint32_t seconds)
                             .rtm_table = RT_TABLE_MAIN,
                             .rtm_protocol = RTPROT_STATIC,
                             .rtm_type = RTN_UNICAST};
-    mnl_attr_put(&r.head, RTA_DST, cidr_size(c), c->bytes);
     mnl_attr_put_u32(&r.head, RTA_OIF, index);
     mnl_attr_put_u32(&r.head, RTA_PRIORITY, ROUTE_METRIC);
-    mnl_attr_put_u32(&r.head, RTA_EXPIRES, seconds);
+    if (c->family == AF_INET) {
+        uint32_t address;
+
+        memcpy(&address, c->bytes, sizeof address);
+        route->rtm_scope = RT_SCOPE_LINK;
+        mnl_attr_put_u32(&r.head, RTA_DST, address & htonl(UINT32_MAX << (32U - c->prefix)));
+        mnl_attr_put_u32(&r.head, RTA_PREFSRC, address);
+    } else {
+        mnl_attr_put(&r.head, RTA_DST, cidr_size(c), c->bytes);
+        mnl_attr_put_u32(&r.head, RTA_EXPIRES, seconds);
+    }
     int code = ask(&r);
     return code == -EEXIST ? 0 : code;
 }

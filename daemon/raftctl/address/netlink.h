@@ -29,6 +29,7 @@ struct survey {         /* of the addresses of this host, for one address and on
     uint32_t subnet_on; /* the interface with the smallest subnet that contains it; 0: none */
     uint8_t subnet_prefix;
     bool is_ambiguous; /* another interface has that subnet, too */
+    bool is_primary;   /* IPv4: with its prefix length, it is the first address of its subnet */
 };
 
 /* Only subnets of the interface `index` count, unless that is 0. Floating addresses have none. */
@@ -37,8 +38,11 @@ int netlink_survey(const struct cidr *c, uint32_t index, struct survey *out);
 int netlink_may_change(void); /* changes nothing. -EPERM: CAP_NET_ADMIN is missing */
 /* -EEXIST: the interface has the address, and `replaces` is false. */
 int netlink_put(const struct cidr *c, uint32_t index, uint32_t seconds, bool replaces, uint64_t by);
-int netlink_remove(const struct cidr *c, uint32_t index); /* 0 also if it was not there */
-/* IPv6: a route to the subnet, which netlink_put() does not add. It ends by its lifetime. */
+/* Both return 0 also if it was not there. The second one also removes it as /32 (source.h). */
+int netlink_remove_form(const struct cidr *c, uint32_t index);
+int netlink_remove(const struct cidr *c, uint32_t index);
+/* A route to the subnet, if netlink_put() has added none. For IPv6 it ends after `seconds`, and for
+ * IPv4 with the address. */
 int netlink_put_route(const struct cidr *c, uint32_t index, uint32_t seconds);
 /* IPv4: sets promote_secondaries. Without it, the first address of a subnet takes all others with it
  * when it is removed. */
