@@ -344,7 +344,7 @@ bool copies_have_begun(const struct sim *s, sim_us since)
 /* Each clock is up to DRIFT too fast or too slow. */
 void copies_setup(struct sim *s)
 {
-    static const double DRIFT = 0.1;
+    static const double DRIFT = 0.04;
     struct copies *copies = s->outage->copies = mem_zalloc(sizeof *copies);
 
     for (struct sim_host *h = s->hosts; h < s->hosts + s->knobs.hosts; h++) {
