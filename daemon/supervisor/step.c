@@ -66,10 +66,7 @@ enum deadline_verdict step_take_claim(const struct step *x)
     struct deadline *d = &x->t->deadline;
     const mono_ms ends_at = mono_later(d->ends_at, d->asked_at + a->remaining_ms);
 
-    if (!a->holds && a->fence != x->s->other_fence) {
-        x->s->other_fence = a->fence;
-        x->s->other_since = x->now;
-    }
+    x->t->has_waited |= !a->holds;
     x->s->has_to_wait = !a->holds;
     x->t->term = a->term;
     x->t->node = a->node;

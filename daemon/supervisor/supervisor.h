@@ -61,6 +61,7 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     uint32_t node;
     char cluster_id[64];
     bool is_asked, is_awaited; /* as in struct answer */
+    bool has_waited;           /* behind another holder */
     bool is_replaced;          /* the lock is lost, and the next holder may be starting */
 
     enum resource_state resources[SUPERVISOR_RESOURCES_MAX];
@@ -101,8 +102,7 @@ struct supervisor { /* read only, outside this directory */
     bool has_to_wait; /* raftd has answered no */
     bool is_taken;    /* its last answer named another holder, or another node as the leader */
     uint32_t leader;  /* 0: none is known */
-    uint64_t other_fence, other_since; /* the last other holder, and when it was first seen; or 0 */
-    char where[1024];                  /* raftd's reason, as part of a sentence; "": none yet */
+    char where[1024]; /* raftd's reason, as part of a sentence; "": none yet */
     char missing[SUPERVISOR_TEXT_SIZE];    /* why raftd does not answer; "": it does */
     char unfit[1024];                      /* why this host stays outside; "": it does not */
     bool told_missing, told_waiting, told; /* by a note; the last: by any */

@@ -1,20 +1,13 @@
 #include "supervisor/vacancy.h"
 
-enum {
-    PROBES = 3,
-    PAUSE_MS = 70,
-    BRIEF_MS = 5,
-    PROVEN_MS = VACANCY_DOUBT_MS + 1500, /* a holder that stays so long has not been refused */
-};
+enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5 };
 
-/* A hand-over must be fast. But a holder that leaves early may have found the address taken. */
-struct vacancy vacancy_begin(uint64_t behind_since, uint64_t now)
+/* A hand-over must be fast. */
+struct vacancy vacancy_begin(bool is_hand_over, uint64_t now)
 {
-    if (!behind_since) {
-        return (struct vacancy){.began = now, .probes_left = PROBES, .pause_ms = PAUSE_MS};
-    }
-    return (struct vacancy){
-        .began = now, .probes_left = now < behind_since + PROVEN_MS, .pause_ms = BRIEF_MS};
+    return (struct vacancy){.began = now,
+                            .probes_left = is_hand_over ? 1 : PROBES,
+                            .pause_ms = is_hand_over ? BRIEF_MS : PAUSE_MS};
 }
 
 /* The time of the probe counts, because a process that was paused reads the answer late. */

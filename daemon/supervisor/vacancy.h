@@ -19,8 +19,8 @@ struct vacancy {
     uint32_t probes_left, pause_ms;
 };
 
-/* `behind_since`: since when raftctl has waited behind the previous holder; 0: it has not. */
-struct vacancy vacancy_begin(uint64_t behind_since, uint64_t now);
+/* `is_hand_over`: raftctl has waited behind the previous holder. */
+struct vacancy vacancy_begin(bool is_hand_over, uint64_t now);
 /* `is_answered`: since the last step. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now);
 

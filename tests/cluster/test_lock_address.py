@@ -7,6 +7,7 @@ import resource
 import signal
 import subprocess
 import sys
+import time
 
 import cgroups
 import pytest
@@ -278,6 +279,16 @@ def test_an_address_of_another_host(lan):
     assert "10.9.0.2/" not in lan.read_log() and len(lan.node.ok("leases")["leases"]) == 3
     shared.said(f"(MAC {lan.b.mac}) has {V4}, too", 30)
     assert lan.a.has(V4) and ", too" not in patient.err
+
+
+def test_a_standby_probes_however_long_it_has_waited(lan):
+    first, second = lan.pair(V4)
+    began = time.monotonic()
+    wait_until(lambda: time.monotonic() > began + 6, 30, "the standby has waited")
+    first.signal(signal.SIGSTOP)  # it does not learn of the loss, and the kernel keeps its address for 2 s
+    lan.node.ok("remove-lease", lan.node.ok("holder", "m")["lease"])
+    holding(second)
+    assert lan.stays(V4) == [lan.a, lan.b]
 
 
 def test_refusals_come_before_the_line(lan):

@@ -128,7 +128,7 @@ static void start_probe(struct resource *r, struct scene *c)
 {
     struct address *a = r->self;
 
-    a->vacancy = vacancy_begin(c->supervisor->other_since, mono_now_ms());
+    a->vacancy = vacancy_begin(c->supervisor->tenure.has_waited, mono_now_ms());
     a->probe_at = a->vacancy.began + VACANCY_DOUBT_MS;
     if (a->link.has_neighbours) {
         r->due = 0;

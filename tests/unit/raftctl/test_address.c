@@ -173,9 +173,9 @@ static void a_late_message_is_not_sent(void **state)
 enum { WON_AT = 100000 };
 
 /* Another host answers for `answers_ms`. Returns the time until the verdict. */
-static uint64_t vetted(uint64_t behind_ms, uint64_t answers_ms, enum vacancy_step verdict)
+static uint64_t vetted(bool is_hand_over, uint64_t answers_ms, enum vacancy_step verdict)
 {
-    struct vacancy v = vacancy_begin(behind_ms ? WON_AT - behind_ms : 0, WON_AT);
+    struct vacancy v = vacancy_begin(is_hand_over, WON_AT);
     uint64_t now = WON_AT;
     enum vacancy_step step = vacancy_step(&v, false, now);
 
@@ -191,14 +191,14 @@ static uint64_t vetted(uint64_t behind_ms, uint64_t answers_ms, enum vacancy_ste
 static void only_a_lasting_answer_refuses_the_address(void **state)
 {
     const struct lifetime longest = lifetime_of(60000);
-    struct vacancy paused = vacancy_begin(0, WON_AT);
+    struct vacancy paused = vacancy_begin(false, WON_AT);
 
     (void)state;
-    assert_int_equal(vetted(0, 0, VACANCY_FREE), 210);
-    assert_int_equal(vetted(100, 0, VACANCY_FREE), 5);
-    assert_int_equal(vetted(5000, 60000, VACANCY_FREE), 0);
-    assert_true(vetted(0, lifetime_linger_ms(&longest), VACANCY_FREE) > 3250);
-    (void)vetted(vetted(0, 60000, VACANCY_TAKEN), 60000, VACANCY_TAKEN);
+    assert_int_equal(vetted(false, 0, VACANCY_FREE), 210);
+    assert_int_equal(vetted(true, 0, VACANCY_FREE), 5);
+    assert_true(vetted(false, lifetime_linger_ms(&longest), VACANCY_FREE) > 3250);
+    (void)vetted(false, 60000, VACANCY_TAKEN);
+    (void)vetted(true, 60000, VACANCY_TAKEN);
     assert_int_equal(vacancy_step(&paused, false, WON_AT), VACANCY_PROBE);
     assert_int_equal(vacancy_step(&paused, true, WON_AT + 60000), VACANCY_PROBE);
 }
