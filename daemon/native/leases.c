@@ -63,9 +63,7 @@ void native_renew(struct call *call)
 
 static enum lock_end reason_of(const struct call *call)
 {
-    uint32_t reason = native_request(call)->reason;
-
-    return reason < LOCK_END_EXPIRED ? (enum lock_end)reason : LOCK_END_RELEASED;
+    return lock_end_given(native_request(call)->reason);
 }
 
 static bool is_settled(const struct call *call)

@@ -15,6 +15,7 @@ enum ending {                  /* the reason for a release, which is only for pe
               ENDING_DIED,
               ENDING_CHECK_FAILED,
               ENDING_STOPPED,
+              ENDING_ADDRESS_TAKEN,
 };
 
 /* The requests of proto/PROTOCOL.md. */
@@ -75,9 +76,9 @@ enum event_type {
     EVENT_ANSWER,    /* `answer`; with `trouble` if it is a refusal, or the end of a stream */
 
     /* From the resource with the number `resource`: */
-    EVENT_UP,      /* the next one may start. With `is_starting`, it is reported again when ready */
-    EVENT_FAILED,  /* `trouble`. It still has to be stopped */
-    EVENT_ENDS,    /* its work is done, or not needed. It still has to be stopped */
+    EVENT_UP,     /* the next one may start. With `is_starting`, it is reported again when ready */
+    EVENT_FAILED, /* `trouble`. It still has to be stopped. If that may pass, and the program has not started, raftctl then waits outside the line */
+    EVENT_ENDS,   /* its work is done, or not needed. It still has to be stopped */
     EVENT_EXPIRED, /* its enforcer ends it, because the deadline has passed. May have trouble.text */
     EVENT_ESCAPED, /* it has left the control group */
     EVENT_DOWN,    /* nothing is left of it. From the program, `trouble` says how it has ended */

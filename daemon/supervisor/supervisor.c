@@ -250,7 +250,9 @@ static void on_failed(const struct step *x)
     if (!stop(x)) {
         return;
     }
-    if (!supervisor_has_program(x->s)) {
+    if (!supervisor_has_program(x->s) && trouble->may_pass) {
+        step_outside(x, trouble->text);
+    } else if (!supervisor_has_program(x->s)) {
         words_fail(x, trouble);
     } else {
         words_end_claim(x, FATE_GIVEN_UP, trouble->text);

@@ -1,6 +1,6 @@
 #include "supervisor/vacancy.h"
 
-enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5 };
+enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5, SILENT_MS = 1000, SHUN_MS = 10000 };
 
 /* A hand-over must be fast. */
 struct vacancy vacancy_begin(bool is_hand_over, uint64_t now)
@@ -30,4 +30,18 @@ enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now
     v->probed_at = now;
     v->due = now + v->pause_ms;
     return VACANCY_PROBE;
+}
+
+void vacancy_shun(struct vacancy *v, uint64_t now)
+{
+    v->shunned_until = now + SHUN_MS;
+    v->silent_at = now + SILENT_MS;
+}
+
+bool vacancy_is_shunned(struct vacancy *v, bool is_answered, uint64_t now)
+{
+    if (is_answered && now < v->silent_at) {
+        v->silent_at = now + SILENT_MS;
+    }
+    return now < v->silent_at && now < v->shunned_until;
 }

@@ -17,11 +17,17 @@ struct vacancy {
     uint64_t began, probed_at;
     uint64_t due; /* of the next step */
     uint32_t probes_left, pause_ms;
+    uint64_t shunned_until, silent_at;
 };
 
 /* `is_hand_over`: raftctl has waited behind the previous holder. */
 struct vacancy vacancy_begin(bool is_hand_over, uint64_t now);
 /* `is_answered`: since the last step. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now);
+
+/* After VACANCY_TAKEN, raftctl stays out of the line while its probes are answered. But only for a
+ * while: the answers may come from a later holder, which needs a standby. */
+void vacancy_shun(struct vacancy *v, uint64_t now);
+bool vacancy_is_shunned(struct vacancy *v, bool is_answered, uint64_t now);
 
 #endif

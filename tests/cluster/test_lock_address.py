@@ -267,7 +267,8 @@ def test_the_program_inherits_only_other_capabilities(lan):
 def test_an_address_of_another_host(lan):
     shared = holding(lan.lock(lan.a, V4, name="shared"))
     lan.b.ip(f"address add {V4}/24 dev eth2")
-    refused = [lan.lock(lan.a, address, *SHORT, name=address) for address in ("10.9.0.2", "fd09::2")]
+    refused = [lan.lock(lan.a, address, *SHORT, "--wait-timeout", "1s", name=address)
+               for address in ("10.9.0.2", "fd09::2")]
     lan.b.ip(f"address add {V6}/64 dev eth2 nodad")
     patient = lan.lock(lan.a, V6)
     patient.said("waiting up to", 30)
@@ -275,10 +276,22 @@ def test_an_address_of_another_host(lan):
     holding(patient)
     holding(lan.lock(lan.a, "10.9.0.9", "--force", name="forced"))
     for job in refused:
-        assert job.wait(30) == FAILED and f"given up: another host (MAC {lan.b.mac})" in job.err
+        assert job.wait(30) == FAILED and f"outside the line: another host (MAC {lan.b.mac})" in job.err
     assert "10.9.0.2/" not in lan.read_log() and len(lan.node.ok("leases")["leases"]) == 3
     shared.said(f"(MAC {lan.b.mac}) has {V4}, too", 30)
     assert lan.a.has(V4) and ", too" not in patient.err
+
+
+@pytest.mark.parametrize("address, settings", [(V4, "/24"), (V6, "/64 nodad")])
+def test_it_waits_outside_the_line_while_another_host_has_the_address(lan, address, settings):
+    lan.b.ip(f"address add {address}{settings} dev eth2")
+    job = lan.lock(lan.a, address)
+    job.said(f"waiting outside the line: another host (MAC {lan.b.mac})", 30)
+    wait_until(lambda: not lan.node.ok("leases")["leases"], 30, "it has left the line")
+    assert "another host answered for the address" in lan.node.run("history", "--lock", "m").stdout.decode()
+    lan.b.ip(f"address del {address}{settings.split()[0]} dev eth2")
+    holding(job)
+    assert lan.stays(address) == [lan.b, lan.a]
 
 
 def test_a_standby_probes_however_long_it_has_waited(lan):

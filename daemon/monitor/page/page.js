@@ -36,7 +36,8 @@ const LOCK_STATES = [
   ["fence", "held", "dot good"],
   ["name", "free", "dot muted"],
 ];
-const LOCK_CAUSES = {check_failed: "check failed", unseen: "not seen here"};  // the others are words already
+// The other causes are words already.
+const LOCK_CAUSES = {check_failed: "check failed", address_taken: "address taken", unseen: "not seen here"};
 
 // A proxy may serve the page under a path, with or without a slash at its end.
 const base = location.origin + location.pathname.replace(/\/?$/, "/");

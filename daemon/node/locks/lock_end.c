@@ -4,6 +4,13 @@
 
 static const char absent_key[] = OWN_PREFIX "end";
 
+enum lock_end lock_end_given(uint64_t number)
+{
+    const bool is_known = number < LOCK_END_EXPIRED || number == LOCK_END_ADDRESS_TAKEN;
+
+    return is_known ? (enum lock_end)number : LOCK_END_RELEASED;
+}
+
 struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason)
 {
     const struct state_compare says = {.type = STATE_COMPARE_VERSION,
@@ -26,6 +33,6 @@ enum lock_end lock_end_of(const struct state_command *command)
     }
     bool says = state_txn_decode(command->txn, command->txn_size, &txn) == 0 &&
                 txn.compares_count == 1 && own_is_key(c->key, c->key_size) &&
-                c->relation == STATE_NOT_EQUAL && c->number < LOCK_END_EXPIRED;
-    return says ? (enum lock_end)c->number : LOCK_END_RELEASED;
+                c->relation == STATE_NOT_EQUAL;
+    return says ? lock_end_given(c->number) : LOCK_END_RELEASED;
 }

@@ -13,15 +13,18 @@ enum lock_end {
     LOCK_END_DIED,
     LOCK_END_CHECK_FAILED,
     LOCK_END_STOPPED, /* released, because the client was told to stop */
-    LOCK_END_EXPIRED, /* a client may give only those before this one */
+    LOCK_END_EXPIRED, /* a client cannot give this one and the next two */
     LOCK_END_MOVED,
     LOCK_END_EVICTED,
-    LOCK_ENDS,
+    LOCK_END_ADDRESS_TAKEN = 9, /* lock_history.h has the numbers before it */
 };
+
+/* The reason that a client means by this number. */
+enum lock_end lock_end_given(uint64_t number);
 
 /* The transaction of a revocation. The caller gets one reference. */
 struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason);
-/* What an entry says. The last two reasons are known from the marks of the lease (state/own.h). */
+/* What an entry says. MOVED and EVICTED are known from the marks of the lease (state/own.h). */
 enum lock_end lock_end_of(const struct state_command *command);
 
 #endif

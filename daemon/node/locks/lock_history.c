@@ -275,7 +275,7 @@ static void begin_log(struct lock_record *r, const struct state_kv *holder, uint
 {
     r->log = mem_zalloc(sizeof *r->log);
     r->log->first_ms = r->fence ? r->busy_ms : now_ms;
-    r->log->is_cut = r->fence && r->cause < LOCK_ENDS;
+    r->log->is_cut = r->fence && lock_cause_is_end(r->cause);
     if (r->fence) {
         const struct lock_change first = lock_history_last(r, holder);
 

@@ -25,10 +25,15 @@ enum {
 
 /* The cause of a change is why the previous holder left (enum lock_end), or one of these. */
 enum {
-    LOCK_CAUSE_ACQUIRED = LOCK_ENDS, /* the lock was free */
-    LOCK_CAUSE_UNSEEN,               /* the change was at its time or earlier */
-    LOCK_CAUSES,
+    LOCK_CAUSE_ACQUIRED = LOCK_END_EVICTED + 1, /* the lock was free */
+    LOCK_CAUSE_UNSEEN,                          /* the change was at its time or earlier */
+    LOCK_CAUSES = LOCK_END_ADDRESS_TAKEN + 1,
 };
+
+static inline bool lock_cause_is_end(unsigned cause)
+{
+    return cause != LOCK_CAUSE_ACQUIRED && cause != LOCK_CAUSE_UNSEEN;
+}
 
 struct lock_change {
     uint64_t at_ms;

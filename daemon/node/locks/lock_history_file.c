@@ -8,7 +8,7 @@
 #include "base/mem.h"
 
 enum {
-    FORMAT = 3 + 256 * LOCK_CAUSES, /* the numbers of the causes depend on how many there are */
+    FORMAT = 0x903,
     FRAME_BYTES = 4 + 8 + 4,
     RECORD_BYTES = 2 + 4 * 8 + 2,
     CHANGE_BYTES = 5 * 8 + 2 * 4 + 4,

@@ -28,6 +28,7 @@ static const struct {
     [LOCK_END_STOPPED] = {"released", "released after a stop", "on"},
     [LOCK_END_DIED] = {"died", "the holder died", "on"},
     [LOCK_END_CHECK_FAILED] = {"check_failed", "the check failed", "on"},
+    [LOCK_END_ADDRESS_TAKEN] = {"address_taken", "another host answered for the address", NULL},
     [LOCK_END_EXPIRED] = {"expired", "the lease expired", "on"},
     [LOCK_END_MOVED] = {"moved", "the lock was moved", "from"},
     [LOCK_END_EVICTED] = {"evicted", "the holder was evicted", "from"},
@@ -128,7 +129,7 @@ uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_chan
 bool lock_verdict_is_failure(const struct lock_change *change)
 {
     return change->cause == LOCK_END_DIED || change->cause == LOCK_END_EXPIRED ||
-           change->cause == LOCK_END_CHECK_FAILED;
+           change->cause == LOCK_END_CHECK_FAILED || change->cause == LOCK_END_ADDRESS_TAKEN;
 }
 
 /* Its holders usually end by themselves, and it was free for longer than it has now been held. */
@@ -215,7 +216,7 @@ uint64_t lock_verdict_claim(const struct lock_record *r)
     if (c->cause == LOCK_CAUSE_ACQUIRED && r->log->count > 1) {
         c--;
     }
-    return c->cause < LOCK_ENDS ? c->at_ms + (lock_verdict_is_failure(c) ? HOUR_MS : 0) : 0;
+    return lock_cause_is_end(c->cause) ? c->at_ms + (lock_verdict_is_failure(c) ? HOUR_MS : 0) : 0;
 }
 
 struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms)

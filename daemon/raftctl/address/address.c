@@ -111,17 +111,34 @@ static int not_put(const struct address *a, int code, struct ctl_error *e)
 
 /* ---- Other hosts that have the address ---- */
 
-/* The status is one after which systemd does not start the unit again. */
-static int refuse_taken(const struct address *a, const struct mac_text *other, struct ctl_error *e)
+static void report_taken(struct address *a, const struct mac_text *other, uint64_t now)
 {
-    (void)ctl_fail(e, -RD_EINVALID,
-                   "the lock is given up: another host (MAC %s) has %s on the network of %s. "
+    (void)ctl_fail(&a->probe.error, -RD_ENOT_READY,
+                   "another host (MAC %s) has %s on the network of %s. "
                    "Remove the address there, or choose an unused one. All hosts must use the same "
                    "lock name for it. If that MAC is a proxy that answers for unused addresses, "
                    "add --force",
                    other->text, cidr_text(&a->cidr).text, a->link.name);
-    e->status = SUPERVISOR_FAILED;
-    return e->code;
+    struct trouble *trouble = resource_report_error(&a->probe, EVENT_FAILED);
+    trouble->may_pass = true;
+    trouble->ending = ENDING_ADDRESS_TAKEN;
+    vacancy_shun(&a->vacancy, now);
+}
+
+static const char *why_taken(struct resource *r)
+{
+    struct address *a = r->self;
+    struct mac_text other;
+    const uint64_t now = mono_now_ms();
+
+    if (!vacancy_is_shunned(&a->vacancy, probe_take(a->prober, &other), now)) {
+        return NULL;
+    }
+    if (now >= a->probe_at) {
+        probe_send(a->prober, &a->cidr, &a->link);
+        a->probe_at = now + LOOK_MS / 2;
+    }
+    return r->error.message;
 }
 
 static void start_probe(struct resource *r, struct scene *c)
@@ -149,8 +166,7 @@ static void turn_probe(struct resource *r, struct scene *c)
     enum vacancy_step step = vacancy_step(&a->vacancy, is_answered, mono_now_ms());
     r->due = step == VACANCY_TAKEN || step == VACANCY_FREE ? UINT64_MAX : a->vacancy.due;
     if (step == VACANCY_TAKEN) {
-        (void)refuse_taken(a, &other, &r->error);
-        resource_report_error(r, EVENT_FAILED)->ending = ENDING_CHECK_FAILED;
+        report_taken(a, &other, mono_now_ms());
     } else if (is_answered && !a->told_answered) {
         ctl_note(c->ctl,
                  "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
@@ -308,7 +324,7 @@ int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_m
                  struct ctl_error *e)
 {
     static const struct resource_kind probe = {
-        .start = start_probe, .turn = turn_probe, .stop = stop_probe};
+        .why_unfit = why_taken, .start = start_probe, .turn = turn_probe, .stop = stop_probe};
     static const struct resource_kind kind = {
         .why_unfit = why_down, .start = start, .turn = turn, .stop = stop};
 

@@ -63,8 +63,8 @@ const char lock_details[] =
     "holds the address until it gets a signal, and exits with 0. The kernel removes the address "
     "before the lease ends, even if all processes are killed or frozen. This needs a --ttl of at "
     "least 3s, CAP_NET_ADMIN and CAP_NET_RAW. While the interface has no carrier, raftctl stays "
-    "out of the line. If another host answers for the address, raftctl releases the lock and exits "
-    "with 125.\n\nraftctl(1) has more, under RUNNING UNDER A LOCK.";
+    "out of the line. If another host answers for the address, raftctl releases the lock and waits "
+    "outside the line.\n\nraftctl(1) has more, under RUNNING UNDER A LOCK.";
 
 const char once_details[] =
     "Give cron or a timer the same command on each host. In each period of --every, the first "

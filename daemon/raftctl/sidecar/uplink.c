@@ -149,6 +149,7 @@ static void fill_removal(struct uplink *l, const struct query *q, struct admin_r
     static const enum lock_end reasons[] = {[ENDING_RELEASED] = LOCK_END_RELEASED,
                                             [ENDING_DIED] = LOCK_END_DIED,
                                             [ENDING_CHECK_FAILED] = LOCK_END_CHECK_FAILED,
+                                            [ENDING_ADDRESS_TAKEN] = LOCK_END_ADDRESS_TAKEN,
                                             [ENDING_STOPPED] = LOCK_END_STOPPED};
 
     r->yields = true;

@@ -203,6 +203,27 @@ static void only_a_lasting_answer_refuses_the_address(void **state)
     assert_int_equal(vacancy_step(&paused, true, WON_AT + 60000), VACANCY_PROBE);
 }
 
+static uint64_t shunned_ms(uint64_t answers_ms)
+{
+    struct vacancy v = vacancy_begin(false, WON_AT);
+    uint64_t now = WON_AT;
+
+    assert_false(vacancy_is_shunned(&v, true, now));
+    vacancy_shun(&v, now);
+    while (vacancy_is_shunned(&v, now <= WON_AT + answers_ms, now)) {
+        now++;
+    }
+    assert_false(vacancy_is_shunned(&v, true, now + 1));
+    return now - WON_AT;
+}
+
+static void a_taken_address_is_shunned_for_a_while(void **state)
+{
+    (void)state;
+    assert_int_equal(shunned_ms(3000), 4000);
+    assert_int_equal(shunned_ms(60000), 10000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +233,7 @@ int main(void)
         cmocka_unit_test(is_not_put_after_a_pause),
         cmocka_unit_test(announcements_become_rare),
         cmocka_unit_test(only_a_lasting_answer_refuses_the_address),
+        cmocka_unit_test(a_taken_address_is_shunned_for_a_while),
         cmocka_unit_test(a_late_message_is_not_sent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
