@@ -15,7 +15,7 @@ from exec_jobs import FAILED, LOST, Exec
 from harness import new_network, wait_until
 from inject import strace_works
 from shaped import can_make_namespaces
-from test_lock import LONG, holding, waiting
+from test_lock import LONG, ONCE, holding, waiting
 
 pytestmark = pytest.mark.skipif(not can_make_namespaces(), reason="this user cannot make network namespaces")
 
@@ -294,6 +294,27 @@ def test_it_waits_outside_the_line_while_another_host_has_the_address(lan, addre
     assert lan.stays(address) == [lan.b, lan.a]
 
 
+@pytest.mark.parametrize("options, says", [(("--interface", "late0"), "no interface 'late0'"),
+                                           ((), "no interface has a subnet")])
+def test_it_waits_for_an_interface_that_comes_later(lan, options, says):
+    job = lan.lock(lan.a, "10.5.0.100/24", *LONG, *options)
+    job.said("waiting outside the line", 30)
+    assert says in job.err and not lan.node.ok("leases")["leases"]
+    lan.a.ip("link add late0 up type veth peer name late1")
+    lan.a.ip("link set late1 up")
+    lan.a.ip("address add 10.5.0.1/24 dev late0")
+    holding(job)
+    assert "10.5.0.100/24" in lan.a.ip("address show late0")
+
+
+def test_it_waits_while_the_host_has_the_address_in_another_way(lan):
+    lan.a.ip(f"address add {V4}/24 dev eth1")
+    job = lan.lock(lan.a, V4)
+    job.said("configured on eth1 already", 30)
+    lan.a.ip(f"address del {V4}/24 dev eth1")
+    holding(job)
+
+
 def test_a_standby_probes_however_long_it_has_waited(lan):
     first, second = lan.pair(V4)
     began = time.monotonic()
@@ -314,9 +335,9 @@ def test_refusals_come_before_the_line(lan):
     assert "Use --ttl 3s or more" in refusal(V4, "--ttl", "2s")
     assert "is not an IP address" in refusal("10.9.0.100:80")
     assert "not the address of a host" in refusal("10.9.0.255")
-    assert "no interface 'eth7'" in refusal(V4, "--interface", "eth7")
-    assert "no interface has a subnet" in refusal("10.1.1.1/24")
-    assert "configured on eth1 already" in refusal("10.9.0.1") and "already" in refusal("fd09::1/64")
+    assert "no interface 'eth7'" in refusal(V4, "--interface", "eth7", *ONCE)
+    assert "no interface has a subnet" in refusal("10.1.1.1/24", *ONCE)
+    assert "configured on eth1 already" in refusal("10.9.0.1", *ONCE) and "already" in refusal("fd09::1/64", *ONCE)
     lan.a.ip("address add 10.9.0.7/24 dev lo")
     assert "several interfaces" in refusal(V4)
     inside = lan.a.inside

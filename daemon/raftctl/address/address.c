@@ -21,9 +21,8 @@ enum {
 /* ---- The interface ---- */
 
 /* NULL: it works. Until the address is put, the interface may be replaced by one of the same name. */
-static const char *why_down(struct resource *r)
+static const char *why_down(struct address *a)
 {
-    struct address *a = r->self;
     struct link link = {0};
     int code = netlink_link(*a->put_on, a->link.name, &link);
     const char *state = link.is_up ? "has no carrier" : "is down";
@@ -35,6 +34,21 @@ static const char *why_down(struct resource *r)
     (void)snprintf(a->why_down, sizeof a->why_down, "the interface %s %s%s", a->link.name,
                    code ? "is missing: " : state, code ? err_text(code) : "");
     return a->why_down;
+}
+
+static int find(struct address *a, struct ctl_error *e)
+{
+    struct cidr whole = a->cidr;
+    const int code = a->is_found ? 0 : host_find(a->interface, &whole, &a->link, e);
+
+    a->is_found = code == 0;
+    a->cidr = code ? a->cidr : whole;
+    return code;
+}
+
+static const char *why_unfit(struct resource *r)
+{
+    return find(r->self, &r->error) ? r->error.message : why_down(r->self);
 }
 
 /* ---- Putting and removing ---- */
@@ -213,7 +227,7 @@ static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
     struct survey s = {0};
 
-    if (why_down(&a->resource)) {
+    if (why_down(a)) {
         return ctl_fail(e, -RD_EINVALID, "the lock is given up: %s", a->why_down);
     }
     int code = netlink_survey(&a->cidr, a->link.index, &s);
@@ -246,7 +260,7 @@ static void start(struct resource *r, struct scene *c)
 
 static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl_error *e)
 {
-    const char *why = why_down(&a->resource);
+    const char *why = why_down(a);
     int code = why ? -ENETDOWN : put(a, ends_at);
 
     if (code == 0 || code == -ETIME) {
@@ -326,11 +340,12 @@ int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_m
     static const struct resource_kind probe = {
         .why_unfit = why_taken, .start = start_probe, .turn = turn_probe, .stop = stop_probe};
     static const struct resource_kind kind = {
-        .why_unfit = why_down, .start = start, .turn = turn, .stop = stop};
+        .why_unfit = why_unfit, .start = start, .turn = turn, .stop = stop};
 
     *a = (struct address){.probe = {.kind = &probe, .self = a},
                           .resource = {.kind = &kind, .self = a},
                           .lifetime = lifetime_of(ttl_ms),
+                          .interface = inv->text[OPT_INTERFACE],
                           .prober = -1};
     a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
     if (ttl_ms < LIFETIME_TTL_MIN_MS) {
@@ -339,8 +354,13 @@ int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_m
                         "address before the lease ends. Use --ttl %ds or more",
                         human_duration_text(ttl_ms).text, LIFETIME_TTL_MIN_MS / 1000);
     }
-    int code = host_find(inv->text[OPT_FLOATING], inv->text[OPT_INTERFACE], &a->cidr, &a->link, e);
-    a->announcer = code ? code : host_open(&a->cidr, e);
+    if (!cidr_parse(inv->text[OPT_FLOATING], &a->cidr)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--address: '%s' is not an IP address, as in 10.0.0.100/24 or fd00::100/64",
+                        inv->text[OPT_FLOATING]);
+    }
+    const int code = find(a, e);
+    a->announcer = code && code != -RD_ENOT_READY ? code : host_open(&a->cidr, e);
     if (a->announcer < 0) {
         return a->announcer;
     }

@@ -14,6 +14,8 @@ struct address {
     struct cidr cidr;
     struct source source;
     struct link link;
+    const char *interface; /* the option, or NULL */
+    bool is_found;         /* `cidr` and `link` are complete */
     struct lifetime lifetime;
     int announcer;
     int prober; /* -1 with --force */

@@ -47,7 +47,7 @@ static int find_link(const struct cidr *c, const char *interface, struct link *l
     int code = interface ? netlink_link(0, interface, link) : 0;
 
     if (code == -ENODEV) {
-        return ctl_fail(e, -RD_EINVALID,
+        return ctl_fail(e, -RD_ENOT_READY,
                         "--interface: this host has no interface '%s'. ip link lists them",
                         interface);
     }
@@ -56,25 +56,19 @@ static int find_link(const struct cidr *c, const char *interface, struct link *l
         return code ? refuse_socket(code, e) : 0;
     }
     if (!s->found_on && (!s->subnet_on || s->is_ambiguous)) {
-        return ctl_fail(
-            e, -RD_EINVALID, "--address: %s a subnet that contains %s. Name one with --interface",
-            s->subnet_on ? "several interfaces have" : "no interface has", cidr_text(c).text);
+        return ctl_fail(e, s->subnet_on ? -RD_EINVALID : -RD_ENOT_READY,
+                        "--address: %s a subnet that contains %s. Name one with --interface",
+                        s->subnet_on ? "several interfaces have" : "no interface has",
+                        cidr_text(c).text);
     }
     code = netlink_link(s->subnet_on && !s->is_ambiguous ? s->subnet_on : s->found_on, NULL, link);
     return code ? refuse_socket(code, e) : 0;
 }
 
-int host_find(const char *address, const char *interface, struct cidr *c, struct link *link,
-              struct ctl_error *e)
+int host_find(const char *interface, struct cidr *c, struct link *link, struct ctl_error *e)
 {
     struct survey s = {0};
     struct link other = {0};
-
-    if (!cidr_parse(address, c)) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "--address: '%s' is not an IP address, as in 10.0.0.100/24 or fd00::100/64",
-                        address);
-    }
     int code = find_link(c, interface, link, &s, e);
     if (code) {
         return code;
@@ -90,13 +84,13 @@ int host_find(const char *address, const char *interface, struct cidr *c, struct
     }
     if (s.found_s > LIFETIME_SECONDS_MAX) {
         (void)netlink_link(s.found_on, NULL, &other);
-        return ctl_fail(e, -RD_EINVALID,
+        return ctl_fail(e, -RD_ENOT_READY,
                         "--address: %s is configured on %s already, so it cannot move. Choose an "
                         "unused address, or remove this one from the host's network configuration",
                         cidr_text(c).text, other.name);
     }
     if (c->family == AF_INET6 && host_ipv6_has(link, "disable_ipv6")) {
-        return ctl_fail(e, -RD_EINVALID,
+        return ctl_fail(e, -RD_ENOT_READY,
                         "--address: IPv6 is disabled on %s. Set net.ipv6.conf.%s.disable_ipv6 to 0",
                         link->name, link->name);
     }

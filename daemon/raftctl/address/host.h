@@ -5,10 +5,10 @@
 #include "raftctl/address/netlink.h"
 #include "raftctl/client/error.h"
 
-/* Reads --address and --interface, which may be NULL, and completes them from the subnets of this
- * host. Refuses an address that the host has in another way. 0, or the error. */
-int host_find(const char *address, const char *interface, struct cidr *c, struct link *link,
-              struct ctl_error *e);
+/* Finds the interface, by --interface unless that is NULL, and completes the address from the subnets of
+ * this host. 0, or the error. -RD_ENOT_READY: the host's network may still change, as when the interface
+ * is missing, or has the address in another way. */
+int host_find(const char *interface, struct cidr *c, struct link *link, struct ctl_error *e);
 
 /* Checks that this process may change and announce addresses, and keeps its programs from inheriting
  * the capabilities for that. Returns a socket for announce(), or the error. */
