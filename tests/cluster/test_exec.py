@@ -313,7 +313,7 @@ def test_the_guardian_is_killed(single, command, count):
         job.running(count)
         os.kill(job.guardian, signal.SIGKILL)
         gone_in(job, 0)
-        assert job.wait() == FAILED and "guardian of sh was killed" in job.err
+        assert job.wait() == LOST and "guardian of sh was killed" in job.err
 
 
 @EACH
@@ -343,7 +343,7 @@ def test_earlier_children_keep_running(single):
         job.running(3)
         other = int(job.out)
         os.kill(job.guardian, signal.SIGKILL)
-        assert job.wait() == FAILED and not job.commands()
+        assert job.wait() == LOST and not job.commands()
         assert comm(other) == "sleep"
         os.kill(other, signal.SIGKILL)
 

@@ -287,8 +287,12 @@ def test_a_full_quota_refuses_only_contestants_with_long_values(make_cluster, st
     assert b"no_space" in node.run("batch", stdin=b"add-lease --ttl 1h\n" * 160).stdout
     assert run(node, "true", name="other")[0] == 0
     before = leases(node)
-    status, out, _ = run(node, "true", options=(*LONG, "--json", "--value", "v" * 4097))
+    status, out, _ = run(node, "true", options=(*LONG, *ONCE, "--json", "--value", "v" * 4097))
     assert status == FAILED and "no_space" in out
+    patient = start(node, *LONG, "--value", "v" * 4097)
+    patient.said("waiting for raftd", 30)
+    patient.signal(signal.SIGTERM)
+    assert patient.wait() == -signal.SIGTERM
     wait_until(lambda: leases(node) == before, 10, "the lease of the refused key is removed")
     node.restart()
     finish(first)

@@ -63,7 +63,7 @@ def test_leases_stop_no_lock_and_locks_end_at_the_reserve(make_cluster):
         for size in (4096, 0):
             assert {client.call(f"/v1/locks/{size}-{n}?ttl=1h", bytes(size)).status for n in range(12)} == {200, 507}
     assert QUOTA + RESERVE - 1000 < used(node) <= QUOTA + RESERVE
-    status, out, _ = run(node, "true", options=("--json", "--value", "v" * 1000))
+    status, out, _ = run(node, "true", options=("--wait-timeout", "0", "--json", "--value", "v" * 1000))
     assert status == FAILED and "more than storage.state_max_bytes" in out
 
 

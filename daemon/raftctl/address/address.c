@@ -368,12 +368,13 @@ int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_m
         a->prober = a->cidr.family == AF_INET ? a->announcer : probe_open(&a->cidr);
     }
     if (a->prober < 0 && !inv->set[OPT_FORCE]) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "cannot look for other hosts with %s: %s. Allow packet sockets "
-                        "(AF_PACKET), or add --force",
-                        cidr_text(&a->cidr).text, err_text(a->prober));
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "cannot look for other hosts with %s: %s. Allow packet sockets "
+                       "(AF_PACKET), or add --force",
+                       cidr_text(&a->cidr).text, err_text(a->prober));
+        return host_refuse(a->prober, e);
     }
     a->put_on =
         mmap(NULL, sizeof *a->put_on, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    return a->put_on == MAP_FAILED ? not_put(a, -errno, e) : 0;
+    return a->put_on == MAP_FAILED && not_put(a, -ENOMEM, e) ? host_refuse(-ENOMEM, e) : 0;
 }

@@ -10,6 +10,7 @@
 
 #include "raftctl/address/announce.h"
 #include "supervisor/lifetime.h"
+#include "supervisor/supervisor.h"
 
 bool host_ipv6_has(const struct link *link, const char *name)
 {
@@ -26,6 +27,15 @@ bool host_ipv6_has(const struct link *link, const char *name)
 
 /* ---- The address and its interface ---- */
 
+int host_refuse(int code, struct ctl_error *e)
+{
+    const bool may_pass = code == -ENOMEM || code == -ENOBUFS || code == -ENFILE ||
+                          code == -EMFILE || code == -ENODEV || code == -EINTR;
+
+    e->status = may_pass ? SUPERVISOR_LOST : SUPERVISOR_FAILED;
+    return e->code;
+}
+
 static int refuse_socket(int code, struct ctl_error *e)
 {
     if (code == -EPERM || code == -EACCES) {
@@ -34,11 +44,12 @@ static int refuse_socket(int code, struct ctl_error *e)
             "--address needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW. Run raftctl "
             "as root, or put AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW into its unit");
     }
-    return ctl_fail(
+    (void)ctl_fail(
         e, -RD_EINVALID, "--address: cannot use the network of this host: %s%s", err_text(code),
         code == -EAFNOSUPPORT ? ". If the unit has RestrictAddressFamilies, add AF_NETLINK, "
                                 "and AF_PACKET for IPv4 or AF_INET6 for IPv6"
                               : "");
+    return host_refuse(code, e);
 }
 
 static int find_link(const struct cidr *c, const char *interface, struct link *link,

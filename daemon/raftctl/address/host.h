@@ -14,6 +14,9 @@ int host_find(const char *interface, struct cidr *c, struct link *link, struct c
  * the capabilities for that. Returns a socket for announce(), or the error. */
 int host_open(const struct cidr *c, struct ctl_error *e);
 
+/* Gives the error the exit status for this -errno, which depends on whether it can pass. Returns e->code. */
+int host_refuse(int code, struct ctl_error *e);
+
 /* Is this switch in /proc/sys/net/ipv6/conf on? */
 bool host_ipv6_has(const struct link *link, const char *name);
 

@@ -36,7 +36,7 @@ static void start(struct resource *r, struct scene *scene)
 
     c->checker = -1;
     if (program_set_environment(scene, &r->error) || start_checker(c, scene, &r->error)) {
-        (void)resource_report_error(r, EVENT_FAILED);
+        resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
     } else {
         resource_report(r, EVENT_UP)->is_starting = true;
     }

@@ -17,7 +17,7 @@ const char exec_details[] =
     "raftctl prints a warning and looks for it again when this node leads.\n\nThe exit status "
     "is that of CMD, or 128+N if signal N ended it. It is 75 if leadership was lost; 124 if "
     "--wait-timeout passed and another node leads; 125 if it passed and none is known to "
-    "lead, if raftctl failed, or if its command line is bad (2 could be the status of CMD); "
+    "lead, if raftctl lacks a right, or if its command line is bad (2 could be the status of CMD); "
     "126 if CMD cannot be run; 127 if it is not found.\n\n--check works as with `raftctl lock`. "
     "This node still leads after a failed check, so CMD does not move to another one.";
 

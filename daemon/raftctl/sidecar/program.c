@@ -90,7 +90,7 @@ static void start(struct resource *r, struct scene *c)
     struct program *p = r->self;
 
     if (program_set_environment(c, &r->error) || launch(p, c, &r->error)) {
-        (void)resource_report_error(r, EVENT_DOWN);
+        resource_report_error(r, EVENT_DOWN)->status = SUPERVISOR_LOST;
     }
     (void)retry_later(&p->look, mono_now_ms(), LOOK_MS_MIN, LOOK_MS_MAX);
     r->fds[1] = c->relay.fd;
@@ -139,6 +139,7 @@ static enum ending ending_of(const struct scene *c)
 static void report_end(struct resource *r, const struct scene *c)
 {
     r->error.code = judge(&c->job, name_of(c), &r->error);
+    r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
     resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
     r->report.was_killed = c->job.killing || c->job.forsaken;
 }
@@ -226,7 +227,11 @@ int program_open(struct program *p, struct scene *c, const char **absent, struct
                         err_text(-errno));
     }
     const int code = relay_open(&c->relay);
-    return code ? ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code)) : 0;
+    if (code) {
+        (void)ctl_fail(e, -RD_EINVALID, "cannot catch signals: %s", err_text(code));
+        e->status = SUPERVISOR_LOST;
+    }
+    return code ? e->code : 0;
 }
 
 /* A program such as a shell gives the terminal to another group, and cannot return it if it is

@@ -197,12 +197,22 @@ void uplink_send(struct uplink *l, const struct query *query)
 
 /* ---- Events ---- */
 
+/* A wait outlasts each refusal that is not about the command line or the rights, such as a full disk. */
+static bool may_pass(const struct uplink *l)
+{
+    const struct supervisor *s = l->scene->supervisor;
+    const int code = l->error.code;
+    const bool is_wrong = code == -RD_EINVALID || code == -RD_EUSAGE || code == -RD_EPERMISSION;
+
+    return uplink_may_pass(code) ||
+           (s->phase == PHASE_WAITING && !s->settings.tries_once && !is_wrong);
+}
+
 static bool report(const struct uplink *l, enum event_type type, struct supervisor_event *out)
 {
     out->type = type;
-    out->trouble = (struct trouble){.code = l->error.code,
-                                    .may_pass = uplink_may_pass(l->error.code),
-                                    .text = l->error.message};
+    out->trouble =
+        (struct trouble){.code = l->error.code, .may_pass = may_pass(l), .text = l->error.message};
     return true;
 }
 
