@@ -211,9 +211,10 @@ def test_an_empty_group_releases_the_lock_unless_a_process_has_left_it(node, uni
 
     home, other, last, elsewhere = unit(), unit(), unit(), unit()
     first = holding(start(node, prefix=home.command(), command=unit(home).command("sleep", "1d")))
-    second = waiting(start(node, prefix=other.command(), command=("sh", "-c", "sleep 1d & wait")))
+    detached = ("setsid", "--fork", "--wait", "sh", "-c", "sleep 1d & wait")  # it outlives its guardian
+    second = waiting(start(node, prefix=other.command(), command=detached))
     kill(home)
-    holding(second, 2)
+    holding(second, 3)
     assert not first.commands()
     wait_until(lambda: tied() == 1, 30, "raftd watches the group of the next holder")
     elsewhere.add(next(each.pid for each in second.commands() if each.pid != each.group))
@@ -279,6 +280,15 @@ def test_the_fence_of_a_lock_is_not_taken_for_a_term(node):
     assert status == 2 and "add --lock" in out
     assert run(node, *put, "--lock", "m")[0] == 0
     assert run(node, *node.command("exec", "--", *put))[0] == 0
+
+
+def test_children_end_when_raftctl_and_its_guardian_are_killed(node, start):
+    job = holding(start(node, command=("sh", "-c", "sleep 1d & wait")), 2)
+    guardian = job.guardian
+    job.signal(signal.SIGSTOP)
+    os.kill(guardian, signal.SIGKILL)
+    job.signal(signal.SIGKILL)
+    job.gone(10)
 
 
 def test_a_full_quota_refuses_only_contestants_with_long_values(make_cluster, start):

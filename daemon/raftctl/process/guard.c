@@ -81,6 +81,7 @@ struct guardian {
     int orders;   /* the socket */
     int timer;    /* a timerfd */
     int children; /* a signalfd for SIGCHLD */
+    int fuse[2];  /* see lay_fuse(); zeros: there is none */
     pid_t leader; /* the program, and its group if it has one */
     pid_t raftctls_group;
     uint64_t grace_ms;
@@ -279,18 +280,42 @@ static void settle_down(struct guardian *g, pid_t parent)
  * of its output. */
 static void close_others(const struct guardian *g)
 {
+    const int own[] = {g->orders, g->timer, g->children, g->family.fd, g->fuse[0], g->fuse[1]};
+    const size_t count = sizeof own / sizeof own[0];
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    int fd = STDIN_FILENO;
+    int fd = STDIN_FILENO, last = 0;
 
     for (; fd <= STDERR_FILENO; fd++) {
         (void)dup2(null, fd);
     }
-    for (; fd <= g->orders || fd <= g->timer || fd <= g->children || fd <= g->family.fd; fd++) {
-        if (fd != g->orders && fd != g->timer && fd != g->children && fd != g->family.fd) {
+    for (size_t i = 0; i < count; i++) {
+        last = own[i] > last ? own[i] : last;
+    }
+    for (; fd <= last; fd++) {
+        size_t i = 0;
+
+        while (i < count && own[i] != fd) {
+            i++;
+        }
+        if (i == count) {
             (void)close(fd);
         }
     }
     spawn_close_from(fd);
+}
+
+/* The kernel kills the program's group when the guardian ends, even if no other process is left. It
+ * closes one of these sockets first, and then sends the signal of the other one (fcntl(2)). */
+static void lay_fuse(struct guardian *g, pid_t group)
+{
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, g->fuse) != 0) {
+        return;
+    }
+    for (int i = 0; i < 2; i++) {
+        (void)fcntl(g->fuse[i], F_SETOWN, -group);
+        (void)fcntl(g->fuse[i], F_SETSIG, SIGKILL);
+        (void)fcntl(g->fuse[i], F_SETFL, O_ASYNC);
+    }
 }
 
 /* The program runs only after the guardian has left raftctl's group. On a terminal the guardian also
@@ -315,6 +340,7 @@ static void start_command(struct guardian *g, const struct spawn *command)
     } else {
         (void)setpgid(pid, pid);
         (void)setpgid(0, 0);
+        lay_fuse(g, pid);
     }
     g->leader = pid;
     spawn_rename(command, GUARDIAN_NAME);

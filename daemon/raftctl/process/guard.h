@@ -17,6 +17,8 @@
  * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
  * the group at any time.
  *
+ * If the guardian dies, the kernel kills the program and its own group.
+ *
  * Limits: processes outside the program's own group are signalled one by one. The guardian cannot
  * kill processes that run as another user (sudo).
  *
