@@ -5,7 +5,7 @@ import pytest
 
 from lan import ip
 from service_clients import Health
-from service_rounds import ADDRESS, EVENTS, WITNESS, Rounds, why_unavailable
+from service_rounds import ADDRESS, EVENTS, Rounds, why_unavailable
 
 
 def test_clients_follow_the_holder(make_cluster):
@@ -16,10 +16,10 @@ def test_clients_follow_the_holder(make_cluster):
         print(rounds.run(names).summary())
 
         other = rounds.machines[rounds.settle()[0].host % 3 + 1].host
-        subprocess.run(["bash", "-c", WITNESS, str(other.number), rounds.cluster.dir], check=True)
+        subprocess.run(rounds.copies.command(other.number, "true"), check=True)
         with pytest.raises(AssertionError, match="two copies"):
             rounds.settle()
-        (rounds.cluster.dir / "twice").unlink()
+        rounds.copies.found.clear()
 
         address = f"{ADDRESS}/24 dev {other.interface}"
         ip(f"address add {address}; address del {address}", other.inside)

@@ -5,15 +5,15 @@ usage: exec_rounds.py [--rounds N] [--nodes N] [--seed S]
 
 On each node `raftctl exec -- sh -c 'sleep 1d & sleep 1d'` is started again whenever it ends. One event
 happens in each round: a planned hand-over, the leader is killed, stopped for 1 to 3 s or restarted,
-raftctl is stopped for as long, raftctl is killed, or its guardian is killed. A thread looks for the
-processes of the commands in /proc all the time. Checks:
+raftctl is stopped for as long, raftctl is killed, or its guardian is killed. Each command locks the same file
+before it does anything else, and its children inherit that lock (see copies.py). Checks:
   - commands of two nodes never run at the same time, whichever process was killed or stopped
-  - fences only grow from one command to the next
+  - fences grow from one command to the next. Only a command on the same node may have the same fence
   - after each round the command runs again, only on the leader
   - exit statuses are as documented in raftctl(1): 75, and 125 if the guardian was killed
   - no command, guardian or raftctl is left at the end
-  - on one node two commands hardly overlap, if raftctl was killed and its successor is faster than the
-    guardian.
+  - on one node two commands overlap for at most 0.2 s. That can happen if raftctl was killed and its
+    successor is faster than the guardian.
 Reports how long no command ran, from the end of the old one's last process to the start of the new one's
 first. Exit status: 0 if all checks passed, 1 if one failed (the last lines say which, and the seed).
 The build under test is RAFTD_BUILD (default: build/).
@@ -28,14 +28,17 @@ import sys
 import threading
 import time
 import uuid
+from collections.abc import Sequence
 
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
+from copies import Copies
 from exec_jobs import FAILED, LOST, Exec, Scanner
-from harness import SLOWDOWN, Cluster, wait_until
+from harness import SLOWDOWN, Cluster, Node, wait_until
 from writers import Violation, distribution
 
 SCAN_S = 0.004
+SAME_NODE_S = 0.2 * SLOWDOWN  # the longest overlap of two commands on one node
 COMMAND = ("sh", "-c", "sleep 1d & sleep 1d")
 PROCESSES = 3  # of one command
 
@@ -71,29 +74,23 @@ class Run:
 
 
 class Witness(threading.Thread):
-    """Looks for the processes of all commands all the time. It fails if two of them differ in the
-    field `unique` of Command."""
+    """Looks for the processes of all commands in /proc, to know where they run and when they end. It
+    can miss a short life, so `copies` checks for overlaps and fences."""
 
-    def __init__(self, marks, unique="node"):
+    def __init__(self, marks: set[str], copies: Copies) -> None:
         super().__init__(daemon=True)
-        self.unique = unique
+        self.copies = copies
         self.scanner = Scanner(marks)
         self.lives = {}  # pid -> Life
         self.lock = threading.Lock()
         self.stopping = threading.Event()
         self.runs = []  # in order
-        self.scans = 0
-        self.longest = 0  # s between two scans
         self.failure = None
 
     def run(self):
-        last = time.monotonic()
         try:
             while not self.stopping.is_set():
                 self.look()
-                now = time.monotonic()
-                self.longest = max(self.longest, now - last)
-                last = now
                 self.wait_for_an_end()
         except Exception as error:
             self.failure = error
@@ -110,28 +107,15 @@ class Witness(threading.Thread):
             if c.pid not in self.lives:
                 self.lives[c.pid] = Life(c, now)
         living = [life for life in self.lives.values() if life.lives()]
-        self.compare(living)
         with self.lock:
             self.note_runs(living)
         self.lives = {life.command.pid: life for life in living}
-        self.scans += 1
-
-    def compare(self, living):
-        """The processes of one scan were not all seen at the same moment. So each is checked again:
-        those that still live did live together."""
-        if len({getattr(life.command, self.unique) for life in living}) < 2:
-            return
-        still = [life.command for life in living if life.lives()]
-        if len({getattr(c, self.unique) for c in still}) > 1:
-            raise Violation(f"commands of two {self.unique}s live at the same time: {sorted(still)}")
 
     def note_runs(self, living):
         known = {run.group: run for run in self.runs if run.ended is None}
         for life in living:
             c = life.command
             if c.group not in known:
-                if self.runs and self.runs[-1].fence > c.fence:
-                    raise Violation(f"a command began with fence {c.fence}, after fence {self.runs[-1].fence}")
                 known[c.group] = Run(c, life.seen)
                 self.runs.append(known[c.group])
         groups = {life.command.group for life in living}
@@ -142,6 +126,8 @@ class Witness(threading.Thread):
     def check(self):
         if self.failure:
             raise self.failure
+        if violations := self.copies.violations():
+            raise Violation("\n".join(violations[:3]))
 
     def count(self):
         self.check()
@@ -166,9 +152,10 @@ class Witness(threading.Thread):
 class Loop(threading.Thread):
     """Starts raftctl exec or lock on one node again and again, as a service manager would."""
 
-    def __init__(self, node, mark, command=COMMAND, options=(), lock=None):
+    def __init__(self, node: Node, mark: str, command: Sequence[str], options: Sequence[str] = ("-q",),
+                 lock: str | None = None) -> None:
         super().__init__(daemon=True)
-        self.new_job = lambda: Exec(node, *command, options=["-q", *options], mark=mark, lock=lock)
+        self.new_job = lambda: Exec(node, *command, options=options, mark=mark, lock=lock)
         self.node = node
         self.stopping = threading.Event()
         self.job = None
@@ -198,6 +185,15 @@ class Loop(threading.Thread):
         if self.job:
             self.job.process.send_signal(signal.SIGTERM)
 
+    def kill(self) -> None:
+        """Also ends a command that ignores SIGTERM. It repeats the signal, because a start may be under way."""
+        def ended() -> bool:
+            if self.job:
+                self.job.process.kill()
+            return not self.is_alive()
+        self.stopping.set()
+        wait_until(ended, 20, "raftctl has ended", poll_s=0.002)
+
 
 class Rounds:
     def __init__(self, cluster, seed, say):
@@ -205,8 +201,9 @@ class Rounds:
         self.random = random.Random(seed)
         self.say = say
         marks = {node.id: uuid.uuid4().hex for node in cluster}
-        self.witness = Witness(set(marks.values()))
-        self.loops = {node.id: Loop(node, marks[node.id]) for node in cluster}
+        self.copies = Copies(cluster.dir, SAME_NODE_S)
+        self.witness = Witness(set(marks.values()), self.copies)
+        self.loops = {node.id: Loop(node, marks[node.id], self.copies.command(node.id, *COMMAND)) for node in cluster}
         self.gaps = collections.defaultdict(list)  # what happened -> s
         self.what = {"step-down": self.step_down, "leader killed": self.kill_leader,
                      "leader stopped": self.stop_leader, "leader restarted": self.restart_leader,
@@ -275,7 +272,7 @@ class Rounds:
         self.what[name](leader, self.loops[leader.id])
         wait_until(lambda: self.witness.count() > before or self.check(), 20, f"after {name} the command runs again")
         gap, = wait_until(lambda: self.witness.gap_before(before), 5, f"after {name} the old command is gone")
-        if gap < -0.2 * SLOWDOWN:
+        if gap < -SAME_NODE_S:
             raise Violation(f"after {name} the old command lived on for {-gap:.3f} s beside the new one")
         self.gaps[name].append(gap)
         self.say(f"round {number}: node {leader.id}, {name}: no command for {1000 * gap:.0f} ms")
@@ -304,9 +301,8 @@ class Rounds:
 
     def summary(self):
         statuses = sum((loop.statuses for loop in self.loops.values()), collections.Counter())
-        lines = [f"{sum(map(len, self.gaps.values()))} rounds, {len(self.witness.runs)} commands, never of two "
-                 f"nodes at once ({self.witness.scans} looks, at most {1000 * self.witness.longest:.0f} ms apart); "
-                 f"exit statuses {dict(sorted(statuses.items()))}"]
+        lines = [f"{sum(map(len, self.gaps.values()))} rounds, {len(self.copies.starts())} commands, never of two "
+                 f"nodes at once; exit statuses {dict(sorted(statuses.items()))}"]
         lines += [f"no command ran, {name} ({len(gaps)}): {distribution(gaps)}"
                   for name, gaps in sorted(self.gaps.items())]
         return "\n".join(lines)

@@ -8,7 +8,8 @@ shortest TTL, and one application ignores SIGTERM. One event happens in each rou
 the leader or of a holder is restarted, killed, paused or isolated; all raftd are killed; a holder's raftctl or
 application is ended, killed or paused; its guardian is killed. A short failure lasts up to 0.3 TTL, a long one
 0.6 to 2 TTL. Checks:
-  - processes of two starts of an application never live at the same time (see exec_rounds.py)
+  - processes of two starts of an application never live at the same time, even if they are paused. Each start
+    locks the same file before it does anything else, and its children inherit that lock (see copies.py)
   - each start has a higher fence than the one before
   - after each round both applications run, their fences can write, and the fences before them are refused
   - a client writes with the two latest fences all the time: no write follows one with a higher fence
@@ -32,6 +33,7 @@ from typing import NamedTuple
 
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
+from copies import Copies
 from exec_jobs import FAILED, Scanner
 from exec_rounds import COMMAND, PROCESSES, Loop, Run, Witness
 from harness import ELECTION_TIMEOUT_S, SLOWDOWN, Answer, Cluster, Node, wait_until
@@ -50,8 +52,10 @@ class Application:
     def __init__(self, cluster: Cluster, name: str, seed: int) -> None:
         mark = uuid.uuid4().hex
         self.cluster, self.name = cluster, name
-        self.witness = Witness({mark}, unique="group")
-        self.loops = {node.id: Loop(node, mark, APPLICATIONS[name], ["--ttl", f"{TTL_S:g}s"], name) for node in cluster}
+        self.copies = Copies(cluster.dir / name.replace("/", "-"))
+        self.witness = Witness({mark}, self.copies)
+        self.loops = {node.id: Loop(node, mark, self.copies.command(node.id, *APPLICATIONS[name]),
+                                    ["-q", "--ttl", f"{TTL_S:g}s"], name) for node in cluster}
         self.writer = threading.Thread(target=self.keep_writing, args=[random.Random(seed)], daemon=True)
         self.written: list[tuple[int, int]] = []  # revision, fence
         self.refused = 0
@@ -74,12 +78,10 @@ class Application:
                 self.write(draw.choice(self.cluster.nodes), draw.choice(self.witness.runs[-2:]).fence)
 
     def check(self) -> None:
-        for thread in (self.witness, *self.loops.values()):
-            if thread.failure:
-                raise thread.failure
-        starts = {(run.fence, run.group) for run in list(self.witness.runs)}
-        if len(dict(starts)) < len(starts):
-            raise Violation(f"{self.name} started twice with one fence: {sorted(starts)[-3:]}")
+        self.witness.check()
+        for loop in self.loops.values():
+            if loop.failure:
+                raise loop.failure
         written = sorted(self.written)
         for earlier, later in zip(written, written[1:]):
             if later[1] < earlier[1]:
@@ -101,13 +103,8 @@ class Application:
                 for number in range(first, self.reported)]
 
     def end(self) -> None:
-        def ended() -> bool:
-            for loop in self.loops.values():
-                loop.stopping.set()
-                if loop.job:
-                    loop.job.process.kill()
-            return not any(loop.is_alive() for loop in self.loops.values())
-        wait_until(ended, 20, "raftctl has ended")
+        for loop in self.loops.values():
+            loop.kill()
         self.witness.stopping.set()
         self.witness.join()
         self.writer.join()
@@ -242,9 +239,9 @@ class Rounds:
         return self
 
     def summary(self) -> str:
-        lines = [f"{a.name}: {len(a.witness.runs)} starts with growing fences, never two at once ({a.witness.scans} "
-                 f"looks, at most {1000 * a.witness.longest:.0f} ms apart); {len(a.written)} writes in the order of "
-                 f"their fences, {a.refused} refused" for a in self.applications]
+        lines = [f"{a.name}: {len(a.copies.starts())} starts with growing fences, never two at once; "
+                 f"{len(a.written)} writes in the order of their fences, {a.refused} refused"
+                 for a in self.applications]
         lines += [f"{name}: {self.rounds[name]} rounds, {len(gaps)} interruptions"
                   + (f": {distribution(gaps)}" if gaps else "") for name, gaps in sorted(self.gaps.items())]
         return "\n".join(lines)

@@ -7,8 +7,9 @@ Three hosts are network namespaces on a bridge. Each runs raftd, and a web serve
 --check`, which is started again as by systemd. Three clients follow the holder: through HAProxy with
 conf/examples/haproxy-lock.cfg, by dig, and by the floating address. Three more hosts run keepalived with the same web
 server, check and client. Each round has one event, which hits both. Checks, only for raftd:
-  - never two copies: each one locks the same file before it does anything else. A copy on a frozen host does not
-    count, but has to end when its host runs again
+  - never two copies: each one locks the same file before it does anything else (see copies.py). A copy on a frozen
+    host does not count, but has to end when its host runs again
+  - each copy has a higher fence than the one before
   - never the address on two hosts, by the kernel's events
   - never two members that answer 200 at /health/lock/web
   - a planned move starts one command, on the chosen host, and returns only after that start
@@ -37,6 +38,7 @@ from typing import NamedTuple, TypeVar
 import lib_path  # noqa: F401
 import cgroups
 from campaign import run_campaign, say
+from copies import Copies
 from harness import ELECTION_TIMEOUT_S, ROOT, Cluster, Node, new_network, wait_until
 from lan import BRIDGE_ADDRESS, Host, make_bridge
 from service_clients import DNS_PORT, HTTP_PORT, LOCK, PACE_S, WEB_PORT, Clients, Copy
@@ -52,8 +54,6 @@ OF_RAFTD = ("address", "dig", "HAProxy")  # clients
 CHECK = f"{shutil.which('curl')} -fs --noproxy 127.0.0.1 -o /dev/null http://127.0.0.1:{WEB_PORT}/"
 CHECK_OPTIONS = ["--check", CHECK, "--check-interval", "1s", "--check-timeout", "1s", "--check-failures", "2"]
 WEB = f'exec {sys.executable} -IS {pathlib.Path(__file__).with_name("service_web.py")} "$0" "$began"'
-# The kernel keeps the lock on the file until the process has ended, so no overlap is too short to be seen.
-WITNESS = 'exec 9>>"$1/running"; echo "$0" >>"$1/starts"; flock --nonblock 9 || echo "$0" >>"$1/twice"'
 KEEPALIVED_PATIENCE_S = 6  # if it has not moved its address by then, it will not
 KEEPALIVED_CONF = """
 global_defs {{
@@ -92,15 +92,11 @@ def web_server(host: Host, directory: pathlib.Path, first: str = ":") -> list[ob
     return ["bash", "-c", f"began=$EPOCHREALTIME; {first}; {WEB}", host.number, directory]
 
 
-def lines(path: pathlib.Path) -> list[str]:
-    return path.read_text().splitlines() if path.exists() else []
-
-
 class Machine:
     """A host and its services. The first unit has the address: it is raftctl's or keepalived's."""
 
-    def __init__(self, host: Host, units: list[Unit], node: Node | None = None) -> None:
-        self.host, self.units, self.node = host, units, node
+    def __init__(self, host: Host, units: list[Unit], node: Node | None = None, copies: Copies | None = None) -> None:
+        self.host, self.units, self.node, self.copies = host, units, node, copies
 
     def stop(self) -> None:
         if self.node:
@@ -121,14 +117,14 @@ class Machine:
             unit.freeze(frozen)
 
 
-def raftd_machine(host: Host, node: Node) -> Machine:
+def raftd_machine(host: Host, node: Node, copies: Copies) -> Machine:
     node.network = host.holder.pid
     node.address, node.http = f"{host.address}:7400", f"{host.address}:{HTTP_PORT}"
     node.options["dns.listen"] = f"{host.address}:{DNS_PORT}"
     words = node.command("lock", LOCK, "--ttl", f"{TTL_S:g}s", "--value", f"{host.address}:{WEB_PORT}",
                          "--address", f"{ADDRESS}/24", "--interface", host.interface, *CHECK_OPTIONS,
-                         "--", *web_server(host, node.cluster.dir, WITNESS), as_json=False)
-    return Machine(host, [Unit([*host.inside, *words], node.dir / "unit.log", EXEC_STOP_S)], node)
+                         "--", *web_server(host, copies.directory, copies.prologue), as_json=False)
+    return Machine(host, [Unit([*host.inside, *words], node.dir / "unit.log", EXEC_STOP_S)], node, copies)
 
 
 def keepalived_machine(host: Host, directory: pathlib.Path) -> Machine:
@@ -216,8 +212,8 @@ def power_lost(machine: Machine, _: Copy) -> Iterator[None]:
 @contextlib.contextmanager
 def all_frozen(machine: Machine, copy: Copy) -> Iterator[None]:
     machine.freeze(True)
-    if machine.node:
-        (machine.node.cluster.dir / "running").unlink()  # the next copy locks a new file
+    if machine.copies:
+        machine.copies.excuse()
     yield
     machine.freeze(False)
     if machine.node:
@@ -272,6 +268,7 @@ class Rounds:
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster = cluster
         self.random = random.Random(seed)
+        self.copies = Copies(cluster.dir)
         self.machines: dict[int, Machine] = {}  # by the number of the host
         self.times: dict[str, dict[str, list[float]]] = collections.defaultdict(lambda: collections.defaultdict(list))
         self.rounds: collections.Counter[str] = collections.Counter()
@@ -283,7 +280,7 @@ class Rounds:
             stack.enter_context(new_network())
             make_bridge()
             hosts = [stack.enter_context(Host(number)) for number in range(1, 7)]
-            machines = [*map(raftd_machine, hosts, self.cluster),
+            machines = [*(raftd_machine(host, node, self.copies) for host, node in zip(hosts, self.cluster)),
                         *(keepalived_machine(host, directory / f"k{host.number}") for host in hosts[3:])]
             self.machines = dict(enumerate(machines, 1))
             self.cluster.member_list[:] = [f"{node.id}@{node.address}" for node in self.cluster]
@@ -299,7 +296,7 @@ class Rounds:
         self.stack.close()
 
     def violations(self) -> list[str]:
-        return [*(f"two copies: n{host} started one while another ran" for host in lines(self.cluster.dir / "twice")),
+        return [*self.copies.violations(),
                 *(f"the address is on two hosts: {both}" for both in self.watch.floating[ADDRESS].doubled),
                 *self.watch.health.violations[:3],
                 *([f"the clients failed: {self.watch.failure!r}"] if self.watch.failure else [])]
@@ -316,7 +313,7 @@ class Rounds:
         return copies.pop() if len(copies) == 1 else None
 
     def starts(self) -> list[int]:
-        return [int(host) for host in lines(self.cluster.dir / "starts")]
+        return [start.host for start in self.copies.starts()]
 
     def start_times(self, host: int) -> list[float]:
         log = self.machines[host].units[0].log.read_text(errors="replace")
