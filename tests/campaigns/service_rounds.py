@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """service_rounds.py - a web server under a lock, and its clients, while it is moved and while each part fails.
 
-usage: service_rounds.py [--rounds N] [--seed S]
+usage: service_rounds.py [--rounds N] [--seed S] [--compare DIR]
 
 Three hosts are network namespaces on a bridge. Each runs raftd, and a web server under `raftctl lock --address
 --check`, which is started again as by systemd. Three clients follow the holder: through HAProxy with
@@ -16,12 +16,15 @@ server, check and client. Each round has one event, which hits both. Checks, onl
   - the holder continues if only raftd's leader fails
   - after each event all clients are served again.
 Prints the table of docs/performance.md: the longest time between two answers in each round.
+--compare DIR then repeats the same rounds with raftd and raftctl of that build directory, such as the one that
+`tests/upgrade/build 0.3.0` prints. A last table has the medians of both builds. It does not change the exit status.
 Needs root, cgroup2, HAProxy, dig, curl and keepalived. Exit status: 0 if all checks passed, 1 if one failed, 77 if
 it cannot run here. The build under test is RAFTD_BUILD (default: build/).
 """
 import argparse
 import collections
 import contextlib
+import functools
 import os
 import pathlib
 import random
@@ -39,7 +42,7 @@ import lib_path  # noqa: F401
 import cgroups
 from campaign import run_campaign, say
 from copies import Copies
-from harness import ELECTION_TIMEOUT_S, ROOT, Cluster, Node, new_network, wait_until
+from harness import BUILD, ELECTION_TIMEOUT_S, RAFTCTL, RAFTD, ROOT, Cluster, Node, new_network, wait_until
 from lan import BRIDGE_ADDRESS, Host, make_bridge
 from service_clients import DNS_PORT, HTTP_PORT, LOCK, PACE_S, WEB_PORT, Clients, Copy
 from shaped import can_make_namespaces
@@ -432,19 +435,52 @@ def run_rounds(cluster: Cluster, rounds: int, seed: int) -> Rounds:
         return run.run(names[:rounds])
 
 
+def comparison(ours: Rounds, theirs: Rounds) -> str:
+    def cell(name: str, client: str) -> str:
+        new, old = (statistics.median(run.times[name][client]) for run in (ours, theirs))
+        return f"{duration(new)} against {duration(old)} ({new / old - 1:+.0%})"
+    rows = [[name, str(ours.rounds[name]), *(cell(name, client) for client in OF_RAFTD)]
+            for name in EVENTS if ours.rounds[name]]
+    table = [["event", "rounds", *OF_RAFTD], ["---"] * (2 + len(OF_RAFTD)), *rows]
+    return "\n".join(f"| {' | '.join(row)} |" for row in table)
+
+
+def build_directory(text: str) -> pathlib.Path:
+    directory = pathlib.Path(text).resolve()
+    for program in (directory / each.relative_to(BUILD) for each in (RAFTD, RAFTCTL)):
+        if not program.exists():
+            raise argparse.ArgumentTypeError(f"{program} does not exist. Name a build directory")
+    return directory
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=100)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
                         help="of what happens and when (default: random)")
+    parser.add_argument("--compare", type=build_directory, metavar="DIR",
+                        help="repeat the rounds with this build, and compare the times")
     options = parser.parse_args()
     if reason := why_unavailable():
         say(f"service_rounds: skipped: it {reason}")
         return 77
-    say(f"service_rounds: {options.rounds} rounds, seed {options.seed}")
-    cluster = Cluster(3, name="service")
-    return run_campaign("service_rounds", cluster, lambda: run_rounds(cluster, options.rounds, options.seed),
-                        f"--rounds {options.rounds} --seed {options.seed}")
+    repeat = f"--rounds {options.rounds} --seed {options.seed}"
+    repeat += f" --compare {options.compare}" if options.compare else ""
+    runs: list[Rounds] = []
+
+    def measure(cluster: Cluster) -> Rounds:
+        runs.append(run_rounds(cluster, options.rounds, options.seed))
+        return runs[-1]
+    for build in filter(None, (BUILD, options.compare)):
+        say(f"service_rounds: {options.rounds} rounds, seed {options.seed}, build {build}")
+        cluster = Cluster(3, name="service")
+        for node in cluster:
+            node.build = build
+        if status := run_campaign("service_rounds", cluster, functools.partial(measure, cluster), repeat):
+            return status
+    if options.compare:
+        say(f"\nThe medians of {BUILD} against {options.compare}:\n\n{comparison(*runs)}")
+    return 0
 
 
 if __name__ == "__main__":
