@@ -7,17 +7,21 @@ usage: attack.py [--runs N] [--seed S] [--jobs N]
 
 A run starts three or five nodes in network namespaces. Half of the runs have TLS between the nodes, and a quarter have
 some nodes of the previous release. Four rounds of two faults follow: partitions, resets, kills, freezes, slow, hung and
-full disks, changes of members, hand-overs and restarts. The seed decides the faults, but not the timing of the
-processes. Clients on the socket, /v1/, etcd's JSON and gRPC read, write, hold locks and watch. Others ask each node
-whether it leads. The checks:
+full disks, changes of members, hand-overs, restarts, and kills and freezes of raftctl. The seed decides the faults, but
+not the timing of the processes. Clients on the socket, /v1/, etcd's JSON and gRPC read, write, hold locks and watch.
+Others ask each node whether it leads. On each member, `raftctl lock` of the build under test runs a short job and a
+service, and is started again whenever it ends. The checks:
   linearizable  one order of all reads and writes explains each answer, and agrees with the clock
   holders       two clients are never entitled to one lock
+  copies        two copies of a program never run at once, by a file lock, and each later copy has a higher fence
   claims        two nodes are never entitled to act as leader
   fences        each later holder and leader has a higher fence
   watches       each watch gets each change once and in order, however often it resumes
   states        nodes have equal digests at the same index
-  recovery      after the faults, each member takes writes and catches up without help
-  processes     no raftd ends unless it is asked to, and no term has two leaders
+  recovery      after the faults, each member takes writes and catches up without help. The service runs, and each
+                member runs the job again
+  processes     no raftd ends unless it is asked to, and no term has two leaders. raftctl ends only with its
+                program, with 75, by a fault, or with 125 on a removed member
 A run does not count if a fault has no proof that it landed, or if an entrance has too few operations. The next seed
 then takes its place. A run that fails keeps its history and logs, and prints its evidence.
 
@@ -85,6 +89,7 @@ def tell_totals(counts: Counts) -> None:
         say(f"{kind.name:8}" + "".join(f"{counts[kind.name, column]:12,}" for column in COLUMNS))
     say(f"{counts['claims', 'valid']:,} claims to lead, {counts['cluster', 'leaderships']:,} leaderships, "
         f"{counts['cluster', 'snapshots']:,} snapshots installed")
+    say(f"{counts['raftctl', 'starts']:,} programs started by raftctl lock, {counts['raftctl', 'lost']:,} locks lost")
     errors = [f"{code} {count:,}" for (group, code), count in counts.most_common() if group == "errors"]
     say(f"errors: {', '.join(errors)}")
 

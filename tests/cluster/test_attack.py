@@ -1,18 +1,21 @@
 """The checks of attack.py on histories that are made by hand, and one short run. scripts/soak runs hundreds."""
 import itertools
 import random
+import shutil
 
 import pytest
 
+from exec_jobs import Exec
 from whole.checks import CHECKS, judge
 from whole.endurance import growth
 from whole.entrances import ENTRANCES
 from whole.faults import FAULTS
 from whole.history import ABSENT, CHANGED, CONFLICT, FOUND, REFUSED, UNKNOWN, Answer, Change, History, Op, Tenure, Watch
-from whole.hosts import Layout
+from whole.hosts import Layout, Programs
 from whole.plan import Plan, draw, round_of
 from whole.rules import RULES, weave
-from whole.run import attack, why_unavailable
+from whole.run import Run, attack, why_unavailable
+from whole.supervised import SERVICE
 
 
 def put(began, value, revision=None, outcome=CHANGED, expected=None, key="k", took=1):
@@ -139,7 +142,7 @@ def test_growth():
 
 
 def test_each_check_has_a_rule_to_remove():
-    assert {rule.check for rule in RULES} == {check.__name__ for check in CHECKS} | {"recovery", "processes"}
+    assert {rule.check for rule in RULES} == {check.__name__ for check in CHECKS} | {"copies", "recovery", "processes"}
     assert {rule.mutant for rule in RULES} <= {row["name"] for row in weave.mutants()}
 
 
@@ -152,8 +155,24 @@ def test_seeds_repeat_and_reach_each_fault():
 def test_one_short_run():
     if reason := why_unavailable():
         pytest.skip(reason)
-    chance, pairs = random.Random(1), [("leader alone", "kill"), ("replace", "freeze")]
+    chance, pairs = random.Random(1), [("leader alone", "kill"), ("replace", "freeze"), ("raftctl killed", "halves")]
     result = attack(Plan(Layout(election_timeout_ms=300), [round_of(chance, *pair) for pair in pairs]))
     assert not result.found, "\n".join([*result.found.values(), f"the history and the logs: {result.kept}"])
     assert all(result.counts["faults", name] for name in itertools.chain(*pairs)), result.lacks
     assert all(result.counts[kind.name, "writes"] and result.counts[kind.name, "events"] for kind in ENTRANCES)
+    assert result.counts["raftctl", "starts"] > 3
+
+
+def test_a_copy_under_another_lock_fails_the_run() -> None:
+    if reason := why_unavailable():
+        pytest.skip(reason)
+    run = Run(Layout(election_timeout_ms=300), Programs())
+
+    def story() -> None:
+        with run.supervised.running():
+            run.supervised.wait_for_holders()
+            with Exec(run.hosts.members[0], *run.supervised.copies[SERVICE].command(1, "true"), lock="other") as job:
+                assert job.wait() == 0
+    result = run.perform(story)
+    assert set(result.found) == {"copies"} and "two copies: n1 with fence" in result.found["copies"], result.found
+    shutil.rmtree(run.hosts.cluster.dir)

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import math
+import os
 import random
 import signal
 import subprocess
@@ -18,6 +19,7 @@ from journal_file import JOURNAL, THREADS, at_syncs
 
 from .history import now
 from .hosts import PEER_PORT, Hosts
+from .supervised import JOB, LOCK_TTL_S, SERVICE, Supervised
 
 LEADER_SHARE = 0.65  # of the victims
 PROOF_S = 3          # a fault stays so much longer if it has not landed, because the other one may have been in its way
@@ -28,9 +30,10 @@ Link = tuple[Node, Node]  # from, to
 class Scene:
     """What one fault has to work with."""
 
-    def __init__(self, hosts: Hosts, name: str, seed: int, delay_s: float, seconds: float,
+    def __init__(self, hosts: Hosts, supervised: Supervised, name: str, seed: int, delay_s: float, seconds: float,
                  ready: threading.Barrier) -> None:
         self.hosts, self.name, self.delay_s, self.seconds, self.ready = hosts, name, delay_s, seconds, ready
+        self.supervised = supervised
         self.random = random.Random(seed)
         self.table = f"fault{seed}"
         self.began, self.ended = math.inf, math.inf
@@ -239,6 +242,55 @@ def other_version(scene: Scene) -> bool:
         return version(node) != before
 
 
+# ---- raftctl lock. Its guardian is spared: without both, only a service manager would end the program ----
+
+def kill_raftctl(scene: Scene) -> bool:
+    def once() -> bool:
+        keeper = scene.supervised.holder(scene.random.choice([JOB, SERVICE]))
+        if not (job := keeper.job) or job.process.poll() is not None:
+            return False
+        scene.note([keeper.node], keeper.lock)
+        keeper.killed.add(job.pid)
+        job.process.kill()
+        return bool(job.process.wait() == -signal.SIGKILL)
+    scene.begin()
+    return scene.repeat(once, 0.3)
+
+
+def freeze_raftctl(scene: Scene) -> bool:
+    """Half of the freezes outlast the lease. In half of them the program is frozen, too."""
+    seconds = scene.seconds + scene.random.choice([0, LOCK_TTL_S])
+    with_program = scene.random.random() < 0.5
+
+    def once() -> bool:
+        keeper = scene.supervised.holder(SERVICE)
+        if not (job := keeper.job):
+            return False
+        with contextlib.ExitStack() as thaw, contextlib.suppress(ProcessLookupError, FileNotFoundError):
+            program = [each.pid for each in job.commands() if os.getsid(each.pid) == job.pid] if with_program else []
+            scene.note([keeper.node], f"{SERVICE}, with {len(program)} processes of the program, for {seconds:.1f} s")
+            for pid in (job.pid, *program):
+                thaw.enter_context(stopped(pid))
+            time.sleep(seconds)
+            return bool(process_state(job.pid) == "T")
+        return False
+    scene.begin()
+    return scene.repeat(once, 0.05)
+
+
+@contextlib.contextmanager
+def stopped(pid: int) -> Iterator[None]:
+    """The process may be killed meanwhile, so it is not named by its id."""
+    process = os.pidfd_open(pid)
+    try:
+        signal.pidfd_send_signal(process, signal.SIGSTOP)
+        yield
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            signal.pidfd_send_signal(process, signal.SIGCONT)
+        os.close(process)
+
+
 # ---- Disks ----
 
 def has_traced(node: Node, sign: str) -> bool:
@@ -343,6 +395,7 @@ FAULTS: dict[str, Callable[[Scene], bool]] = {
     "leader alone": partition(alone, leader_share=1), "halves": partition(halves), "bridge": partition(bridge),
     "one-way": partition(one_way, match=f"tcp dport {PEER_PORT}"), "refused port": refuse, "resets": reset,
     "kill": kill, "kill all": kill_all, "freeze": freeze, "hand-over": hand_over, "rolling restart": rolling_restart,
+    "raftctl killed": kill_raftctl, "raftctl frozen": freeze_raftctl,
     "slow disk": slow_disk, "hung disk": hung_disk, "full disk": full_disk,
     "add": add, "remove": remove, "replace": replace, "invite": invite, "hung change": hung_change,
     "other version": other_version}

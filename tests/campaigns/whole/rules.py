@@ -28,6 +28,7 @@ RULES = [
     Rule("linearizable", "answer a read without a lease or a majority", ("refused port", "freeze")),
     Rule("linearizable", "apply a repeated request again", ("resets", "one-way", "slow disk")),
     Rule("holders", "answer a keepalive and do not renew", ("slow disk",)),
+    Rule("copies", "answer a keepalive and do not renew", ("slow disk",)),
     Rule("claims", "claim at once after a hand-over", ("hand-over",)),
     Rule("claims", "a lease outlasts the loyalty of the voters", ("refused port", "kill")),
     Rule("fences", "take the leader's id for the fence of a claim", ("hand-over",)),

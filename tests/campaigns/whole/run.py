@@ -21,6 +21,7 @@ from .faults import FAULTS, Scene
 from .history import History, now
 from .hosts import RECOVERY_S, Hosts, Layout, Programs
 from .plan import VOTERS, Plan, Round
+from .supervised import Supervised
 
 CALM_S = 0.2  # before each round, and after the last
 ENOUGH = {clients.READS: 50, clients.WRITES: 50, clients.EVENTS: 100, clients.HOLDS: 1}  # on each entrance
@@ -53,6 +54,7 @@ def shortages(counts: Counts) -> list[str]:
 class Run:
     def __init__(self, layout: Layout, programs: Programs) -> None:
         self.hosts = Hosts(layout, programs)
+        self.supervised = Supervised(self.hosts)
         self.result = Result()
         # A raftd ends with the thread that started it, so these threads outlive the cluster.
         self.threads = concurrent.futures.ThreadPoolExecutor(2)
@@ -69,7 +71,7 @@ class Run:
 
     def one_round(self, faults: Round) -> None:
         hosts, ready = self.hosts, threading.Barrier(2)
-        scenes = [Scene(hosts, *fault, ready) for fault in faults]
+        scenes = [Scene(hosts, self.supervised, *fault, ready) for fault in faults]
         futures = [self.threads.submit(self.cause, scene) for scene in scenes]
         errors = [error for future in futures if (error := future.exception())]
         if errors:
@@ -82,6 +84,7 @@ class Run:
         hosts.history.count("rounds", "all")
         hosts.history.count("rounds", "together", max(s.began for s in scenes) < min(s.ended for s in scenes))
         hosts.wait_for_write(hosts.members)
+        self.supervised.follow(hosts.members)
         hosts.retire_removed()
 
     def finish_watches(self, setting: clients.Setting, watchers: list[clients.Watcher]) -> None:
@@ -103,12 +106,13 @@ class Run:
         setting = clients.Setting(history, lambda: hosts.serving, hosts.patience_s, value_size)
         watchers = [clients.Watcher(setting, kind) for kind in ENTRANCES]
         with clients.running([*watchers]):
-            with clients.running(clients.workers(setting, max(VOTERS) + 1)):
+            with clients.running(clients.workers(setting, max(VOTERS) + 1)), self.supervised.running():
                 for faults in rounds:
                     time.sleep(calm_s)
                     self.one_round(faults)
                 for node in hosts.members:
                     hosts.wait_for_write([node])
+                self.supervised.wait_for_holders()
                 time.sleep(calm_s)
                 with contextlib.suppress(AssertionError):  # a lease that is left may block the locks for two TTLs
                     wait_until(lambda: not shortages(history.counts), 6, "enough operations")
@@ -121,7 +125,7 @@ class Run:
         cluster, result = self.hosts.cluster, self.result
         self.hosts.close()
         self.threads.shutdown()
-        result.found |= judge(self.hosts.history)
+        result.found |= judge(self.hosts.history) | self.supervised.judge()
         result.counts += self.hosts.history.counts
         result.counts["cluster", "leaderships"] = len(cluster.leaders_by_term())
         result.counts["cluster", "snapshots"] = sum(node.log_text().count("installed a snapshot") for node in cluster)

@@ -1,0 +1,142 @@
+"""Real `raftctl lock` processes on each member, which are started again whenever they end.
+
+An operator may override a lock by `remove-lease` or `del`, and two copies may then run. The attack deletes only its own
+keys and leases, and no other client uses these locks. So no overlap is excused."""
+import contextlib
+import functools
+import os
+import signal
+import time
+import uuid
+from collections.abc import Iterator
+
+from copies import Copies, Finding
+from exec_jobs import FAILED, LOST, Scanner
+from exec_rounds import Loop
+from harness import SLOWDOWN, Node, wait_until
+from unit import RESTART_S
+
+from .entrances import TTL_S
+from .history import now
+from .hosts import Hosts
+
+LOCK_TTL_S = TTL_S * SLOWDOWN
+JOB, SERVICE = "job", "service"
+# The job ends by itself, so its lock moves all the time. The service runs until it is killed. Both have a child.
+COMMANDS = {JOB: "sleep 1d & sleep 0.15", SERVICE: "trap '' TERM; sleep 1d & sleep 1d"}
+EVIDENCE_S = 3 * LOCK_TTL_S  # before and after a violation
+
+
+class Keeper(Loop):
+    """One lock on one node."""
+
+    def __init__(self, hosts: Hosts, node: Node, lock: str, copies: Copies, mark: str) -> None:
+        super().__init__(node, mark, copies.command(node.id, "sh", "-c", COMMANDS[lock]),
+                         ["--ttl", f"{LOCK_TTL_S:g}s"], lock)
+        self.hosts, self.lock = hosts, lock
+        self.name = f"raftctl lock {lock} on n{node.id}"
+        self.killed: set[int] = set()  # process ids
+        self.surprises: list[tuple[int, str]] = []  # exit status, description
+
+    def tell(self, what: str) -> str:
+        """Puts the end of the latest raftctl into the history, with the last lines of its output."""
+        output = self.job.err_path.read_bytes()
+        self.hosts.cluster.check_text(self.name, output)
+        lines = output.decode(errors="replace").splitlines()[-3:]
+        text = " | ".join([f"{self.name} {what}", *lines])
+        self.hosts.history.note(text)
+        return text
+
+    def judge(self, status: int) -> None:
+        if status == 0 and self.lock == JOB:
+            self.hosts.cluster.check_text(self.name, self.job.err_path.read_bytes())
+            return
+        text = self.tell(f"ended with {status}")
+        self.hosts.history.count("raftctl", "lost", status == LOST)
+        if status != LOST and not (status == -signal.SIGKILL and self.job.pid in self.killed):
+            self.surprises.append((status, text))
+        self.stopping.wait(RESTART_S)
+
+
+class Supervised:
+    def __init__(self, hosts: Hosts) -> None:
+        self.hosts, self.mark = hosts, uuid.uuid4().hex
+        self.copies = {lock: Copies(hosts.cluster.dir / lock) for lock in COMMANDS}
+        self.keepers: dict[tuple[Node, str], Keeper] = {}
+
+    def follow(self, nodes: list[Node]) -> None:
+        """From now on raftctl runs on exactly these nodes."""
+        for node, lock in [key for key in self.keepers if key[0] not in nodes]:
+            self.retire(self.keepers.pop((node, lock)))
+        for node in nodes:
+            for lock, copies in self.copies.items():
+                if (node, lock) not in self.keepers:
+                    self.keepers[node, lock] = Keeper(self.hosts, node, lock, copies, self.mark)
+                    self.keepers[node, lock].start()
+
+    def retire(self, keeper: Keeper) -> None:
+        keeper.kill()
+        if keeper.failure:
+            raise keeper.failure
+        if keeper.job:
+            keeper.tell("is stopped for good")
+        is_removed = keeper.node not in self.hosts.members  # that trouble does not pass, so raftctl may give up
+        self.hosts.cluster.complaints += [text for status, text in keeper.surprises
+                                          if not (is_removed and status == FAILED and "removed: " in text)][:3]
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        before = self.count()
+        try:
+            self.follow(self.hosts.members)
+            yield
+        finally:
+            for keeper in self.keepers.values():
+                keeper.stopping.set()
+            self.follow([])
+            self.hosts.history.count("raftctl", "starts", self.count() - before)
+        wait_until(lambda: Scanner({self.mark}).scan() == ([], []), 10, "no program and no guardian is left")
+
+    def count(self) -> int:
+        return sum(len(copies.starts()) for copies in self.copies.values())
+
+    def holder(self, lock: str) -> Keeper:
+        """The keeper that started the latest copy. If that one is retired, any keeper of the lock."""
+        hosts = [start.host for start in self.copies[lock].starts()[-1:]]
+        return max((each for each in self.keepers.values() if each.lock == lock), key=lambda k: k.node.id in hosts)
+
+    # ---- Checks ----
+
+    def has_service(self) -> bool:
+        answer = self.hosts.members[0].ctl("holder", SERVICE, timeout="1s")
+        return answer.code == 0 and any(start.fence == answer.obj["fence"] and os.path.exists(f"/proc/{start.pid}")
+                                        for start in self.copies[SERVICE].starts()[-1:])
+
+    def has_run_job(self, node: Node, known: int) -> bool:
+        return any(start.host == node.id for start in self.copies[JOB].starts()[known:])
+
+    def wait_for_holders(self) -> None:
+        """Each member has to get its turn at the job, so no raftctl may be stuck."""
+        known = len(self.copies[JOB].starts())
+        try:
+            self.hosts.until(self.has_service, f"the holder of the lock {SERVICE} runs its program")
+            for node in self.hosts.members:
+                self.hosts.until(functools.partial(self.has_run_job, node, known), f"n{node.id} runs the {JOB} again")
+        except AssertionError as error:
+            lines = [f"the last start of the {lock}: {start}" for lock, copies in self.copies.items()
+                     for start in copies.starts()[-1:]]
+            lines += [f"{each.name} said last: {' | '.join(each.job.err.splitlines()[-2:]) or 'nothing'}"
+                      for each in self.keepers.values() if each.job]
+            raise AssertionError("\n    ".join([str(error), *lines])) from None
+
+    def evidence(self, lock: str, finding: Finding) -> str:
+        at = now() - (time.time() - finding.start.at)
+        notes = [note for note in self.hosts.history.notes if abs(float(note.split()[0]) - at) < EVIDENCE_S]
+        lines = sorted([*notes, f"{at:.4f} -- THE START: {finding.start}"], key=lambda line: float(line.split()[0]))
+        return "\n    ".join([f"lock {lock}: {finding.text}", *lines, f"all starts: {self.copies[lock].log}"])
+
+    def judge(self) -> dict[str, str]:
+        """As checks.judge(). The evidence has the faults and the ends of raftctl around the first violation."""
+        found = [self.evidence(lock, finding) for lock, copies in self.copies.items()
+                 for finding in copies.findings()[:1]]
+        return {"copies": "\n    ".join(found)} if found else {}
