@@ -27,7 +27,7 @@ then takes its place. A run that fails keeps its history and logs, and prints it
 
 --removed-rules  builds a raftd whose rules can be removed one at a time. Without its rule, each check has to fail
 --minutes N      one cluster with the same clients and checks, under kills and hand-overs. Memory, descriptors and
-                 disk have to level off. That takes about two minutes, so give at least 10
+                 disk have to level off. That takes about three minutes, so give at least 10
 
 Needs root, nftables and strace. Exit status: 0 if all checks passed, 1 if one failed or if most runs did not count,
 77 if it cannot run here. The build under test is RAFTD_BUILD (default: build/).

@@ -17,7 +17,7 @@ from .hosts import Layout, Programs
 from .plan import round_of
 from .run import Result, Run
 
-VALUE_SIZE = 1000  # so that what raftd keeps reaches its limits in about two minutes
+VALUE_SIZE = 1000  # so that what raftd keeps reaches its limits in about three minutes
 REPORT_S = 60
 Sample = dict[str, float]
 
