@@ -21,7 +21,7 @@ service, and is started again whenever it ends. The checks:
   recovery      after the faults, each member takes writes and catches up without help. The service runs, and each
                 member runs the job again
   processes     no raftd ends unless it is asked to, and no term has two leaders. raftctl ends only with its
-                program, with 75, by a fault, or with 125 on a removed member
+                program, with 75, or by a fault
 A run does not count if a fault has no proof that it landed, or if an entrance has too few operations. The next seed
 then takes its place. A run that fails keeps its history and logs, and prints its evidence.
 

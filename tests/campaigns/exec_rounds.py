@@ -10,7 +10,7 @@ before it does anything else, and its children inherit that lock (see copies.py)
   - commands of two nodes never run at the same time, whichever process was killed or stopped
   - fences grow from one command to the next. Only a command on the same node may have the same fence
   - after each round the command runs again, only on the leader
-  - exit statuses are as documented in raftctl(1): 75, and 125 if the guardian was killed
+  - exit statuses are as documented in raftctl(1): 75
   - no command, guardian or raftctl is left at the end
   - on one node two commands overlap for at most 0.2 s. That can happen if raftctl was killed and its
     successor is faster than the guardian.
@@ -33,7 +33,7 @@ from collections.abc import Sequence
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from copies import Copies
-from exec_jobs import FAILED, LOST, Exec, Scanner
+from exec_jobs import LOST, Exec, Scanner
 from harness import SLOWDOWN, Cluster, Node, wait_until
 from writers import Violation, distribution
 
@@ -240,7 +240,7 @@ class Rounds:
         loop.job.signal(signal.SIGKILL)
 
     def kill_guardian(self, _, loop):
-        loop.expected.append(FAILED)
+        loop.expected.append(LOST)
         os.kill(loop.job.guardian, signal.SIGKILL)
 
     # ---- The run ----

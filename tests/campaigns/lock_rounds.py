@@ -34,7 +34,7 @@ from typing import NamedTuple
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from copies import Copies
-from exec_jobs import FAILED, Scanner
+from exec_jobs import LOST, Scanner
 from exec_rounds import COMMAND, PROCESSES, Loop, Run, Witness
 from harness import ELECTION_TIMEOUT_S, SLOWDOWN, Answer, Cluster, Node, wait_until
 from proxy import behind_proxies, isolated
@@ -188,7 +188,7 @@ class Rounds:
                   "raftd restarted": lambda t: t.node.restart(),
                   "raftctl ended": partial(end_by, signal_raftctl, hup, [128 + hup, -hup]),
                   "raftctl killed": partial(end_by, signal_raftctl, kill, [-kill]),
-                  "guardian killed": partial(end_by, signal_guardian, kill, [FAILED]),
+                  "guardian killed": partial(end_by, signal_guardian, kill, [LOST]),
                   "application killed": partial(end_by, signal_application, kill, [128 + kill])}
         lasting = {"raftd killed": lambda t: kill_nodes([t.node], t.seconds),
                    "all raftd killed": lambda t: kill_nodes(self.cluster.nodes, t.seconds),

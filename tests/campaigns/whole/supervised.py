@@ -11,7 +11,7 @@ import uuid
 from collections.abc import Iterator
 
 from copies import Copies, Finding
-from exec_jobs import FAILED, LOST, Scanner
+from exec_jobs import LOST, Scanner
 from exec_rounds import Loop
 from harness import SLOWDOWN, Node, wait_until
 from unit import RESTART_S
@@ -36,7 +36,7 @@ class Keeper(Loop):
         self.hosts, self.lock = hosts, lock
         self.name = f"raftctl lock {lock} on n{node.id}"
         self.killed: set[int] = set()  # process ids
-        self.surprises: list[tuple[int, str]] = []  # exit status, description
+        self.surprises: list[str] = []  # exit status, description
 
     def tell(self, what: str) -> str:
         """Puts the end of the latest raftctl into the history, with the last lines of its output."""
@@ -54,7 +54,7 @@ class Keeper(Loop):
         text = self.tell(f"ended with {status}")
         self.hosts.history.count("raftctl", "lost", status == LOST)
         if status != LOST and not (status == -signal.SIGKILL and self.job.pid in self.killed):
-            self.surprises.append((status, text))
+            self.surprises.append(text)
         self.stopping.wait(RESTART_S)
 
 
@@ -80,9 +80,7 @@ class Supervised:
             raise keeper.failure
         if keeper.job:
             keeper.tell("is stopped for good")
-        is_removed = keeper.node not in self.hosts.members  # that trouble does not pass, so raftctl may give up
-        self.hosts.cluster.complaints += [text for status, text in keeper.surprises
-                                          if not (is_removed and status == FAILED and "removed: " in text)][:3]
+        self.hosts.cluster.complaints += keeper.surprises[:3]
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
