@@ -2,19 +2,19 @@
 weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
-    'call': call_sources, 'etcd': etcd_sources}
+    'call': call_sources, 'etcd': etcd_sources, 'supervisor': supervisor_sources}
   made = []
   foreach source : sources
     name = room + '-' + fs.name(source)
     made += custom_target(name, input: source, output: name, command: [weave, '@INPUT@', '@OUTPUT@'],
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
-        'identity.toml'),
+        'identity.toml', 'supervisor.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
 endforeach
-mutated = static_library('mutated', woven['raft'], woven['node'], woven['state'], 'switch.c',
+mutated = static_library('mutated', woven['raft'], woven['node'], woven['state'], woven['supervisor'], 'switch.c',
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
 mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
@@ -49,4 +49,6 @@ foreach name : ['journal', 'ring', 'commit']
     store_test_sources.get(name, []), objects: store_fixture.extract_all_objects(recursive: false),
     link_with: mutated_store, dependencies: [store_deps, cmocka], include_directories: inc, build_by_default: false)
 endforeach
+unit_mutants += executable('supervisor-traces-mutants', '../unit/supervisor/test_traces.c', link_whole: mutated,
+  dependencies: [base, cmocka], include_directories: inc, c_args: traces_args, build_by_default: false)
 alias_target('unit-mutants', unit_mutants)

@@ -3,3 +3,7 @@ foreach file : ['check_plan', 'deadline']
     executable('test_supervisor_' + file, 'test_' + file + '.c', dependencies: [supervisor, cmocka],
       include_directories: inc, c_args: warnings))
 endforeach
+traces_args = ['-DTRACES="' + meson.current_source_dir() / 'traces"']
+test('supervisor/traces',
+  executable('test_supervisor_traces', 'test_traces.c', dependencies: [supervisor, cmocka], include_directories: inc,
+    c_args: warnings + traces_args))

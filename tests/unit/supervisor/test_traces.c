@@ -1,0 +1,265 @@
+/* Runs the traces in tests/unit/supervisor/traces. With --write, it writes their right sides anew.
+ *
+ *      lock ttl=3000 resources=address,program                 a new supervisor at time 0
+ *      1500 answer hold-lock holds fence=7 remaining=3000 -> STARTING, start address ...
+ *
+ * On the left are a time and an event. On the right are a new phase and the effects. `timer` has to come
+ * at supervisor_due(), unless it is `early` or `late`. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "supervisor/supervisor.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+enum { EPOCH = 1000000, LINE_SIZE = 600, ARROW_COLUMN = 62 };
+
+static const char *const phases[] = {"OUTSIDE",  "WAITING",   "STARTING", "ACTIVE",
+                                     "STOPPING", "RELEASING", "DONE"};
+static const char *const queries[] = {"add-lease",    "enter-lock", "hold-lock", "watch-holder",
+                                      "remove-lease", "hold",       "watch",     "release"};
+static const char *const events[] = {"timer",     "signal",  "orphaned", "fitness", "link-up",
+                                     "link-down", "answer",  "up",       "failed",  "ends",
+                                     "expired",   "escaped", "down"};
+static const char *const endings[] = {"released", "died", "check-failed", "stopped",
+                                      "address-taken"};
+static const char *const kinds[] = {"program", "check", "address", "unit"};
+static const struct resource_traits traits[] = {
+    {0}, {0}, {.linger_ms = 2250}, {.outlasts_group = true}};
+
+static struct supervisor s;
+static const char *resources[SUPERVISOR_RESOURCES_MAX];
+static bool writes;
+
+/* ---- The left side. It has a blank before and after each word ---- */
+
+static bool has(const char *line, const char *word)
+{
+    char padded[40];
+
+    (void)snprintf(padded, sizeof padded, " %s ", word);
+    return strstr(line, padded) != NULL;
+}
+
+static uint64_t number(const char *line, const char *key, uint64_t usual)
+{
+    const char *found = strstr(line, key);
+
+    return found ? strtoull(found + strlen(key), NULL, 10) : usual;
+}
+
+/* The first of the words that the line has; 0: none. */
+static uint32_t choice(const char *line, const char *const *words, size_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (has(line, words[i])) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static void begin(const char *line)
+{
+    struct supervisor_settings settings = {.kind = has(line, "lock") ? &claim_of_lock
+                                                                     : &claim_of_leadership,
+                                           .ttl_ms = number(line, "ttl=", 0),
+                                           .grace_ms = number(line, "grace=", 2000),
+                                           .wait_ms = number(line, "wait=", UINT64_MAX),
+                                           .tries_once = has(line, "once"),
+                                           .program = "app",
+                                           .socket = "the socket"};
+
+    for (const char *at = strstr(line, "resources="); at; at = strchr(at + 1, ',')) {
+        const char *name = at + strcspn(at, "=,") + 1;
+
+        for (size_t k = 0; k < COUNT(kinds); k++) {
+            if (strncmp(name, kinds[k], strlen(kinds[k])) == 0) {
+                resources[settings.resources_count] = kinds[k];
+                settings.resources[settings.resources_count++] = traits[k];
+            }
+        }
+    }
+    supervisor_init(&s, &settings, EPOCH);
+}
+
+static struct supervisor_event event_of(const char *line, const char *text)
+{
+    const int code = has(line, "no-lease")  ? -RD_ENO_LEASE
+                     : has(line, "passing") ? -RD_ENOT_READY
+                     : has(line, "lasting") ? -RD_EINVALID
+                                            : 0;
+
+    return (struct supervisor_event){
+        .type = choice(line, events, COUNT(events)),
+        .resource = choice(line, resources, s.settings.resources_count),
+        .signal = 15,
+        .is_starting = has(line, "starting"),
+        .was_killed = has(line, "killed"),
+        .is_recorded = has(line, "recorded"),
+        .trouble = {.code = code,
+                    .status = (int)number(line, "status=", 0),
+                    .may_pass = has(line, "passing"),
+                    .text = text,
+                    .ending = choice(line, endings, COUNT(endings))},
+        .answer = {.to = choice(line, queries, COUNT(queries)),
+                   .has_more = has(line, "more"),
+                   .lease = number(line, "lease=", 0),
+                   .revision = number(line, "revision=", 0),
+                   .holds = has(line, "holds"),
+                   .fence = number(line, "fence=", 0),
+                   .remaining_ms = number(line, "remaining=", 0),
+                   .cluster_id = has(line, "other-cluster") ? "b" : "a",
+                   .where = text ? text : "a host has it",
+                   .is_asked = has(line, "asked"),
+                   .is_awaited = has(line, "awaited"),
+                   .is_evicted = has(line, "evicted")}};
+}
+
+/* ---- The right side ---- */
+
+static void put_query(const struct query *q, struct buf *out)
+{
+    buf_printf(out, "send %s%s%s", queries[q->type], q->names_group ? " group" : "",
+               q->runs ? " runs" : "");
+    if (q->linger_ms) {
+        buf_printf(out, " linger=%" PRIu32, q->linger_ms);
+    }
+    if (q->type == QUERY_REMOVE_LEASE) {
+        buf_printf(out, " %s", endings[q->ending]);
+    }
+    if (q->only_entry) {
+        buf_printf(out, " entry=%" PRIu64, q->only_entry);
+    }
+}
+
+static void put_effect(const struct effect *e, const struct supervisor_effects *all,
+                       struct buf *out)
+{
+    static const char *const words[] = {"connect", "disconnect", "",       "guard",    "start ",
+                                        "stop ",   "deadline",   "note: ", "warning: "};
+    const struct deadline *d = &s.tenure.deadline;
+
+    buf_put_str(out, words[e->type]);
+    if (e->type == EFFECT_SEND) {
+        put_query(&e->query, out);
+    } else if (e->type == EFFECT_START || e->type == EFFECT_STOP) {
+        buf_put_str(out, resources[e->resource]);
+    } else if (e->type == EFFECT_NOTE || e->type == EFFECT_WARNING) {
+        buf_put_str(out, e->type == EFFECT_NOTE ? all->note : all->warning);
+    }
+    if (e->type == EFFECT_START || e->type == EFFECT_DEADLINE) {
+        buf_printf(out, " term=%" PRId64 " kill=%" PRId64, (int64_t)(deadline_term_at(d) - EPOCH),
+                   (int64_t)(deadline_kill_at(d) - EPOCH));
+    }
+}
+
+static void step(const char *line, const char *text, struct buf *out)
+{
+    static struct supervisor_effects effects;
+    const struct supervisor_event event = event_of(line, text);
+    const mono_ms now = EPOCH + strtoull(line, NULL, 10), due = supervisor_due(&s);
+    const enum phase before = s.phase;
+    const char *comma = " -> ";
+
+    if (event.type == EVENT_TIMER && !(has(line, "early")  ? now < due
+                                       : has(line, "late") ? now > due
+                                                           : now == due)) {
+        buf_printf(out, " -> IT IS DUE AT %" PRId64, (int64_t)(due - EPOCH));
+    }
+    supervisor_step(&s, now, &event, &effects);
+    if (s.phase != before) {
+        buf_printf(out, "%s%s", comma, phases[s.phase]);
+        comma = ", ";
+    }
+    for (uint32_t i = 0; i < effects.count; i++, comma = ", ") {
+        buf_put_str(out, comma);
+        put_effect(&effects.items[i], &effects, out);
+    }
+    if (s.phase == PHASE_DONE) {
+        buf_printf(out, ", exit %d%s%s", s.outcome.status, s.outcome.code ? ": " : "",
+                   s.outcome.code ? s.outcome.message : "");
+    }
+}
+
+/* ---- Files ---- */
+
+static void run_line(const char *given, struct buf *out)
+{
+    const char *arrow = strstr(given, " -> ");
+    int size = (int)(arrow ? (size_t)(arrow - given) : strlen(given));
+    char line[LINE_SIZE + 2];
+    struct buf right = BUF_INIT;
+
+    while (size > 0 && given[size - 1] == ' ') {
+        size--;
+    }
+    (void)snprintf(line, sizeof line, " %.*s ", size, given);
+    char *text = strchr(line, '"');
+    if (text) {
+        *text++ = 0;
+        text[strcspn(text, "\"")] = 0;
+    }
+    if (given[0] == 'l' || given[0] == 'e') {
+        begin(line);
+    } else if (given[0] && given[0] != '#') {
+        step(line, text, &right);
+    }
+    buf_printf(out, "%-*.*s%s", right.size ? ARROW_COLUMN : 0, size, given, buf_str(&right));
+    buf_done(&right);
+}
+
+static void run_trace(void **path)
+{
+    FILE *file = fopen(*path, "re");
+    struct buf all = BUF_INIT;
+    char given[LINE_SIZE];
+
+    assert_non_null(file);
+    while (fgets(given, sizeof given, file)) {
+        const size_t begins = all.size;
+
+        given[strcspn(given, "\n")] = 0;
+        run_line(given, &all);
+        if (!writes) {
+            assert_string_equal(buf_str(&all) + begins, given);
+        }
+        buf_put_str(&all, "\n");
+    }
+    assert_null(strstr(buf_str(&all), "IT IS DUE") && !writes ? *path : NULL);
+    file = writes ? freopen(*path, "we", file) : file;
+    assert_true(file && (!writes || fputs(buf_str(&all), file) >= 0));
+    (void)fclose(file);
+    buf_done(&all);
+}
+
+int main(int argc, char **argv)
+{
+    static struct CMUnitTest tests[64];
+    glob_t found;
+
+    writes = argc > 1 && strcmp(argv[1], "--write") == 0;
+    if (glob(TRACES "/*.txt", 0, NULL, &found) != 0 || found.gl_pathc > COUNT(tests)) {
+        return 1;
+    }
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        tests[i] = (struct CMUnitTest){.name = strrchr(found.gl_pathv[i], '/') + 1,
+                                       .test_func = run_trace,
+                                       .initial_state = found.gl_pathv[i]};
+    }
+    const int failed = _cmocka_run_group_tests("traces", tests, found.gl_pathc, NULL, NULL);
+    globfree(&found);
+    return failed;
+}
