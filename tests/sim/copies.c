@@ -341,7 +341,7 @@ bool copies_have_begun(const struct sim *s, sim_us since)
     return s->outage->copies->begun[0].at > since && s->outage->copies->begun[1].at > since;
 }
 
-/* Each clock is up to DRIFT too fast or too slow. */
+/* The clocks differ by less than the margins of the shortest TTL (docs/design/supervisor.md). */
 void copies_setup(struct sim *s)
 {
     static const double DRIFT = 0.04;
