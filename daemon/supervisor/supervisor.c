@@ -1,6 +1,8 @@
 /* The phases. A step first takes its event, and then does what the phase needs. */
 #include "supervisor/supervisor.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "supervisor/step.h"
 #include "supervisor/words.h"
@@ -27,7 +29,7 @@ static void enter(const struct step *x, enum phase next)
 static void begin_tenure(struct supervisor *s)
 {
     s->tenure = (struct tenure){0};
-    s->has_to_wait = s->is_taken = false;
+    s->has_to_wait = s->is_taken = s->told_missing = false;
     s->missing[0] = 0;
     s->retry = (struct retry){0};
     deadline_init(&s->tenure.deadline, s->settings.grace_ms);
@@ -124,13 +126,11 @@ static void on_fitness(const struct step *x)
     const char *why = x->in->trouble.text;
 
     rd_assert(x->s->phase <= PHASE_WAITING);
-    if (why && !x->s->unfit[0]) {
+    if (why && strncmp(why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
         step_outside(x, why);
         (void)stop(x);
-        return;
-    }
-    STEP_PRINT(x->s->unfit, "%s", why ? why : "");
-    if (!why && x->s->phase == PHASE_OUTSIDE) {
+    } else if (!why && x->s->phase == PHASE_OUTSIDE) {
+        x->s->unfit[0] = 0;
         enter(x, PHASE_WAITING);
     }
 }

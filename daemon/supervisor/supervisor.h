@@ -19,7 +19,7 @@ enum { /* exit statuses, see raftctl(1) */
        SUPERVISOR_FAILED = 125,
 };
 
-enum { SUPERVISOR_RESOURCES_MAX = 4 };
+enum { SUPERVISOR_RESOURCES_MAX = 8 };
 
 enum phase {
     PHASE_OUTSIDE,   /* this host could not hold the resources, or that is not known yet */

@@ -52,7 +52,7 @@ static void take_report(struct check *c, pid_t program)
 {
     struct checker_report report;
 
-    if (!c->has_begun) {
+    if (program && !c->has_begun) {
         c->has_begun = true;
         (void)send(c->socket, &program, sizeof program, MSG_NOSIGNAL | MSG_DONTWAIT);
     }
@@ -96,7 +96,7 @@ static void turn(struct resource *r, struct scene *scene)
         await_end(c);
     } else if (r->fds[0] >= 0 && scene->job.is_ending) {
         end_checks(c);
-    } else if (r->fds[0] >= 0 && scene->job.group) {
+    } else if (r->fds[0] >= 0) {
         take_report(c, scene->job.group);
     }
 }

@@ -204,8 +204,8 @@ static bool may_pass(const struct uplink *l)
     const int code = l->error.code;
     const bool is_wrong = code == -RD_EINVALID || code == -RD_EUSAGE || code == -RD_EPERMISSION;
 
-    return uplink_may_pass(code) ||
-           (s->phase == PHASE_WAITING && !s->settings.tries_once && !is_wrong);
+    return uplink_may_pass(code) || (s->phase < PHASE_STOPPING && !supervisor_has_program(s) &&
+                                     !s->settings.tries_once && !is_wrong);
 }
 
 static bool report(const struct uplink *l, enum event_type type, struct supervisor_event *out)
