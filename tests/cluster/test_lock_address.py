@@ -315,6 +315,12 @@ def test_it_waits_while_the_host_has_the_address_in_another_way(lan):
     holding(job)
 
 
+def test_a_standby_leaves_the_line_when_its_host_gets_the_address(lan):
+    _, second = lan.pair(V4)
+    lan.b.ip(f"address add {V4}/24 dev eth2")
+    second.said("outside the line: --address: " + V4 + " is configured on eth2", 30)
+
+
 def test_a_standby_probes_however_long_it_has_waited(lan):
     first, second = lan.pair(V4)
     began = time.monotonic()
@@ -335,6 +341,8 @@ def test_refusals_come_before_the_line(lan):
     assert "Use --ttl 3s or more" in refusal(V4, "--ttl", "2s")
     assert "is not an IP address" in refusal("10.9.0.100:80")
     assert "not the address of a host" in refusal("10.9.0.255")
+    assert "not the address of a host" in refusal("224.0.0.1") and "of a host" in refusal("10.1.1.0/24")
+    assert "no interface" in refusal(V4, "--interface", "longer-than-any-name")
     assert "no interface 'eth7'" in refusal(V4, "--interface", "eth7", *ONCE)
     assert "no interface has a subnet" in refusal("10.1.1.1/24", *ONCE)
     assert "configured on eth1 already" in refusal("10.9.0.1", *ONCE) and "already" in refusal("fd09::1/64", *ONCE)

@@ -36,13 +36,18 @@ static const char *why_down(struct address *a)
     return a->why_down;
 }
 
+/* After the first success, the interface keeps its name, and the address its prefix length. */
 static int find(struct address *a, struct ctl_error *e)
 {
     struct cidr whole = a->cidr;
-    const int code = a->is_found ? 0 : host_find(a->interface, &whole, &a->link, e);
+    struct link link;
+    const int code = host_find(a->interface, &whole, &link, e);
 
-    a->is_found = code == 0;
-    a->cidr = code ? a->cidr : whole;
+    if (code == 0) {
+        a->cidr = whole;
+        a->link = link;
+        a->interface = a->link.name;
+    }
     return code;
 }
 
@@ -189,6 +194,8 @@ static void turn_probe(struct resource *r, struct scene *c)
     }
     if (step == VACANCY_PROBE) {
         probe_send(a->prober, &a->cidr, &a->link);
+        r->due = a->vacancy.due =
+            ctl_deadline(a->vacancy.pause_ms); /* the send may have been late */
     } else if (step == VACANCY_FREE) {
         (void)resource_report(r, EVENT_UP);
     }

@@ -14,8 +14,7 @@ struct address {
     struct cidr cidr;
     struct source source;
     struct link link;
-    const char *interface; /* the option, or NULL */
-    bool is_found;         /* `cidr` and `link` are complete */
+    const char *interface; /* its name; NULL: it is found by the subnet */
     struct lifetime lifetime;
     int announcer;
     int prober; /* -1 with --force */

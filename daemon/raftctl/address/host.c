@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -58,7 +59,7 @@ static int find_link(const struct cidr *c, const char *interface, struct link *l
     int code = interface ? netlink_link(0, interface, link) : 0;
 
     if (code == -ENODEV) {
-        return ctl_fail(e, -RD_ENOT_READY,
+        return ctl_fail(e, strlen(interface) < IFNAMSIZ ? -RD_ENOT_READY : -RD_EINVALID,
                         "--interface: this host has no interface '%s'. ip link lists them",
                         interface);
     }
@@ -76,10 +77,23 @@ static int find_link(const struct cidr *c, const char *interface, struct link *l
     return code ? refuse_socket(code, e) : 0;
 }
 
+static int refuse_address(const struct cidr *c, struct ctl_error *e)
+{
+    return ctl_fail(
+        e, -RD_EINVALID,
+        "--address: %s/%u is not the address of a host. Choose an unused one in the subnet",
+        cidr_text(c).text, c->prefix);
+}
+
 int host_find(const char *interface, struct cidr *c, struct link *link, struct ctl_error *e)
 {
     struct survey s = {0};
     struct link other = {0};
+    const struct cidr given = c->prefix ? *c : cidr_alone(c);
+
+    if (!cidr_is_for_host(&given)) {
+        return refuse_address(&given, e);
+    }
     int code = find_link(c, interface, link, &s, e);
     if (code) {
         return code;
@@ -88,10 +102,7 @@ int host_find(const char *interface, struct cidr *c, struct link *link, struct c
         c->prefix = s.subnet_on ? s.subnet_prefix : (uint8_t)(8 * cidr_size(c));
     }
     if (!cidr_is_for_host(c)) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "--address: %s/%u is not the address of a host. Choose an unused one in "
-                        "the subnet",
-                        cidr_text(c).text, c->prefix);
+        return refuse_address(c, e);
     }
     if (s.found_s > LIFETIME_SECONDS_MAX) {
         (void)netlink_link(s.found_on, NULL, &other);
