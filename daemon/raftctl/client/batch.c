@@ -223,6 +223,7 @@ static int run_words(struct batch *b, const struct words *words, uint64_t number
     if (parse(b->ctl->commands, words, &inv, &why)) {
         return refuse(b, number, &why, e);
     }
+    inv.is_line = true;
     if (pipeline_takes(&inv)) {
         return pipeline_send(b->pipeline, &inv, number, e);
     }

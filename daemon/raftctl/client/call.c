@@ -245,7 +245,7 @@ static int ask_once(struct ctl *ctl, const struct invocation *inv, struct buf *o
                     struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
-    int code = inv->command->fill ? inv->command->fill(ctl, inv, &req, e) : 0;
+    int code = inv->command->fill ? inv->command->fill(inv, &req, e) : 0;
 
     if (code == 0) {
         code = command_ask(ctl, inv->command, &req, out, e);

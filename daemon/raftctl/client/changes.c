@@ -64,20 +64,17 @@ static void fill_options(const struct invocation *inv, struct admin_request *req
     req->force = inv->set[OPT_FORCE];
 }
 
-int fill_add_server(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                    struct ctl_error *e)
+int fill_add_server(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     int code = fill_id("ID", inv->args[0], &req->member_id, e);
 
-    (void)ctl;
     fill_options(inv, req);
     return code ? code : fill_address(inv->args[1], req, e);
 }
 
-int fill_set_address(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                     struct ctl_error *e)
+int fill_set_address(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    int code = fill_member(ctl, inv, req, e);
+    int code = fill_member(inv, req, e);
 
     return code ? code : fill_address(inv->args[1], req, e);
 }
@@ -104,18 +101,15 @@ static int fill_id_or_name(const char *what, const char *text, uint32_t *id,
     return fill_id(what, text, id, e);
 }
 
-int fill_member(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                struct ctl_error *e)
+int fill_member(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    (void)ctl;
     fill_options(inv, req);
     return fill_id_or_name("ID", inv->args[0], &req->member_id, req, e);
 }
 
-int fill_replace_server(const struct ctl *ctl, const struct invocation *inv,
-                        struct admin_request *req, struct ctl_error *e)
+int fill_replace_server(const struct invocation *inv, struct admin_request *req,
+                        struct ctl_error *e)
 {
-    (void)ctl;
     int code = fill_id_or_name("OLD", inv->args[0], &req->replaces, req, e);
 
     if (code == 0) {
@@ -130,10 +124,8 @@ int fill_replace_server(const struct ctl *ctl, const struct invocation *inv,
     return code ? code : fill_address(inv->args[2], req, e);
 }
 
-int fill_step_down(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                   struct ctl_error *e)
+int fill_step_down(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    (void)ctl;
     (void)e;
     fill_options(inv, req);
     return 0;

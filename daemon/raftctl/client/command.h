@@ -19,8 +19,7 @@
 
 /* Put arguments and options into the request. The caller sets its id and timeout, and its command
  * if that is still empty. 0, or a negative code and the error. */
-typedef int fill_fn(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                    struct ctl_error *e);
+typedef int fill_fn(const struct invocation *inv, struct admin_request *req, struct ctl_error *e);
 
 /* The answer to a command, with the command line that asked for it. */
 struct result {

@@ -23,10 +23,8 @@ int lock_name_read(const char *text, struct blob **out, struct ctl_error *e)
     return 0;
 }
 
-int fill_holder(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                struct ctl_error *e)
+int fill_holder(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    (void)ctl;
     req->fence_set = inv->set[OPT_FENCE];
     req->fence = inv->number[OPT_FENCE];
     return lock_name_read(inv->args[0], &req->key, e);
@@ -116,7 +114,7 @@ int holders_watch(struct ctl *ctl, const struct invocation *inv, struct ctl_erro
         .request = {.command = "watch-holder", .timeout_ms = command_timeout(ctl, inv)},
         .take = print_if_new,
         .user = &last};
-    int code = fill_holder(ctl, inv, &stream.request, e);
+    int code = fill_holder(inv, &stream.request, e);
 
     code = code ? code : resumed_run(&stream, e);
     buf_done(&last);

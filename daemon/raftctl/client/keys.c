@@ -54,13 +54,13 @@ static int read_value(struct admin_request *req, struct ctl_error *e)
     return code;
 }
 
-static int fill_value(const struct ctl *ctl, const char *value, struct admin_request *req,
+static int fill_value(const struct invocation *inv, const char *value, struct admin_request *req,
                       struct ctl_error *e)
 {
     size_t size = strlen(value);
 
     if (strcmp(value, "-") == 0) {
-        if (ctl->batch) {
+        if (inv->is_line) {
             return ctl_fail(e, -RD_EINVALID,
                             "the value - means standard input, which holds the batch itself");
         }
@@ -101,10 +101,9 @@ static int check_term(uint64_t fence, struct ctl_error *e)
     return 0;
 }
 
-static int fill_conditions(const struct ctl *ctl, const struct invocation *inv,
-                           struct admin_request *req, struct ctl_error *e)
+static int fill_conditions(const struct invocation *inv, struct admin_request *req,
+                           struct ctl_error *e)
 {
-    (void)ctl;
     req->if_revision_set = inv->set[OPT_IF_REVISION];
     req->if_revision = inv->number[OPT_IF_REVISION];
     req->fence_set = inv->set[OPT_FENCE];
@@ -127,8 +126,7 @@ static int fill_leased(const struct invocation *inv, struct admin_request *req, 
     return inv->set[OPT_LEASE] ? lease_id_read(inv->text[OPT_LEASE], &req->lease, e) : 0;
 }
 
-int fill_put(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-             struct ctl_error *e)
+int fill_put(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     int code = fill_key(inv->args[0], req, e);
 
@@ -136,21 +134,19 @@ int fill_put(const struct ctl *ctl, const struct invocation *inv, struct admin_r
         code = fill_leased(inv, req, e);
     }
     if (code == 0) {
-        code = fill_value(ctl, inv->args[1], req, e);
+        code = fill_value(inv, inv->args[1], req, e);
     }
-    return code ? code : fill_conditions(ctl, inv, req, e);
+    return code ? code : fill_conditions(inv, req, e);
 }
 
-int fill_with_key(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                  struct ctl_error *e)
+int fill_with_key(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     int code = fill_key(inv->args[0], req, e);
 
-    return code ? code : fill_conditions(ctl, inv, req, e);
+    return code ? code : fill_conditions(inv, req, e);
 }
 
-int fill_list(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-              struct ctl_error *e)
+int fill_list(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     int code = inv->args_count && inv->args[0][0] ? fill_key(inv->args[0], req, e) : 0;
 
@@ -158,7 +154,7 @@ int fill_list(const struct ctl *ctl, const struct invocation *inv, struct admin_
     if (code == 0 && inv->set[OPT_FROM]) {
         req->from = blob_copy(inv->text[OPT_FROM], strlen(inv->text[OPT_FROM]));
     }
-    return code ? code : fill_conditions(ctl, inv, req, e);
+    return code ? code : fill_conditions(inv, req, e);
 }
 
 /* ---- Answers ---- */

@@ -28,10 +28,8 @@ int lease_id_read(const char *text, uint64_t *id, struct ctl_error *e)
     return 0;
 }
 
-int fill_lease(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-               struct ctl_error *e)
+int fill_lease(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    (void)ctl;
     req->ttl_ms = inv->number[OPT_TTL];
     return inv->args_count ? lease_id_read(inv->args[0], &req->lease, e) : 0;
 }
@@ -61,7 +59,7 @@ int leases_list(struct ctl *ctl, const struct invocation *inv, struct buf *answe
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     json_t *all = json_pack("{s:[]}", "leases");
-    int code = fill_lease(ctl, inv, &req, e);
+    int code = fill_lease(inv, &req, e);
 
     for (bool more = true; code == 0 && more; more = req.after_set) {
         code = take_page(ctl, inv->command, &req, json_object_get(all, "leases"), e);

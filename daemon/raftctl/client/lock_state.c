@@ -7,10 +7,8 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/holders.h"
 
-int fill_lock_state(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                    struct ctl_error *e)
+int fill_lock_state(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    (void)ctl;
     if (!inv->set[OPT_LOCK]) {
         return 0;
     }
@@ -21,7 +19,7 @@ int fill_lock_state(const struct ctl *ctl, const struct invocation *inv, struct 
 int lock_state_check(const struct invocation *inv, struct ctl_error *e)
 {
     struct admin_request req = {.id = 0};
-    int code = fill_lock_state(NULL, inv, &req, e);
+    int code = fill_lock_state(inv, &req, e);
 
     admin_request_done(&req);
     return code;

@@ -171,7 +171,7 @@ int moves_evict(struct ctl *ctl, const struct invocation *inv, struct buf *answe
                 struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
-    int code = fill_holder(ctl, inv, &req, e);
+    int code = fill_holder(inv, &req, e);
     json_t *evicted = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
     struct wait w = {.ctl = ctl, .name = req.key, .previous = evicted, .began = mono_now_ms()};
 
@@ -274,7 +274,7 @@ int moves_hand_over(struct ctl *ctl, const struct invocation *inv, struct buf *a
                     struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
-    int code = inv->command->fill(ctl, inv, &req, e);
+    int code = inv->command->fill(inv, &req, e);
 
     if (code == 0 && inv->set[OPT_LOCK]) {
         code = move_lock(ctl, inv, &req, answer, e);

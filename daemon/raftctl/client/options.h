@@ -106,6 +106,7 @@ struct invocation {
     uint32_t args_count;
     const char *args[INVOCATION_ARGS_MAX];
     char *const *rest; /* a command's that takes_rest: as it stands, up to a NULL; may be empty */
+    bool is_line;      /* of a batch */
     bool set[OPT_COUNT];
     const char *text[OPT_COUNT];
     uint64_t number[OPT_COUNT];

@@ -269,7 +269,7 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
 {
     struct admin_request req = {0};
     struct ctl_error why = {0};
-    int refused = inv->command->fill(p->ctl, inv, &req, &why);
+    int refused = inv->command->fill(inv, &req, &why);
     int code = take_on(p, inv->command, &req, line, refused ? &why : NULL, e);
 
     admin_request_done(&req);

@@ -7,12 +7,10 @@
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
 
-int fill_log_level(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                   struct ctl_error *e)
+int fill_log_level(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     enum log_level level;
 
-    (void)ctl;
     if (!log_level_by_name(inv->args[0], &level)) {
         return ctl_fail(e, -RD_EUSAGE, "'%s' is not one of: error, warning, notice, info, debug",
                         inv->args[0]);

@@ -72,10 +72,8 @@ static void render(const struct result *r, struct buf *out)
     }
 }
 
-static int fill(const struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
-                struct ctl_error *e)
+static int fill(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    (void)ctl;
     (void)snprintf(req->command, sizeof req->command, "%s",
                    inv->set[OPT_FORGET] ? "forget-run" : "last-run");
     return inv->args_count ? lock_name_read(inv->args[0], &req->key, e) : 0;
