@@ -13,6 +13,9 @@
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
 
+_Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
+               "what was checked fits");
+
 /* ---- Requests ---- */
 
 static int fill_id(const char *name, const char *text, uint32_t *id, struct ctl_error *e)
@@ -27,7 +30,7 @@ static int fill_id(const char *name, const char *text, uint32_t *id, struct ctl_
     return 0;
 }
 
-int changes_check_address(const char *text, struct ctl_error *e)
+int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
 {
     struct host_port address;
 
@@ -43,18 +46,8 @@ int changes_check_address(const char *text, struct ctl_error *e)
             "'%s' is an address to listen on; give the one that the other members connect to",
             text);
     }
+    memmove(out, text, strlen(text) + 1);
     return 0;
-}
-
-static int fill_address(const char *text, struct admin_request *req, struct ctl_error *e)
-{
-    int code = changes_check_address(text, e);
-
-    _Static_assert(sizeof req->address == UNITS_ADDRESS_SIZE, "what was checked fits");
-    if (code == 0) {
-        memcpy(req->address, text, strlen(text) + 1);
-    }
-    return code;
 }
 
 static void fill_options(const struct invocation *inv, struct admin_request *req)
@@ -69,14 +62,14 @@ int fill_add_server(const struct invocation *inv, struct admin_request *req, str
     int code = fill_id("ID", inv->args[0], &req->member_id, e);
 
     fill_options(inv, req);
-    return code ? code : fill_address(inv->args[1], req, e);
+    return code ? code : changes_take_address(inv->args[1], req->address, e);
 }
 
 int fill_set_address(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
     int code = fill_member(inv, req, e);
 
-    return code ? code : fill_address(inv->args[1], req, e);
+    return code ? code : changes_take_address(inv->args[1], req->address, e);
 }
 
 /* Also one that is no id, such as -1 or 1.5. */
@@ -121,7 +114,7 @@ int fill_replace_server(const struct invocation *inv, struct admin_request *req,
                         "reset node %" PRIu32 " (remove-server, reset --force, add-server)",
                         req->member_id, req->member_id);
     }
-    return code ? code : fill_address(inv->args[2], req, e);
+    return code ? code : changes_take_address(inv->args[2], req->address, e);
 }
 
 int fill_step_down(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)

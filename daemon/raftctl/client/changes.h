@@ -3,6 +3,7 @@
 #ifndef RAFTD_RAFTCTL_CLIENT_CHANGES_H
 #define RAFTD_RAFTCTL_CLIENT_CHANGES_H
 
+#include "base/units.h"
 #include "raftctl/client/command.h"
 
 fill_fn fill_add_server, fill_replace_server, fill_set_address;
@@ -18,7 +19,8 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const struc
 /* remove-server, replace-server: name the locks that are held through the removed member. */
 void advise_if_holding(struct ctl *ctl, const struct invocation *inv, const struct buf *answer);
 
-/* Can other members connect to this address? 0, or -RD_EUSAGE and the reason. */
-int changes_check_address(const char *text, struct ctl_error *e);
+/* Can other members connect to this address? 0 and a copy in `out`, which may be `text`; or
+ * -RD_EUSAGE and the reason. */
+int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 
 #endif

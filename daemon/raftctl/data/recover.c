@@ -38,16 +38,6 @@ struct plan { /* the answer of the child */
 
 /* ---- Arguments ---- */
 
-static int add_address(struct survivor *s, const char *address, struct ctl_error *e)
-{
-    int code = changes_check_address(address, e);
-
-    if (code == 0) {
-        memcpy(s->address, address, strlen(address) + 1);
-    }
-    return code;
-}
-
 /* "3" or "3@10.0.0.3:7400" */
 static int add_member(struct asked *a, char *text, struct ctl_error *e)
 {
@@ -72,7 +62,7 @@ static int add_member(struct asked *a, char *text, struct ctl_error *e)
     }
     struct survivor *s = &a->members[a->count++];
     s->id = (raft_id)id;
-    return address ? add_address(s, address, e) : 0;
+    return address ? changes_take_address(address, s->address, e) : 0;
 }
 
 static int parse_members(const char *list, struct asked *a, struct ctl_error *e)

@@ -52,11 +52,7 @@ static int choose_address(struct plan *p, const struct invocation *inv, struct c
 
     if (inv->set[OPT_ADDRESS] || is_configured) {
         const char *text = inv->set[OPT_ADDRESS] ? inv->text[OPT_ADDRESS] : p->config->advertise;
-        int code = changes_check_address(text, e);
-        if (code == 0) {
-            memcpy(self->address, text, strlen(text) + 1);
-        }
-        return code;
+        return changes_take_address(text, self->address, e);
     }
     struct raft_membership *m = mem_zalloc(sizeof *m);
     int code = decode_members(p, m, e);

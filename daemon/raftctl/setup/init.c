@@ -50,7 +50,7 @@ static int check_arguments(const struct invocation *inv, struct ctl_error *e)
                         inv->text[OPT_ADVERTISE]);
     }
     endpoint_text(&own, address);
-    return changes_check_address(address, e);
+    return changes_take_address(address, address, e);
 }
 
 /* Without a port in --advertise, that of the configuration counts. */

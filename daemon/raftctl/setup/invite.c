@@ -78,7 +78,7 @@ static int take_arguments(struct invite *v, struct ctl_error *e)
     }
     memcpy(v->in.name, name, strlen(name) + 1);
     endpoint_text(&address, v->in.address);
-    return changes_check_address(v->in.address, e);
+    return changes_take_address(v->in.address, v->in.address, e);
 }
 
 /* ---- This host ---- */
