@@ -15,18 +15,6 @@
 #include "raftctl/data/look.h"
 #include "raftctl/data/target.h"
 
-static int job(const void *data_dir, void *answer)
-{
-    struct store_offline *o;
-    int code = store_offline_open(data_dir, false, &o);
-
-    if (code == 0) {
-        code = look_at(o, answer);
-        store_offline_close(o);
-    }
-    return code;
-}
-
 /* ---- JSON ---- */
 
 static json_t *uuid_json(const struct uuid *u)
@@ -218,7 +206,7 @@ static int check_directory(const struct ctl *ctl, const char *data_dir, struct c
     struct look *look = mem_zalloc(sizeof *look);
     struct buf reason = BUF_INIT;
     struct buf out = BUF_INIT;
-    int code = child_run(data_dir, job, data_dir, look, sizeof *look, &reason);
+    int code = child_run(data_dir, look_at_dir, data_dir, look, sizeof *look, &reason);
 
     if (code == 0 && look->state_is_bad) {
         put_bad_state(look, &reason);

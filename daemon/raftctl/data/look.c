@@ -87,6 +87,18 @@ int look_at(struct store_offline *o, struct look *out)
     return 0;
 }
 
+int look_at_dir(const void *data_dir, void *look)
+{
+    struct store_offline *o;
+    int code = store_offline_open(data_dir, false, &o);
+
+    if (code == 0) {
+        code = look_at(o, look);
+        store_offline_close(o);
+    }
+    return code;
+}
+
 const struct raft_member *look_member(const struct look *l)
 {
     const struct raft_member *m = membership_find(&l->membership, l->found.id);

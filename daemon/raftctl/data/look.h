@@ -19,6 +19,8 @@ struct look {
 
 /* Runs in a child (see child.h). 0, or a negative code. A bad state is not an error here. */
 int look_at(struct store_offline *o, struct look *out);
+/* The same for a store that is not open, as a child_job. */
+int look_at_dir(const void *data_dir, void *look);
 
 /* Loads the rows into a new state, and compares its digest with the one that was stored. */
 int look_load(struct store_offline *o, struct state *state);

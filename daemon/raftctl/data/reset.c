@@ -33,13 +33,8 @@ static bool is_harmless(const struct look *l)
 /* A reset that was interrupted is not checked again, because it was allowed when it began. */
 static int look_first(const struct asked *a, struct look *out)
 {
-    struct store_offline *o;
-    int code = store_offline_open(a->data_dir, false, &o);
+    int code = look_at_dir(a->data_dir, out);
 
-    if (code == 0) {
-        code = look_at(o, out);
-        store_offline_close(o);
-    }
     return code ? code : is_harmless(out) ? 0 : -RD_EWOULD_LOSE_QUORUM;
 }
 

@@ -35,17 +35,13 @@ static enum node_data_kind kind_of(const struct look *l)
 
 static int look_at_store(const char *data_dir, struct node_data *out)
 {
-    struct store_offline *o;
-    int code = store_offline_open(data_dir, false, &o);
-
-    if (code) {
-        return code;
-    }
     struct look *l = mem_zalloc(sizeof *l);
-    code = look_at(o, l);
-    *out = (struct node_data){.kind = kind_of(l), .id = l->found.id};
+    int code = look_at_dir(data_dir, l);
+
+    if (code == 0) {
+        *out = (struct node_data){.kind = kind_of(l), .id = l->found.id};
+    }
     mem_free(l);
-    store_offline_close(o);
     return code;
 }
 
