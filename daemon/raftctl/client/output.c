@@ -151,6 +151,12 @@ int ctl_print(struct buf *out, struct ctl_error *e)
     return code;
 }
 
+int ctl_print_line(struct buf *out, struct ctl_error *e)
+{
+    buf_put_u8(out, '\n');
+    return ctl_print(out, e);
+}
+
 int ctl_printf(struct ctl_error *e, const char *format, ...)
 {
     struct buf out = BUF_INIT;

@@ -19,6 +19,7 @@ int ctl_write_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e
 
 /* Write `out` as ctl_write() does, and free it. */
 int ctl_print(struct buf *out, struct ctl_error *e);
+int ctl_print_line(struct buf *out, struct ctl_error *e); /* with a newline after it */
 
 /* Write a formatted text as ctl_write() does. */
 int ctl_printf(struct ctl_error *e, const char *format, ...) __attribute__((format(printf, 2, 3)));

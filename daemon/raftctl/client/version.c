@@ -32,8 +32,7 @@ int version_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     json_t *status = command_ask_json(ctl, command_find(ctl->commands, "status"), &req, &why);
 
     (ctl->json ? put_json : put_text)(answer_text(status, "version"), &out);
-    buf_put_u8(&out, '\n');
-    int code = ctl_print(&out, e);
+    int code = ctl_print_line(&out, e);
     if (!status) {
         ctl_note(ctl, "the version of raftd is not known: %s", why.message);
     }

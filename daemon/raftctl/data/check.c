@@ -183,8 +183,7 @@ static int report_problem(const struct ctl *ctl, const char *verdict, struct buf
     } else {
         buf_printf(&out, "%s: %s", verdict, buf_str(reason));
     }
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
+    int code = ctl_print_line(&out, e);
     return code ? code : 1;
 }
 

@@ -370,9 +370,7 @@ static int print(const struct ctl *ctl, const struct numbers *numbers, const str
                           "data (raftctl invite and join; add-server if they were set up by hand)."
                         : "\nStart raftd on them.");
     }
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_print_line(&out, e);
 }
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)

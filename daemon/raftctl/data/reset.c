@@ -84,9 +84,7 @@ static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struc
             "\nIf it was set up without init or join: start raftd on it, then raftctl add-server.",
             a->data_dir, id);
     }
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_print_line(&out, e);
 }
 
 static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_error *e)

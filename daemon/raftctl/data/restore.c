@@ -147,9 +147,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
                    state_keys(p->backup.state) == 1 ? "" : "s", p->file, b->mark.at.index, cluster,
                    b->id, p->self.address, b->mark.revision, b->mark.at.term);
     }
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_print_line(&out, e);
 }
 
 /* Files that root makes in a new directory belong to root. */

@@ -84,9 +84,7 @@ static int print_end(const struct round *r, const struct hook_end *end, struct c
 
     ctl_put_json(object, &line);
     json_decref(object);
-    int code = ctl_write_line(&line, e);
-    buf_done(&line);
-    return code;
+    return ctl_print_line(&line, e);
 }
 
 /* ---- Running them ---- */

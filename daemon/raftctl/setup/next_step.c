@@ -119,7 +119,5 @@ int next_step_print(const struct ctl *ctl, const struct site *s, const struct ne
     struct buf out = BUF_INIT;
 
     (ctl->json ? put_json : put_text)(s, n, &out);
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_print_line(&out, e);
 }

@@ -171,9 +171,7 @@ static int print(const struct ctl *ctl, const struct renewal *r, struct ctl_erro
                               ? ".\nraftd uses it now."
                               : ".\nraftd does not run, and will use it at its start.");
     }
-    int code = ctl_write_line(&out, e);
-    buf_done(&out);
-    return code;
+    return ctl_print_line(&out, e);
 }
 
 /* ---- The command ---- */
