@@ -64,8 +64,7 @@ int leases_list(struct ctl *ctl, const struct invocation *inv, struct buf *answe
     for (bool more = true; code == 0 && more; more = req.after_set) {
         code = take_page(ctl, inv->command, &req, json_object_get(all, "leases"), e);
     }
-    ctl_put_json(all, answer);
-    json_decref(all);
+    ctl_put_new_json(all, answer);
     return code;
 }
 

@@ -21,6 +21,12 @@ void ctl_put_json(const json_t *value, struct buf *out)
     (void)json_dump_callback(value, put_piece, out, JSON_COMPACT | JSON_REAL_PRECISION(12));
 }
 
+void ctl_put_new_json(json_t *value, struct buf *out)
+{
+    ctl_put_json(value, out);
+    json_decref(value);
+}
+
 void ctl_error_json(const struct ctl_error *e, struct buf *out)
 {
     json_t *leader = e->leader ? json_integer(e->leader) : NULL;
@@ -31,8 +37,7 @@ void ctl_error_json(const struct ctl_error *e, struct buf *out)
         (void)json_object_set_new(json_object_get(error, "error"), "line",
                                   json_integer((json_int_t)e->line));
     }
-    ctl_put_json(error, out);
-    json_decref(error);
+    ctl_put_new_json(error, out);
 }
 
 static int exit_status(const struct ctl_error *e)

@@ -29,6 +29,7 @@ int ctl_read(struct buf *in, size_t size);
 
 /* Append a value as compact JSON. */
 void ctl_put_json(const json_t *value, struct buf *out);
+void ctl_put_new_json(json_t *value, struct buf *out); /* takes over the reference */
 
 /* Append {"error":{...}} without a newline. */
 void ctl_error_json(const struct ctl_error *e, struct buf *out);

@@ -151,11 +151,9 @@ static bool is_good(const struct invocation *inv, const struct health *h)
 /* A verdict that raftctl has made, in the form of raftd's. */
 static void put_own_json(const char *name, const char *summary, uint64_t tolerates, struct buf *out)
 {
-    json_t *own = json_pack("{s:s, s:s, s:I, s:n, s:n}", "status", name, "summary", summary,
-                            "tolerates", (json_int_t)tolerates, "told_by", "age_ms");
-
-    ctl_put_json(own, out);
-    json_decref(own);
+    ctl_put_new_json(json_pack("{s:s, s:s, s:I, s:n, s:n}", "status", name, "summary", summary,
+                               "tolerates", (json_int_t)tolerates, "told_by", "age_ms"),
+                     out);
 }
 
 static int print(const struct ctl *ctl, const struct invocation *inv, const json_t *status,

@@ -8,10 +8,7 @@ enum { PATIENCE_MS = 1000 }; /* without --timeout */
 
 static void put_json(const char *running, struct buf *out)
 {
-    json_t *answer = json_pack("{s:s, s:s?}", "raftctl", RAFTD_VERSION, "raftd", running);
-
-    ctl_put_json(answer, out);
-    json_decref(answer);
+    ctl_put_new_json(json_pack("{s:s, s:s?}", "raftctl", RAFTD_VERSION, "raftd", running), out);
 }
 
 static void put_text(const char *running, struct buf *out)

@@ -150,8 +150,7 @@ static int print(const struct taking *t, const char *name, const uint64_t *remov
             (void)json_object_set_new(answer, "file", json_string(name));
             (void)json_object_set_new(answer, "removed", json_integer((json_int_t)*removed));
         }
-        ctl_put_json(answer, &out);
-        json_decref(answer);
+        ctl_put_new_json(answer, &out);
     } else {
         buf_printf(&out, "%s: ", name);
         backup_put_text(&t->backup, &out);

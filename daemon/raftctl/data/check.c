@@ -86,8 +86,7 @@ static void put_json(const struct look *l, struct buf *out)
     (void)json_object_update_new(all, log);
     (void)json_object_update_new(all, state);
     (void)json_object_update_new(all, members);
-    ctl_put_json(all, out);
-    json_decref(all);
+    ctl_put_new_json(all, out);
 }
 
 /* ---- Text ---- */
@@ -177,9 +176,7 @@ static int report_problem(const struct ctl *ctl, const char *verdict, struct buf
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        json_t *answer = json_pack("{s:b, s:s}", "ok", 0, "problem", buf_str(reason));
-        ctl_put_json(answer, &out);
-        json_decref(answer);
+        ctl_put_new_json(json_pack("{s:b, s:s}", "ok", 0, "problem", buf_str(reason)), &out);
     } else {
         buf_printf(&out, "%s: %s", verdict, buf_str(reason));
     }
@@ -235,8 +232,7 @@ static void put_backup(const struct ctl *ctl, const struct backup *b, struct buf
         json_t *all = json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", number(state_keys(b->state)),
                                 "created_ms", number(b->origin.created_ms));
         (void)json_object_update_new(all, backup_json(b));
-        ctl_put_json(all, out);
-        json_decref(all);
+        ctl_put_new_json(all, out);
     } else {
         buf_put_str(out, "sound\nbackup    ");
         backup_put_text(b, out);

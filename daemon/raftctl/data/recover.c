@@ -351,12 +351,11 @@ static int print(const struct ctl *ctl, const struct numbers *numbers, const str
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        json_t *answer =
-            json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)numbers->term, "members",
-                      ids_json(&p->after), "index", (json_int_t)p->after.index, "revision",
-                      (json_int_t)numbers->revision);
-        ctl_put_json(answer, &out);
-        json_decref(answer);
+        ctl_put_new_json(json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)numbers->term,
+                                   "members", ids_json(&p->after), "index",
+                                   (json_int_t)p->after.index, "revision",
+                                   (json_int_t)numbers->revision),
+                         &out);
     } else {
         buf_printf(&out,
                    "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",

@@ -128,13 +128,12 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
 
     uuid_text(&b->cluster, cluster);
     if (ctl->json) {
-        json_t *answer =
+        ctl_put_new_json(
             json_pack("{s:I, s:I, s:I, s:I, s:s, s:s, s:I}", "index", (json_int_t)b->mark.at.index,
                       "revision", (json_int_t)b->mark.revision, "bytes",
                       (json_int_t)p->backup.bytes, "id", (json_int_t)b->id, "address",
-                      p->self.address, "cluster_id", cluster, "term", (json_int_t)b->mark.at.term);
-        ctl_put_json(answer, &out);
-        json_decref(answer);
+                      p->self.address, "cluster_id", cluster, "term", (json_int_t)b->mark.at.term),
+            &out);
     } else {
         buf_printf(&out,
                    "%s: %" PRIu64 " key%s from %s, as of entry %" PRIu64

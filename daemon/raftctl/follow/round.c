@@ -75,15 +75,13 @@ static int print_end(const struct round *r, const struct hook_end *end, struct c
     struct buf line = BUF_INIT;
     json_t *status = end->status < 0 ? json_null() : json_integer(end->status);
     json_t *signal = end->signal ? json_integer(end->signal) : json_null();
-    json_t *object =
+    ctl_put_new_json(
         json_pack("{s:s, s:O?, s:O?, s:O?, s:O?, s:s, s:o, s:o, s:I}", "event", r->event, "state",
                   json_object_get(r->state, "state"), "is_leader",
                   json_object_get(r->state, "is_leader"), "term", json_object_get(r->state, "term"),
                   "fence", json_object_get(r->state, "fence"), "hook", r->list.paths[r->at], "exit",
-                  status, "signal", signal, "took_ms", (json_int_t)end->took_ms);
-
-    ctl_put_json(object, &line);
-    json_decref(object);
+                  status, "signal", signal, "took_ms", (json_int_t)end->took_ms),
+        &line);
     return ctl_print_line(&line, e);
 }
 
