@@ -6,9 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/entropy.h"
 #include "base/mem.h"
-#include "base/mono.h"
-#include "base/prng.h"
 #include "raftctl/bench/load.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
@@ -211,10 +210,9 @@ int bench_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
 {
     struct bench b = {.ctl = ctl};
     struct load *load = NULL;
-    struct prng prng;
+    uint64_t seed;
 
-    prng_seed(&prng, mono_wall_ms() ^ (uint64_t)getpid() << 40);
-    uint64_t seed = prng_next(&prng);
+    entropy_fill(&seed, sizeof seed);
     bench_configure(&b, inv, seed);
     struct load_config config = {
         .socket = ctl->socket,
