@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -321,11 +322,8 @@ static int set_number(const struct option *o, const char *value, struct config *
 static int set_mode(const char *value, struct config *c, struct buf *why)
 {
     size_t digits = strspn(value, "01234567");
-    uint32_t mode = 0;
+    uint32_t mode = (uint32_t)strtoul(value, NULL, 8);
 
-    for (const char *p = value; *p && digits <= 4; p++) {
-        mode = mode * 8 + (uint32_t)(*p - '0');
-    }
     if (digits < 3 || digits > 4 || value[digits] || mode > 0777) {
         buf_printf(
             why,
