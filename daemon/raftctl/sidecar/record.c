@@ -30,7 +30,7 @@ bool record_says(const json_t *answer, const char *verdict)
 
 /* ---- One request ---- */
 
-static void ask(struct record *r, int request, uint64_t patience_ms)
+static void ask(struct record *r, enum record_request request, uint64_t patience_ms)
 {
     r->request = request;
     r->give_up_at = ctl_deadline(patience_ms);

@@ -5,6 +5,8 @@
 
 #include "raftctl/process/resource.h"
 
+enum record_request { RECORD_IDLE, RECORD_BEGINS, RECORD_ENDS };
+
 struct record {
     struct resource resource;
     struct ctl ctl;    /* with a connection of its own */
@@ -13,7 +15,7 @@ struct record {
     mono_ms fired_at;
     bool has_begun; /* raftd has confirmed that this process runs the job */
 
-    enum { RECORD_IDLE, RECORD_BEGINS, RECORD_ENDS } request; /* that is repeated until answered */
+    enum record_request request; /* that is repeated until answered */
     mono_ms give_up_at;
     struct retry retry;
     bool is_stopped;
