@@ -49,7 +49,7 @@ struct answer { /* also a message of a stream */
     uint64_t fence, remaining_ms, term;
     uint32_t node, leader;
     const char *cluster_id; /* NULL: it has none */
-    const char *where; /* who holds or leads, or why this node does not; NULL: it does not say */
+    const char *where; /* names the holder or the leader, or gives the reason for a no; or NULL */
     bool is_taken;     /* another node leads */
     bool is_asked;     /* to step down */
     bool is_awaited;   /* a step-down waits until the resources are ready */

@@ -117,6 +117,11 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
 /* When EVENT_TIMER is needed. It also has to follow each group of other events. */
 mono_ms supervisor_due(const struct supervisor *s);
 
+static inline const char *supervisor_program_name(const struct supervisor *s)
+{
+    return s->settings.program ? s->settings.program : "The holder";
+}
+
 /* Was the last resource told to start? From then on, the claim is never sought again. */
 static inline bool supervisor_has_program(const struct supervisor *s)
 {

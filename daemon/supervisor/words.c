@@ -70,11 +70,6 @@ void words_tell_start(const struct step *x)
 
 /* ---- Outcomes ---- */
 
-static const char *program_of(const struct supervisor *s)
-{
-    return s->settings.program ? s->settings.program : "The holder";
-}
-
 void words_fail(const struct step *x, const struct trouble *trouble)
 {
     struct outcome *o = &x->s->outcome;
@@ -116,8 +111,8 @@ static void append_program(struct supervisor *s, const char *what, const char *t
     char *message = s->outcome.message;
     const size_t size = strlen(message);
 
-    step_print(message + size, sizeof s->outcome.message - size, ". %s was %s%s", program_of(s),
-               what, time);
+    step_print(message + size, sizeof s->outcome.message - size, ". %s was %s%s",
+               supervisor_program_name(s), what, time);
 }
 
 void words_end_claim(const struct step *x, enum fate fate, const char *why)

@@ -11,11 +11,6 @@
 
 enum { LOOK_MS_MIN = 10, LOOK_MS_MAX = 2000 }; /* between two looks at the control groups */
 
-static const char *name_of(const struct scene *c)
-{
-    return c->supervisor->settings.program ? c->supervisor->settings.program : "The holder";
-}
-
 /* ---- The start ---- */
 
 static int set_text(const char *name, const char *text)
@@ -56,8 +51,8 @@ int program_set_environment(const struct scene *c, struct ctl_error *e)
     if (set_lock(c) || set_number("RAFTD_FENCE", t->deadline.fence) ||
         set_number("RAFTD_TERM", t->term) || set_number("RAFTD_NODE_ID", t->node) ||
         set_text("RAFTD_CLUSTER_ID", t->cluster_id)) {
-        return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s", name_of(c),
-                        err_text(-errno));
+        return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s",
+                        supervisor_program_name(c->supervisor), err_text(-errno));
     }
     return 0;
 }
@@ -76,8 +71,8 @@ static int launch(struct program *p, struct scene *c, struct ctl_error *e)
     int code = command.terminal ? relay_split(&c->relay, client_fd(c->client)) : 0;
     code = code ? code : job_start(&c->job, &command, &c->supervisor->tenure.deadline);
     if (code) {
-        return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s", name_of(c),
-                        err_text(code));
+        return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s",
+                        supervisor_program_name(c->supervisor), err_text(code));
     }
     if (command.terminal) {
         spawn_rename(&command, "exec-keeper");
@@ -138,7 +133,7 @@ static enum ending ending_of(const struct scene *c)
 
 static void report_end(struct resource *r, const struct scene *c)
 {
-    r->error.code = judge(&c->job, name_of(c), &r->error);
+    r->error.code = judge(&c->job, supervisor_program_name(c->supervisor), &r->error);
     r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
     resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
     r->report.was_killed = c->job.killing || c->job.forsaken;
