@@ -97,10 +97,26 @@ const struct option ctl_options[OPT_COUNT] = {
                 "the id of the node (default: as configured, or as in the backup)"},
     [OPT_ADDRESS] = {"address", 0, OPTION_TEXT, "HOST:PORT", 0, 0, NULL,
                      "the address that other members connect to (default: as for --id)"},
-    [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS]", 0, 0, NULL,
-                      "a floating address, which this host has only while it holds the lock"},
+    [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS][%IF]", 0, 0, NULL,
+                      "a floating address, which this host has only while it holds the lock; "
+                      "can be repeated"},
     [OPT_INTERFACE] = {"interface", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
                        "the interface for --address (default: the one that has its subnet)"},
+    [OPT_UNIT] = {"unit", 0, OPTION_TEXT, "UNIT", 0, 0, NULL,
+                  "a systemd unit that runs only on the holder; can be repeated"},
+    [OPT_READY] = {"ready", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
+                   "this host is in the line only while this shell command exits with 0"},
+    [OPT_NOTIFY] = {"notify", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
+                    "gets keepalived's arguments: INSTANCE, the name, and MASTER, BACKUP or FAULT"},
+    [OPT_PREFER] = {"prefer", 0, OPTION_TEXT, "MEMBER", 0, 0, NULL,
+                    "the lock moves to this member's host when that host is ready"},
+    [OPT_LOCK_FILE] = {"config", 'c', OPTION_TEXT, "FILE", 0, 0, NULL,
+                       "read options from this file, with lines such as: ttl = 10s"},
+    [OPT_DRY_RUN] = {"dry-run", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+                     "check the options and the file, and take no lock"},
+    [OPT_CLEAN_UP] =
+        {"clean-up", 0, OPTION_FLAG, NULL, 0, 0, NULL,
+         "for ExecStopPost= of raftd-lock@.service: end what a killed raftctl has left"},
     [OPT_HOOK] = {"hook", 0, OPTION_TEXT, "DIR|CMD", 0, 0, NULL,
                   "a directory whose executable files run in the order of their names, or one "
                   "executable file; they get no arguments"},
@@ -263,12 +279,37 @@ static void take_flag(struct parser *p, enum option_id id, const char *text)
     }
 }
 
+static bool is_script(enum option_id id)
+{
+    return id == OPT_CHECK || id == OPT_READY || id == OPT_NOTIFY;
+}
+
+/* NULL: the option cannot be repeated. */
+static struct option_values *values_of(struct invocation *inv, enum option_id id)
+{
+    if (id == OPT_FLOATING) {
+        return &inv->addresses;
+    }
+    return id == OPT_UNIT ? &inv->units : NULL;
+}
+
+static void add_value(struct parser *p, enum option_id id, struct option_values *values)
+{
+    if (values->count == OPTION_VALUES_MAX) {
+        MISTAKE(p, "--%s: '%s' is one too many; a lock can have at most %d", ctl_options[id].name,
+                p->inv->text[id], OPTION_VALUES_MAX);
+    } else {
+        values->text[values->count++] = p->inv->text[id];
+    }
+    p->inv->text[id] = values->text[0];
+}
+
 /* Remove quotes and a comment. A key, name, value or script is taken byte for byte. */
 static const char *read_typed(enum option_id id, char *typed)
 {
     const unsigned how = ctl_options[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
 
-    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || id == OPT_CHECK
+    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || is_script(id)
                ? typed
                : typed_read(typed, how | TYPED_ARGUMENT, NULL);
 }
@@ -282,6 +323,9 @@ static void take_value(struct parser *p, enum option_id id, char *typed)
 
     p->inv->set[id] = true;
     p->inv->text[id] = text;
+    if (values_of(p->inv, id)) {
+        add_value(p, id, values_of(p->inv, id));
+    }
     switch (o->kind) {
     case OPTION_FLAG:
         take_flag(p, id, typed ? text : NULL);
@@ -316,10 +360,10 @@ static enum option_id find_long(const struct command *command, const char *name,
     return OPT_COUNT;
 }
 
-static enum option_id find_letter(char letter)
+static enum option_id find_letter(const struct command *command, char letter)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (ctl_options[i].letter && ctl_options[i].letter == letter) {
+        if (ctl_options[i].letter == letter && option_applies(command, (enum option_id)i)) {
             return (enum option_id)i;
         }
     }
@@ -350,7 +394,7 @@ static void unknown_option(struct parser *p, const char *word)
 /* The value is part of the word (`inside`), or it is the next word. */
 static void take_option(struct parser *p, enum option_id id, const char *word, char *inside)
 {
-    if (id >= OPT_COUNT || !option_applies(p->inv->command, id)) {
+    if (id >= OPT_COUNT) {
         unknown_option(p, word);
         return;
     }
@@ -366,8 +410,8 @@ static void take_option(struct parser *p, enum option_id id, const char *word, c
         }
         inside = p->words[p->at++];
     }
-    if (id >= OPT_GLOBALS && p->inv->set[id]) { /* it is not clear which one was meant */
-        MISTAKE(p, "--%s is given twice", o->name);
+    if (id >= OPT_GLOBALS && p->inv->set[id] && !values_of(p->inv, id)) {
+        MISTAKE(p, "--%s is given twice", o->name); /* it is not clear which one was meant */
         return;
     }
     take_value(p, id, inside);
@@ -385,7 +429,7 @@ static void take_long(struct parser *p, char *word)
 static void take_letters(struct parser *p, char *word)
 {
     for (char *c = word + 1; *c; c++) {
-        enum option_id id = find_letter(*c);
+        enum option_id id = find_letter(p->inv->command, *c);
         bool with_value = id < OPT_COUNT && ctl_options[id].value;
         take_option(p, id, word, with_value && c[1] ? c + 1 : NULL);
         if (id == OPT_COUNT || with_value) {
@@ -462,8 +506,9 @@ static void check_complete(struct parser *p)
         MISTAKE(p, "a command is missing");
         return;
     }
-    /* A floating address can take the place of CMD. */
-    if (inv->args_count + inv->set[OPT_FLOATING] < inv->command->args_min) {
+    const bool needs_no_cmd = inv->set[OPT_FLOATING] || inv->set[OPT_UNIT] ||
+                              inv->set[OPT_LOCK_FILE] || inv->set[OPT_CLEAN_UP];
+    if (inv->args_count + needs_no_cmd < inv->command->args_min) {
         MISTAKE(p, "an argument is missing: %s", inv->command->args);
     }
     for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {

@@ -51,6 +51,13 @@ enum option_id {
     OPT_ADDRESS,
     OPT_FLOATING,
     OPT_INTERFACE,
+    OPT_UNIT,
+    OPT_READY,
+    OPT_NOTIFY,
+    OPT_PREFER,
+    OPT_LOCK_FILE,
+    OPT_DRY_RUN,
+    OPT_CLEAN_UP,
     OPT_HOOK,
     OPT_HOOK_TIMEOUT,
     OPT_WAIT_TIMEOUT,
@@ -99,7 +106,14 @@ extern const struct option ctl_options[OPT_COUNT];
 
 struct command;
 
-enum { INVOCATION_ARGS_MAX = 4 };
+enum { INVOCATION_ARGS_MAX = 4, OPTION_VALUES_MAX = 16 };
+
+/* The values of an option that can be repeated. The invocation's set[] and text[] have the first. */
+struct option_values {
+    uint32_t count;
+    const char *text[OPTION_VALUES_MAX];
+    uint32_t line[OPTION_VALUES_MAX];
+};
 
 struct invocation {
     const struct command *command; /* NULL: no command word was given */
@@ -110,6 +124,8 @@ struct invocation {
     bool set[OPT_COUNT];
     const char *text[OPT_COUNT];
     uint64_t number[OPT_COUNT];
+    uint32_t line[OPT_COUNT]; /* in the file of a lock; 0: from the command line */
+    struct option_values addresses, units;
 };
 
 /* Parse words for a table of commands (argv without the program's name). The first mistake is the
