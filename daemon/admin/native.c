@@ -191,6 +191,7 @@ const struct admin_command admin_native_commands[] = {
     ROW("move-lock", ADMIN_ONCE, native_check_name, NATIVE_MOVE),
     ROW("enter-lock", ADMIN_ONCE, native_check_contestant, NATIVE_ENTER),
     ROW("hold-lock", ADMIN_ONCE, native_check_contestant, NATIVE_HOLD),
+    ROW("note-lock", ADMIN_ONCE, native_check_contestant, NATIVE_NOTE),
     ROW("last-run", ADMIN_ONCE, native_check_any_name, NATIVE_LAST_RUN),
     ROW("begin-run", ADMIN_ONCE, native_check_run, NATIVE_BEGIN_RUN),
     ROW("end-run", ADMIN_ONCE, native_check_run, NATIVE_END_RUN),

@@ -22,7 +22,7 @@ enum {
     CALL_IMPATIENT_T = 6,    /* the same, until a stream is cut that has asked for a leader */
     CALL_ISOLATED_T = 10,    /* the same, until held calls are cut */
     CALL_RETRY_MS = 1000,
-    CALL_OWN_MAX = 640,       /* bytes */
+    CALL_OWN_MAX = 672,       /* bytes */
     CALL_STEP_CHANGES = 4096, /* of the history, that a stream examines in one step */
 };
 #define CALL_TOKEN (UINT64_C(1) << 31U) /* the call's number is above it, a watch's place below */
@@ -189,6 +189,7 @@ struct calls {
     mono_ms now;
     mono_ms leaderless_since; /* 0: a leader is known, and this node keeps up with it */
     bool is_behind;           /* node_is_behind() */
+    bool is_drained;          /* contestants on this member stay outside their lines */
     mono_ms review_at;
     struct call_count counts[CALL_KINDS];
     struct entrance entrances[CALLS_ENTRANCES_MAX];

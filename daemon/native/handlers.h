@@ -2,6 +2,7 @@
 #ifndef RAFTD_NATIVE_HANDLERS_H
 #define RAFTD_NATIVE_HANDLERS_H
 
+#include "base/jw.h"
 #include "native/native.h"
 
 /* True: this node's state refuses the write, and the call has the code and the reason. */
@@ -37,10 +38,10 @@ void native_beat(struct call *call, uint64_t revision);
 /* A stream waits for news, and sends a heartbeat if one is due. */
 void native_rest(struct call *call, uint64_t revision, call_step *next);
 
-call_step native_get, native_list, native_put, native_delete;           /* keys.c */
-call_step native_watch;                                                 /* watch.c */
-call_step native_add_lease, native_leases, native_renew, native_revoke; /* leases.c */
-call_step native_lock, native_unlock, native_enter, native_hold;        /* locks.c */
+call_step native_get, native_list, native_put, native_delete;                 /* keys.c */
+call_step native_watch;                                                       /* watch.c */
+call_step native_add_lease, native_leases, native_renew, native_revoke;       /* leases.c */
+call_step native_lock, native_unlock, native_enter, native_hold, native_note; /* locks.c */
 call_step native_holder, native_watch_holder, native_evict;
 /* With the fence of the request, if it has one. False: there is none, and the call has ended. */
 bool native_find_holder(struct call *call, struct state_kv *holder);
@@ -49,5 +50,17 @@ bool native_find_holder(struct call *call, struct state_kv *holder);
 struct blob *native_pass_stranded(const struct call *call, const struct blob *name);
 call_step native_move;                                                          /* moves.c */
 call_step native_last_run, native_begin_run, native_end_run, native_forget_run; /* once.c */
+
+/* ---- standing.c ---- */
+
+/* Is this member drained, and does the client know what that means? */
+bool native_is_drained(const struct call *call);
+/* Why the contestants of this member cannot take over now. NULL: they can. */
+const char *native_member_trouble(const struct call *call, raft_id id);
+/* As notes_put(), for the note of the request. `why` may be NULL, and is made printable. */
+void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
+                     struct state_txn *txn);
+void native_put_standing(const struct call *call, const struct state_kv *own,
+                         const struct state_kv *holder, struct jw *j);
 
 #endif

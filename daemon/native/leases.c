@@ -147,7 +147,7 @@ static void revoke_now(struct call *call)
     if (call_failed(call)) {
         return;
     }
-    own->marks = own_contestant(call_state(call), call->lease).marks;
+    own->marks = own_count(call_state(call), call->lease);
     state_each_leased(call_state(call), call->lease, look_for_holder, &(struct search){call, 0});
     own->told = state_index(call_state(call));
     call->undo = yields ? repeat_release : NULL;

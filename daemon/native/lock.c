@@ -5,6 +5,7 @@
 
 #include "base/crc.h"
 #include "native/report.h"
+#include "state/notes.h"
 #include "state/own.h"
 
 const char lock_is_free[] = "the lock has no holder";
@@ -38,6 +39,22 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
                    holder.create_revision);
     (void)snprintf(why, why_size, "%s, and the request has fence %" PRIu64 ": nothing was written",
                    holder.lease ? now : lock_is_free, fence);
+    return false;
+}
+
+bool lock_fails_check(const struct state *state, const struct state_kv *holder,
+                      const struct state_kv *contestant)
+{
+    const struct cursor name = cursor_over(holder->key, state_contestant_prefix(holder) - 1U);
+    struct state_kv at = *holder;
+    bool has_more = notes_find(state, name, contestant->lease).flags & NOTE_DOUBTFUL;
+
+    for (uint32_t i = 0; has_more && i <= LOCK_WAITING_MAX; i++) {
+        if (notes_find(state, name, at.lease).flags & NOTE_PROVEN) {
+            return true;
+        }
+        has_more = state_behind(state, at.key, at.key_size, &at);
+    }
     return false;
 }
 

@@ -11,6 +11,8 @@
 #include "node/node.h"
 #include "wire/admin.h"
 
+enum { LOCK_WAITING_MAX = 100 }; /* contestants behind the holder that a choice looks at */
+
 extern const char lock_is_free[]; /* the sentence for a refusal */
 
 /* The key that holds the lock, borrowed until the state changes. All zeros: none. */
@@ -21,6 +23,11 @@ uint64_t lock_mark(const struct state_kv *holder);
  * A state that lags may say no wrongly. The transaction checks a yes again. */
 bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
                  size_t why_size);
+
+/* Is this waiting contestant known to fail its check? A check may pass only on the holder, so its
+ * failure counts only if it has passed on a standby: on one of those that are in the line now. */
+bool lock_fails_check(const struct state *state, const struct state_kv *holder,
+                      const struct state_kv *contestant);
 
 /* What the marks of a contestant's lease say (state/own.h). */
 void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease);

@@ -7,6 +7,7 @@
 #include "native/lock.h"
 #include "native/report.h"
 #include "node/locks/eviction.h"
+#include "state/notes.h"
 #include "state/own.h"
 
 enum { TTL_DEFAULT_MS = 10000 };
@@ -20,7 +21,7 @@ static struct contestant *begin(struct call *call)
     if (c) {
         c->contest.only_contestants = true;
         c->contest.yields = r->yields;
-        c->contest.is_unfit = r->unfit;
+        c->contest.is_unfit = r->unfit || (r->yields && call->calls->is_drained);
         c->contest.member = r->yields ? call_member_mark(call) : c->contest.member;
     }
     return c;
@@ -121,12 +122,28 @@ static void entered(struct call *call)
 
 static void enter_now(struct call *call)
 {
-    const struct blob *value = native_request(call)->value;
+    const struct admin_request *r = native_request(call);
+    struct contest contest = call->contestant->contest;
+    struct buf memory = BUF_INIT;
+    struct state_txn more;
+    struct own_key key;
 
-    call_write(call,
-               contest_enter(&call->contestant->contest, value ? value->data : NULL,
-                             value ? value->size : 0, 0),
-               entered);
+    state_txn_init(&more);
+    native_put_note(call, 0, NULL, &memory, &more);
+    if (contest.member && r->note_flags & NOTE_STARTS) {
+        more.ops[more.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
+    }
+    contest.more = &more;
+    struct blob *txn =
+        contest_enter(&contest, r->value ? r->value->data : NULL, r->value ? r->value->size : 0, 0);
+    buf_done(&memory);
+    call_write(call, txn, entered);
+}
+
+static void reply_drained(struct call *call)
+{
+    buf_put_str(call_text(call), native_is_drained(call) ? "{\"drained\":true}" : "{}");
+    native_reply(call);
 }
 
 static void enter_unless_evicted(struct call *call)
@@ -136,7 +153,9 @@ static void enter_unless_evicted(struct call *call)
 
 void native_enter(struct call *call)
 {
-    if (begin(call)) {
+    if (native_is_drained(call)) {
+        reply_drained(call);
+    } else if (begin(call)) {
         native_write_unless(call, native_lacks_leases, enter_unless_evicted);
     }
 }
@@ -162,15 +181,25 @@ static void mend_marks(struct call *call)
     call_write(call, blob_take(&call->txn), marked);
 }
 
-static struct blob *marks_to_mend(const struct call *call)
+/* `flags` are those that raftd adds to the note. */
+static void plan_marks(struct call *call, uint32_t flags)
 {
+    const struct admin_request *r = native_request(call);
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
     struct own_key key;
-    const struct state_op has_started = own_mark_op(STATE_OP_DELETE, OWN_CHOSEN, call->lease, &key);
 
-    if (native_request(call)->runs && own_contestant(call_state(call), call->lease).is_starting) {
-        return state_txn_of(NULL, &has_started);
+    state_txn_init(&txn);
+    native_put_note(call, flags, r->value, &memory, &txn);
+    if (r->runs && own_contestant(call_state(call), call->lease).is_starting) {
+        txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_DELETE, OWN_CHOSEN, call->lease, &key);
     }
-    return contest_mark(&call->contestant->contest, call_state(call));
+    call->txn = txn.ops_count ? state_txn_blob(&txn) : NULL;
+    if (!call->txn && !(flags & NOTE_OUTSIDE)) {
+        call->txn = contest_mark(&call->contestant->contest, call_state(call));
+    }
+    call->undo = call->txn ? mend_marks : NULL;
+    buf_done(&memory);
 }
 
 static void reply_standing(struct call *call)
@@ -197,9 +226,9 @@ static void reply_standing(struct call *call)
     jw_u64(&json, "term", view.term);
     jw_u64(&json, "node", call->calls->config.id);
     jw_str(&json, "cluster_id", cluster_text);
+    native_put_standing(call, &own, &holder, &json);
     jw_object_end(&json);
-    call->txn = marks_to_mend(call);
-    call->undo = call->txn ? mend_marks : NULL;
+    plan_marks(call, 0);
     call_reply(call, json.out);
 }
 
@@ -216,6 +245,24 @@ void native_hold(struct call *call)
     if (begin(call)) {
         call_note_renewal(call);
         call_read(call, renew);
+    }
+}
+
+static void reply_noted(struct call *call)
+{
+    if (call->code == 0 && call->time.ttl_s == 0) {
+        call_fail(call, -RD_ENO_LEASE, contestant_is_gone);
+    } else if (!call_failed(call) && !contestant_is_evicted(call)) {
+        plan_marks(call, NOTE_OUTSIDE);
+        reply_drained(call);
+    }
+}
+
+void native_note(struct call *call)
+{
+    if (begin(call)) {
+        call_note_renewal(call);
+        call_ask(call, ASK_RENEW, call_deadline(call), reply_noted);
     }
 }
 

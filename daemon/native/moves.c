@@ -10,24 +10,22 @@
 #include "native/handlers.h"
 #include "native/lock.h"
 #include "raft/membership.h"
+#include "state/notes.h"
 #include "state/own.h"
 
-enum {
-    WAITING_MAX = 100, /* contestants behind the holder that a move looks at */
-    CONFIRM_MS = 2000, /* for the chosen one to show that it is alive */
-};
+enum { CONFIRM_MS = 2000 }; /* for the chosen one to show that it is alive */
 
 struct move { /* the `memory` of the call */
-    uint64_t leases[WAITING_MAX];
-    uint64_t fence;               /* of the holder that look() has accepted; 0: none yet */
-    uint64_t chosen;              /* the lease that was marked last, */
-    mono_ms chosen_at;            /* at this time */
-    uint64_t silent[WAITING_MAX]; /* those that have not confirmed */
+    uint64_t leases[LOCK_WAITING_MAX];
+    uint64_t fence;                    /* of the holder that look() has accepted; 0: none yet */
+    uint64_t chosen;                   /* the lease that was marked last, */
+    mono_ms chosen_at;                 /* at this time */
+    uint64_t silent[LOCK_WAITING_MAX]; /* those that have not confirmed */
     uint32_t silent_count;
 };
 
 struct line {
-    struct state_kv holder, waiting[WAITING_MAX];
+    struct state_kv holder, waiting[LOCK_WAITING_MAX];
     uint32_t count;
     bool has_more;
 };
@@ -56,7 +54,7 @@ static void read_waiting(const struct call *call, struct line *line)
 
     line->count = 0;
     while ((line->has_more = state_behind(call_state(call), next.key, next.key_size, &next)) &&
-           line->count < WAITING_MAX) {
+           line->count < LOCK_WAITING_MAX) {
         line->waiting[line->count++] = next;
     }
 }
@@ -100,40 +98,47 @@ static void refuse_for(struct call *call, int code, const char *subject, uint64_
     call_fail(call, code, buf_str(why));
 }
 
+struct outsider {
+    raft_id wanted; /* 0: any member */
+    struct note note;
+};
+
+static bool look_for_outsider(void *outsider, const struct note *n)
+{
+    struct outsider *o = outsider;
+
+    if (n->flags & NOTE_OUTSIDE && (!o->wanted || n->member == o->wanted)) {
+        o->note = *n;
+    }
+    return !o->note.flags;
+}
+
 static void refuse_empty(struct call *call, const struct line *line)
 {
+    const struct blob *name = native_request(call)->key;
     raft_id wanted = native_request(call)->member_id;
+    struct outsider o = {.wanted = wanted};
     struct buf *why = call_text(call);
 
+    notes_each(call_state(call), cursor_over(name->data, name->size), look_for_outsider, &o);
     buf_put_str(why, line->has_more ? "none of the first 100 contestants waits"
                                     : "no other contestant waits");
     if (wanted) {
         buf_put_str(why, " on ");
         put_member(why, call, wanted);
     }
-    buf_printf(why, ", so the holder keeps the lock. Start raftctl lock %s first",
-               wanted ? "there" : "on another host");
+    buf_put_str(why, ", so the holder keeps the lock. ");
+    if (o.note.flags) {
+        buf_put_str(why, "The one on ");
+        put_member(why, call, o.note.member);
+        buf_printf(why, " is outside the line: %.*s", (int)o.note.why.left, o.note.why.data);
+    } else {
+        buf_printf(why, "Start raftctl lock %s first", wanted ? "there" : "on another host");
+    }
     call_fail(call, -RD_ENO_TARGET, buf_str(why));
 }
 
 /* ---- The choice ---- */
-
-static const char *member_trouble(const struct call *call, raft_id id)
-{
-    struct node_health health;
-
-    node_health_get(node_of(call), call->calls->now, &health);
-    for (uint32_t i = 0; i < health.count; i++) {
-        const struct node_member_health *m = &health.members[i];
-
-        if (m->id == id && m->answers) {
-            return m->ability == RAFT_STALLED   ? "is on a member whose disk hangs"
-                   : raft_can_write(m->ability) ? NULL
-                                                : "is on a member that is far behind";
-        }
-    }
-    return "is on a member that does not answer";
-}
 
 /* How long before the leader's answer the lease was renewed. UINT64_MAX: it has expired. */
 static uint64_t age_of(const struct call *call, uint64_t lease)
@@ -161,7 +166,8 @@ static bool is_silent(const struct move *m, uint64_t lease)
 
 /* NULL: it can take the lock now. A contestant that yields renews four times in each TTL, always
  * through its member. Others have their own habits. */
-static const char *trouble_of(const struct call *call, const struct state_kv *contestant)
+static const char *trouble_of(const struct call *call, const struct line *line,
+                              const struct state_kv *contestant)
 {
     const struct own_contestant c = own_contestant(call_state(call), contestant->lease);
     uint64_t ttl_ms = state_lease(call_state(call), contestant->lease)->ttl_s * 1000;
@@ -177,7 +183,10 @@ static const char *trouble_of(const struct call *call, const struct state_kv *co
     if (has_habits) {
         return NULL;
     }
-    return c.is_unfit ? "cannot run its program" : member_trouble(call, c.member);
+    if (lock_fails_check(call_state(call), &line->holder, contestant)) {
+        return "fails its check";
+    }
+    return c.is_unfit ? "cannot run its program" : native_member_trouble(call, c.member);
 }
 
 /* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL: none. */
@@ -190,7 +199,7 @@ static const struct state_kv *first_in(const struct call *call, const struct lin
         raft_id member = own_contestant(call_state(call), kv->lease).member;
 
         if ((wanted ? member == wanted : !avoided || member != avoided) &&
-            (even_in_trouble || !trouble_of(call, kv))) {
+            (even_in_trouble || !trouble_of(call, line, kv))) {
             return kv;
         }
     }
@@ -220,7 +229,7 @@ static void refuse_unsuitable(struct call *call, const struct line *line)
         return;
     }
     (void)snprintf(rest, sizeof rest, "%s, so the holder keeps the lock",
-                   trouble_of(call, troubled));
+                   trouble_of(call, line, troubled));
     refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", troubled->lease, rest);
 }
 
@@ -342,8 +351,8 @@ static bool has_confirmed(struct call *call, uint64_t lease)
         return true;
     }
     if (waited >= CONFIRM_MS) {
-        m->silent[m->silent_count % WAITING_MAX] = lease;
-        m->silent_count += m->silent_count < WAITING_MAX;
+        m->silent[m->silent_count % LOCK_WAITING_MAX] = lease;
+        m->silent_count += m->silent_count < LOCK_WAITING_MAX;
     }
     call_sleep(call, now + 1 + waited / 8, look);
     return false;
@@ -453,7 +462,7 @@ static bool is_stranded(const struct call *call, const struct state_kv *contesta
     const struct own_contestant c = own_contestant(call_state(call), contestant->lease);
 
     return yields(call, contestant) && !c.is_evicted &&
-           (member_trouble(call, c.member) ||
+           (native_member_trouble(call, c.member) ||
             node_has_just_lost(node_of(call), c.member, call->calls->now));
 }
 

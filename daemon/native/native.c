@@ -16,6 +16,7 @@ const struct method native_methods[NATIVE_OPS] = {
     [NATIVE_UNLOCK] = {native_unlock, CALL_WRITE, METHOD_URGENT},
     [NATIVE_ENTER] = {native_enter, CALL_WRITE, 0},
     [NATIVE_HOLD] = {native_hold, CALL_READ, METHOD_URGENT},
+    [NATIVE_NOTE] = {native_note, CALL_READ, 0},
     [NATIVE_HOLDER] = {native_holder, CALL_READ, 0},
     [NATIVE_WATCH_HOLDER] = {native_watch_holder, CALL_UNCOUNTED, STREAM},
     [NATIVE_EVICT] = {native_evict, CALL_WRITE, 0},

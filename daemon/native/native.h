@@ -20,6 +20,7 @@ enum native_op {
     NATIVE_UNLOCK,
     NATIVE_ENTER, /* these two never wait, so that a client can outlast a restart of raftd */
     NATIVE_HOLD,
+    NATIVE_NOTE, /* instead, for a contestant that is outside the line */
     NATIVE_HOLDER,
     NATIVE_WATCH_HOLDER,
     NATIVE_EVICT,

@@ -58,8 +58,18 @@ struct own_contestant own_contestant(const struct state *s, uint64_t lease)
     c.is_starting = chosen != NULL;
     c.named_at = member ? member->mod_revision : 0;
     c.chosen_at = chosen ? chosen->mod_revision : 0;
-    c.marks = (uint32_t)(member != NULL) + c.is_evicted + c.is_asked + c.is_starting;
     return c;
+}
+
+uint32_t own_count(const struct state *s, uint64_t lease)
+{
+    uint32_t count = 0;
+
+    for (struct kv_item *item = kv_leased_from(&s->map, lease, OWN_PREFIX, sizeof OWN_PREFIX - 1);
+         item && own_is_key(item->key, item->key_size); item = kv_next_leased(item)) {
+        count++;
+    }
+    return count;
 }
 
 bool own_is_evicted(const struct state *s, uint64_t lease)

@@ -35,7 +35,7 @@ enum own_mark {
     OWN_MEMBER,  /* through which the lease has entered its line */
     OWN_EVICTED, /* the leader does not renew the lease */
     OWN_ASKED,   /* to step down */
-    OWN_CHOSEN,  /* as the next holder, and its program does not run yet */
+    OWN_CHOSEN,  /* as the next holder, or it has a check; and its program does not run yet */
     OWN_MARKS,
 };
 
@@ -48,7 +48,6 @@ struct own_contestant {
     bool is_unfit; /* it could not start its program */
     bool is_evicted, is_asked, is_starting;
     uint64_t named_at, chosen_at; /* the revisions of these marks; 0: none */
-    uint32_t marks;               /* their number */
 };
 
 struct own_member { /* memory for own_member_put() */
@@ -57,6 +56,7 @@ struct own_member { /* memory for own_member_put() */
 };
 
 struct own_contestant own_contestant(const struct state *s, uint64_t lease);
+uint32_t own_count(const struct state *s, uint64_t lease); /* its marks and notes (notes.h) */
 bool own_is_evicted(const struct state *s, uint64_t lease);
 bool own_is_named_by(const struct own_contestant *c, const void *key, size_t key_size);
 /* Has another contestant with this lease named its member, and is it still in its line? */

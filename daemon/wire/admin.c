@@ -136,6 +136,8 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.yields = r->yields;
     m.runs = r->runs;
     m.unfit = r->unfit;
+    m.note_flags = r->note_flags;
+    m.setup = r->setup;
     m.reason = r->reason;
     if (r->after_set) {
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
@@ -191,6 +193,8 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .yields = m->yields != 0,
         .runs = m->runs != 0,
         .unfit = m->unfit != 0,
+        .note_flags = m->note_flags,
+        .setup = m->setup,
         .reason = m->reason,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,

@@ -73,8 +73,10 @@ struct admin_request {
     uint32_t linger_ms;       /* from the end of that group to the end of the lease */
     bool prefix, progress;    /* watch-key */
     bool yields, runs, unfit; /* of a contestant */
-    uint32_t reason;          /* remove-lease: enum lock_end */
-    uint64_t after;           /* watch-key: a revision. leases: an id */
+    uint32_t note_flags;      /* these two go into its note (state/notes.h) */
+    uint64_t setup;
+    uint32_t reason; /* remove-lease: enum lock_end */
+    uint64_t after;  /* watch-key: a revision. leases: an id */
     struct admin_run run;
 };
 void admin_request_done(struct admin_request *r);

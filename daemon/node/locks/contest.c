@@ -86,6 +86,9 @@ struct blob *contest_enter(const struct contest *c, const void *value, size_t va
     if (c->member) {
         txn.ops[txn.ops_count++] = member_put(c, &mark);
     }
+    for (uint32_t i = 0; c->more && i < c->more->ops_count; i++) {
+        txn.ops[txn.ops_count++] = c->more->ops[i];
+    }
     struct blob *whole = state_txn_blob(&txn);
     blob_unref(first);
     return whole;

@@ -28,8 +28,9 @@ struct contest {
     /* Only keys NAME/LEASE with that lease count, and only the present can be read. Contestants with
      * and without this flag exclude each other, because both count all of these keys. */
     bool only_contestants;
-    bool yields, is_unfit; /* these three go into the mark of its lease (state/own.h) */
-    uint32_t member;       /* 0: it gets no mark */
+    bool yields, is_unfit;        /* these three go into the mark of its lease (state/own.h) */
+    uint32_t member;              /* 0: it gets no mark */
+    const struct state_txn *more; /* its operations join those of contest_enter(); may be NULL */
     struct contest_key own;
     struct contest_key ahead; /* a key before it in the line, as of the last look */
     uint64_t ahead_lease;

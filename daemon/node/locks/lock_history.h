@@ -1,6 +1,6 @@
 /* lock_history.h - the holders of locks, as one node saw them change.
  *
- * It is only for people: no decision depends on it. Each held lock has a record, which says since
+ * It is for people, and for the delay of a preferred member. Each held lock has a record, which says since
  * when it is held. At most LOCK_HISTORY_NAMES records also have a log of their changes, and stay
  * when their lock is free. docs/design/leases.md has the reasons for the rules.
  *

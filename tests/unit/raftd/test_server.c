@@ -234,7 +234,8 @@ static void test_each_command_checks_its_request(void **state)
          "bootstrap, add-server, invite, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
-         "holder, evict, move-lock, enter-lock, hold-lock, last-run, begin-run, end-run, "
+         "holder, evict, move-lock, enter-lock, hold-lock, note-lock, last-run, begin-run, "
+         "end-run, "
          "forget-run, watch-key, watch-holder, backup, "
          "log-level, reload, overview, locks, history"},
         {"add-server", "error invalid: member_id: "},

@@ -1,0 +1,149 @@
+/* The note of a contestant (state/notes.h), and what it is told about the others. */
+#include "base/utf8.h"
+#include "native/handlers.h"
+#include "native/lock.h"
+#include "node/locks/lock_verdict.h"
+#include "raft/membership.h"
+#include "state/notes.h"
+#include "state/own.h"
+
+enum { FAILURES_MS = 24 * 3600 * 1000 }; /* older failures on a preferred member are forgiven */
+
+static struct cursor name_of(const struct call *call)
+{
+    const struct blob *name = native_request(call)->key;
+
+    return cursor_over(name->data, name->size);
+}
+
+/* 0: the request names none, or no member has that name. */
+static raft_id preferred_member(const struct call *call)
+{
+    const struct admin_request *r = native_request(call);
+    const struct node *node = call->calls->config.node;
+    const raft_id id = r->text[0] ? node_member_named(node, r->text) : r->member_id;
+
+    return id && membership_find(raft_membership(node_raft(node)), id) ? id : 0;
+}
+
+bool native_is_drained(const struct call *call)
+{
+    return call->calls->is_drained && native_request(call)->note_flags & NOTE_AWARE;
+}
+
+static struct cursor printable(struct blob *why)
+{
+    size_t size = why ? mono_earlier(why->size, NOTE_WHY_MAX) : 0;
+
+    while (size > NOTE_WHY_MAX - 4 && !utf8_is_valid(why->data, size)) {
+        size--; /* a character was cut */
+    }
+    if (size) {
+        utf8_make_printable((char *)why->data, size);
+    }
+    return cursor_over(size ? why->data : NULL, size);
+}
+
+/* A contestant that has nothing to say gets no note. */
+void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
+                     struct state_txn *txn)
+{
+    const struct admin_request *r = native_request(call);
+    const struct note note = {
+        .lease = call->lease,
+        .flags = flags | (r->note_flags & NOTE_OF_CLIENT) |
+                 (preferred_member(call) == call->calls->config.id ? NOTE_PREFERRED : 0) |
+                 (flags && native_is_drained(call) ? NOTE_DRAINED : 0),
+        .member = call_member_mark(call),
+        .setup = r->setup,
+        .name = name_of(call),
+        .why = printable(why)};
+
+    if (note.member && (note.setup || note.flags & ~(uint32_t)NOTE_AWARE ||
+                        notes_find(call_state(call), note.name, note.lease).flags)) {
+        notes_put(call_state(call), &note, memory, txn);
+    }
+}
+
+const char *native_member_trouble(const struct call *call, raft_id id)
+{
+    struct node_health health;
+
+    node_health_get(call->calls->config.node, call->calls->now, &health);
+    for (uint32_t i = 0; i < health.count; i++) {
+        const struct node_member_health *m = &health.members[i];
+
+        if (m->id == id && m->answers) {
+            return m->ability == RAFT_STALLED   ? "is on a member whose disk hangs"
+                   : raft_can_write(m->ability) ? NULL
+                                                : "is on a member that is far behind";
+        }
+    }
+    return "is on a member that does not answer";
+}
+
+/* Does a contestant wait behind this one whose check passes? */
+static bool is_outdone(const struct call *call, struct state_kv at)
+{
+    const struct state *state = call_state(call);
+
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+         i++) {
+        const struct own_contestant c = own_contestant(state, at.lease);
+        const uint32_t flags = notes_find(state, name_of(call), at.lease).flags;
+
+        if ((flags & (NOTE_PROVEN | NOTE_DOUBTFUL)) == NOTE_PROVEN && !c.is_evicted &&
+            !native_member_trouble(call, c.member)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Of the holders on this member, since the last one that has left in good order. */
+static uint64_t failures_here(const struct call *call)
+{
+    const struct cursor name = name_of(call);
+    const struct lock_record *r =
+        lock_history_find(node_lock_history(call->calls->config.node), name.data, name.left);
+    uint64_t failures = 0;
+
+    for (uint32_t i = 0; r && r->log && i < r->log->count; i++) {
+        const struct lock_change *change = &r->log->changes[i];
+
+        if (change->previous == call->calls->config.id && lock_cause_is_end(change->cause)) {
+            const bool is_recent = change->at_ms + FAILURES_MS > r->since_ms;
+
+            failures = lock_verdict_is_failure(change) && is_recent ? failures + 1 : 0;
+        }
+    }
+    return failures;
+}
+
+/* Two contestants that each prefer their own member must not take the lock from each other. */
+static void put_preference(const struct call *call, const struct note *of_holder, struct jw *j)
+{
+    const raft_id preferred = preferred_member(call);
+
+    if (!preferred) {
+        jw_null(j, "preferred");
+        return;
+    }
+    jw_bool(j, "preferred",
+            preferred == call->calls->config.id && !(of_holder->flags & NOTE_PREFERRED));
+    jw_u64(j, "failures", failures_here(call));
+}
+
+void native_put_standing(const struct call *call, const struct state_kv *own,
+                         const struct state_kv *holder, struct jw *j)
+{
+    const struct admin_request *r = native_request(call);
+    const struct note of_holder = notes_find(call_state(call), name_of(call), holder->lease);
+
+    jw_flag(j, "drained", native_is_drained(call));
+    jw_flag(j, "differs", of_holder.flags && of_holder.setup != r->setup);
+    jw_flag(j, "outdone", r->note_flags & NOTE_STARTS && !r->runs && is_outdone(call, *own));
+    if (r->text[0] || r->member_id) {
+        put_preference(call, &of_holder, j);
+    }
+}
