@@ -136,6 +136,17 @@ void config_api_url(const struct config *c, char *url, size_t size);
  * origin. `path` names the file that was loaded. Reading the text gives the same values. */
 void config_dump(const struct config *c, const char *path, FILE *out);
 
+/* Another file that follows the rules of raftd.conf. */
+struct config_keys {
+    const char *section;      /* the only one; its header is optional */
+    const char *const *names; /* NULL-terminated */
+    /* Gets a value of names[key] with its quotes and comment. Returns NULL, or what is wrong. */
+    const char *(*take)(void *arg, uint32_t key, const char *typed, uint32_t line);
+    void *arg;
+};
+/* Appends a line "file:line: ..." to `errors` for each mistake. */
+void config_read_keys(const char *path, const struct config_keys *keys, struct buf *errors);
+
 /* For manuals and tests: calls cb for each key, in the order of the table. */
 struct config_option_info {
     const char *section, *key, *default_text, *help;

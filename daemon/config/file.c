@@ -1,4 +1,4 @@
-/* file.c - reads raftd.conf with inih.
+/* file.c - reads raftd.conf, and files like it, with inih.
  *
  * inih gives no line numbers, takes an indented line for one more value of the key before it, and
  * stays in the old section after a malformed "[section". How it cuts long lines and comments depends
@@ -69,6 +69,14 @@ static void enter_section(struct reader *r, const char *text)
     size = size < sizeof r->section ? size : sizeof r->section - 1;
     memcpy(r->section, name, size);
     r->section[size] = 0;
+    if (r->load->keys) {
+        r->skip = !option_is_named(r->load->keys->section, r->section);
+        if (r->skip) {
+            load_error(r->load, here(r), "unknown section [%s]; write [%s], or delete this line",
+                       r->section, r->load->keys->section);
+        }
+        return;
+    }
     if (option_is_section(r->section)) {
         r->skip = false;
         if (option_is_named("node", r->section) && r->load->node_line == 0) {
@@ -109,7 +117,7 @@ static bool accept_line(struct reader *r, const char *text)
     if (r->skip) {
         return false;
     }
-    if (r->section[0] == 0) {
+    if (r->section[0] == 0 && !r->load->keys) {
         load_error(r->load, here(r), "no section yet; write [node] or another section before it");
         r->skip = true;
         return false;
@@ -201,6 +209,24 @@ static char *read_line(char *text, int text_size, void *arg)
     return text;
 }
 
+static void take_other_key(struct reader *r, const struct config_keys *keys, const char *key)
+{
+    struct buf hint = BUF_INIT;
+
+    for (uint32_t i = 0; keys->names[i]; i++) {
+        if (option_is_named(keys->names[i], key)) {
+            const char *why = keys->take(keys->arg, i, r->value, (uint32_t)r->line);
+            if (why) {
+                load_error(r->load, here(r), "%s", why);
+            }
+            return;
+        }
+    }
+    option_suggest_among(keys->section, keys->names, key, &hint);
+    load_error(r->load, here(r), "unknown key \"%.60s\"%s", key, buf_str(&hint));
+    buf_done(&hint);
+}
+
 static int take_pair(void *arg, const char *section, const char *key, const char *value)
 {
     struct reader *r = arg;
@@ -209,6 +235,10 @@ static int take_pair(void *arg, const char *section, const char *key, const char
     (void)section;
     (void)value;
     if (!key) { /* some builds of inih report what they take for a section */
+        return 1;
+    }
+    if (r->load->keys) {
+        take_other_key(r, r->load->keys, key);
         return 1;
     }
     if (o) {
@@ -373,6 +403,13 @@ bool load_file(struct load *l, const struct config_source *source)
     }
     buf_done(&content);
     return readable;
+}
+
+void config_read_keys(const char *path, const struct config_keys *keys, struct buf *errors)
+{
+    struct load l = {.path = path, .keys = keys, .errors = errors};
+
+    (void)load_file(&l, &(struct config_source){0});
 }
 
 int config_source_open(struct config_source *source, const char *path, struct buf *errors)

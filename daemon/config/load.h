@@ -22,7 +22,8 @@ struct place {
 
 struct load {
     const char *path;
-    bool has_no_file; /* the default file does not exist */
+    const struct config_keys *keys; /* NULL: those of raftd.conf */
+    bool has_no_file;               /* the default file does not exist */
     struct buf *errors;
     struct buf *warnings; /* may be NULL */
     uint32_t errors_count;

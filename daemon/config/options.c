@@ -201,7 +201,7 @@ const struct option option_table[OPTIONS] = {
 bool option_is_named(const char *name, const char *typed)
 {
     while (*name && (tolower((unsigned char)*typed) == *name ||
-                     (*name == '_' && (*typed == '-' || *typed == ' ')))) {
+                     (strchr("_-", *name) && *typed && strchr("_- ", *typed)))) {
         name++;
         typed++;
     }
@@ -241,18 +241,27 @@ static unsigned unlikeness(const char *written, const char *known)
     return distance <= 1 + size / 3 && distance < strlen(known) ? distance : UINT32_MAX;
 }
 
-void option_suggest_section(const char *section, struct buf *out)
+/* `names` ends with NULL. NULL: none is similar. */
+static const char *nearest(const char *const *names, const char *written)
 {
     const char *best = NULL;
-    unsigned best_unlikeness = UINT32_MAX;
 
-    for (size_t i = 0; i < OPTIONS; i++) {
-        unsigned u = unlikeness(section, option_table[i].section);
-        if (u < best_unlikeness) {
-            best_unlikeness = u;
-            best = option_table[i].section;
+    for (; *names; names++) {
+        if (unlikeness(written, *names) < (best ? unlikeness(written, best) : UINT32_MAX)) {
+            best = *names;
         }
     }
+    return best;
+}
+
+void option_suggest_section(const char *section, struct buf *out)
+{
+    const char *names[OPTIONS + 1] = {0};
+
+    for (size_t i = 0; i < OPTIONS; i++) {
+        names[i] = option_table[i].section;
+    }
+    const char *best = nearest(names, section);
     if (best) {
         buf_printf(out, "; did you mean [%s]?", best);
         return;
@@ -265,34 +274,37 @@ void option_suggest_section(const char *section, struct buf *out)
     }
 }
 
-void option_suggest_key(const char *section, const char *key, struct buf *out)
+void option_suggest_among(const char *section, const char *const *names, const char *key,
+                          struct buf *out)
 {
-    const struct option *best = NULL;
-    unsigned best_unlikeness = UINT32_MAX;
+    const char *best = nearest(names, key);
 
-    for (size_t i = 0; i < OPTIONS; i++) {
-        const struct option *o = &option_table[i];
-        unsigned u = option_is_named(o->section, section) ? unlikeness(key, o->key) : UINT32_MAX;
-        if (u < best_unlikeness) {
-            best_unlikeness = u;
-            best = o;
-        }
-    }
     if (best) {
-        buf_printf(out, "; did you mean \"%s\"?", best->key);
+        buf_printf(out, "; did you mean \"%s\"?", best);
         return;
     }
-    for (size_t i = 0; i < OPTIONS; i++) {
-        if (option_is_named(option_table[i].key, key)) {
-            buf_printf(out, "; it belongs in [%s]", option_table[i].section);
-            return;
+    buf_printf(out, "; the keys of [%s] are", section);
+    for (; *names; names++) {
+        buf_printf(out, " %s", *names);
+    }
+}
+
+void option_suggest_key(const char *section, const char *key, struct buf *out)
+{
+    const char *names[OPTIONS + 1] = {0};
+    const char *home = NULL;
+
+    for (size_t i = 0, count = 0; i < OPTIONS; i++) {
+        if (option_is_named(option_table[i].section, section)) {
+            names[count++] = option_table[i].key;
+        } else if (!home && option_is_named(option_table[i].key, key)) {
+            home = option_table[i].section;
         }
     }
-    buf_printf(out, "; the keys of [%s] are", section);
-    for (size_t i = 0; i < OPTIONS; i++) {
-        if (option_is_named(option_table[i].section, section)) {
-            buf_printf(out, " %s", option_table[i].key);
-        }
+    if (home && !nearest(names, key)) {
+        buf_printf(out, "; it belongs in [%s]", home);
+    } else {
+        option_suggest_among(section, names, key, out);
     }
 }
 

@@ -55,7 +55,7 @@ _Static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its ori
 /* The row for users of config.h, with the name of its variable. */
 struct config_option_info option_info(const struct option *o);
 
-/* Does the user mean this name? Case does not matter, and '-' or a blank stands for '_'. */
+/* Does the user mean this name? Case does not matter, and '_', '-' and a blank are alike. */
 bool option_is_named(const char *name, const char *typed);
 
 /* The row of a key, or NULL. */
@@ -66,6 +66,8 @@ bool option_is_section(const char *section);
  * list of names. */
 void option_suggest_section(const char *section, struct buf *out);
 void option_suggest_key(const char *section, const char *key, struct buf *out);
+void option_suggest_among(const char *section, const char *const *names, const char *key,
+                          struct buf *out);
 
 /* Stores a value that typed_read() has read. For a repeatable option it adds one, and "" removes
  * all before it. 0, or -RD_EINVALID with the reason and the remedy appended to `why`; then `c`

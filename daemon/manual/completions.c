@@ -22,19 +22,13 @@ static enum value_kind kind_of(const char *placeholder)
     static const struct {
         const char *name;
         enum value_kind kind;
-    } kinds[] = {{"FILE", VALUE_FILE},
-                 {"PATH", VALUE_FILE},
-                 {"DIR|CMD", VALUE_FILE},
-                 {"D", VALUE_DIRECTORY},
-                 {"LEVEL", VALUE_LEVEL},
-                 {"COMMAND", VALUE_COMMAND},
-                 {"[COMMAND]", VALUE_COMMAND},
-                 {"-- CMD...", VALUE_FILE},
-                 {"NAME -- CMD...", VALUE_FILE},
-                 {"[NAME] [-- CMD...]", VALUE_FILE},
-                 {"[FILE]", VALUE_FILE},
-                 {"ID", VALUE_MEMBER},
-                 {"OLD NEW HOST:PORT", VALUE_MEMBER}};
+    } kinds[] = {{"FILE", VALUE_FILE},           {"PATH", VALUE_FILE},
+                 {"DIR|CMD", VALUE_FILE},        {"D", VALUE_DIRECTORY},
+                 {"LEVEL", VALUE_LEVEL},         {"COMMAND", VALUE_COMMAND},
+                 {"[COMMAND]", VALUE_COMMAND},   {"-- CMD...", VALUE_FILE},
+                 {"NAME -- CMD...", VALUE_FILE}, {"[NAME] [-- CMD...]", VALUE_FILE},
+                 {"[FILE]", VALUE_FILE},         {"ID", VALUE_MEMBER},
+                 {"MEMBER", VALUE_MEMBER},       {"OLD NEW HOST:PORT", VALUE_MEMBER}};
 
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         if (strcmp(placeholder, kinds[i].name) == 0) {

@@ -15,6 +15,7 @@ raftctl_sources = files(
   'follow/follow.c', 'follow/hook.c', 'follow/hook_list.c', 'follow/round.c', 'follow/stream.c',
   # exec and lock: the supervisor's loop and its resources
   'sidecar/check.c', 'sidecar/commands.c', 'sidecar/details.c', 'sidecar/uplink.c', 'sidecar/loop.c', 'sidecar/program.c',
+  'sidecar/lock_file.c',
   # the floating address of a lock
   'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/netlink.c', 'address/probe.c',
   'address/source.c', 'address/timely.c',

@@ -193,6 +193,7 @@ struct parser {
     const struct command *commands;
     uint32_t count, at;
     char *const *words;
+    uint32_t line;  /* of a file; 0: the command line */
     bool only_args; /* after -- */
     bool unknown;   /* the command is; the words after it are ignored */
     struct invocation *inv;
@@ -279,13 +280,12 @@ static void take_flag(struct parser *p, enum option_id id, const char *text)
     }
 }
 
-static bool is_script(enum option_id id)
+bool options_is_script(enum option_id id)
 {
     return id == OPT_CHECK || id == OPT_READY || id == OPT_NOTIFY;
 }
 
-/* NULL: the option cannot be repeated. */
-static struct option_values *values_of(struct invocation *inv, enum option_id id)
+struct option_values *options_values(struct invocation *inv, enum option_id id)
 {
     if (id == OPT_FLOATING) {
         return &inv->addresses;
@@ -299,9 +299,11 @@ static void add_value(struct parser *p, enum option_id id, struct option_values 
         MISTAKE(p, "--%s: '%s' is one too many; a lock can have at most %d", ctl_options[id].name,
                 p->inv->text[id], OPTION_VALUES_MAX);
     } else {
+        values->line[values->count] = p->line;
         values->text[values->count++] = p->inv->text[id];
     }
     p->inv->text[id] = values->text[0];
+    p->inv->line[id] = values->line[0];
 }
 
 /* Remove quotes and a comment. A key, name, value or script is taken byte for byte. */
@@ -309,26 +311,27 @@ static const char *read_typed(enum option_id id, char *typed)
 {
     const unsigned how = ctl_options[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
 
-    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || is_script(id)
+    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || options_is_script(id)
                ? typed
                : typed_read(typed, how | TYPED_ARGUMENT, NULL);
 }
 
-/* `typed` is NULL for a flag without a value. */
-static void take_value(struct parser *p, enum option_id id, char *typed)
+/* `given` is NULL for a flag without a value. */
+static void take_value(struct parser *p, enum option_id id, const char *given)
 {
     const struct option *o = &ctl_options[id];
     uint64_t *number = &p->inv->number[id];
-    const char *text = typed ? read_typed(id, typed) : "";
+    const char *text = given ? given : "";
 
     p->inv->set[id] = true;
     p->inv->text[id] = text;
-    if (values_of(p->inv, id)) {
-        add_value(p, id, values_of(p->inv, id));
+    p->inv->line[id] = p->line;
+    if (options_values(p->inv, id)) {
+        add_value(p, id, options_values(p->inv, id));
     }
     switch (o->kind) {
     case OPTION_FLAG:
-        take_flag(p, id, typed ? text : NULL);
+        take_flag(p, id, given);
         break;
     case OPTION_TEXT:
         if (!text[0] && id != OPT_VALUE) {
@@ -346,6 +349,14 @@ static void take_value(struct parser *p, enum option_id id, char *typed)
         take_choice(p, o, text, number);
         break;
     }
+}
+
+int options_take(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
+                 struct ctl_error *e)
+{
+    e->code = 0;
+    take_value(&(struct parser){.inv = inv, .line = line, .error = e}, id, text);
+    return e->code;
 }
 
 /* Options of different commands may have the same name. */
@@ -400,7 +411,7 @@ static void take_option(struct parser *p, enum option_id id, const char *word, c
     }
     const struct option *o = &ctl_options[id];
     if (!o->value) {
-        take_value(p, id, inside);
+        take_value(p, id, inside ? read_typed(id, inside) : NULL);
         return;
     }
     if (!inside) {
@@ -410,11 +421,11 @@ static void take_option(struct parser *p, enum option_id id, const char *word, c
         }
         inside = p->words[p->at++];
     }
-    if (id >= OPT_GLOBALS && p->inv->set[id] && !values_of(p->inv, id)) {
+    if (id >= OPT_GLOBALS && p->inv->set[id] && !options_values(p->inv, id)) {
         MISTAKE(p, "--%s is given twice", o->name); /* it is not clear which one was meant */
         return;
     }
-    take_value(p, id, inside);
+    take_value(p, id, read_typed(id, inside));
 }
 
 static void take_long(struct parser *p, char *word)

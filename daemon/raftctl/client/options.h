@@ -135,6 +135,13 @@ struct invocation {
 int options_parse(const struct command *commands, uint32_t count, char *const *words,
                   struct invocation *out, struct ctl_error *e);
 
+/* Checks and stores a value from a line of a file. Borrows `text`. 0, or -RD_EUSAGE. */
+int options_take(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
+                 struct ctl_error *e);
+/* NULL: the option cannot be repeated. */
+struct option_values *options_values(struct invocation *inv, enum option_id id);
+bool options_is_script(enum option_id id);
+
 /* The help of an option, as this command means it. */
 const char *options_help(const struct command *command, enum option_id id);
 
