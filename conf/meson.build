@@ -12,7 +12,7 @@ places = {
 }
 
 if is_service
-  foreach unit : ['raftd', 'raftd-backup', 'raftd-follow', 'raftd-wait-online']
+  foreach unit : ['raftd', 'raftd-backup', 'raftd-follow', 'raftd-lock@', 'raftd-wait-online']
     configure_file(input: unit + '.service.in', output: unit + '.service',
       configuration: places, install_dir: unitdir)
   endforeach

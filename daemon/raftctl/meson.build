@@ -10,15 +10,18 @@ raftctl_sources = files(
   'client/key_file.c', 'client/key_json.c', 'client/key_list.c', 'client/version.c',
   'client/node_config.c',
   # the processes of a program
-  'process/checker.c', 'process/family.c', 'process/guard.c', 'process/job.c', 'process/relay.c', 'process/spawn.c',
+  'process/aide.c', 'process/checker.c', 'process/family.c', 'process/guard.c', 'process/job.c', 'process/relay.c', 'process/spawn.c',
   # follow
   'follow/follow.c', 'follow/hook.c', 'follow/hook_list.c', 'follow/round.c', 'follow/stream.c',
   # exec and lock: the supervisor's loop and its resources
   'sidecar/check.c', 'sidecar/commands.c', 'sidecar/details.c', 'sidecar/uplink.c', 'sidecar/loop.c', 'sidecar/program.c',
   'sidecar/lock_file.c',
+  'sidecar/notifier.c', 'sidecar/service.c',
+  # the units of a lock
+  'units/gate.c', 'units/steward.c', 'units/systemctl.c', 'units/units.c',
   # the floating address of a lock
   'address/address.c', 'address/announce.c', 'address/cidr.c', 'address/host.c', 'address/netlink.c', 'address/probe.c',
-  'address/source.c', 'address/timely.c',
+  'address/others.c', 'address/source.c', 'address/timely.c',
   # once
   'top/runs.c', 'sidecar/once.c', 'sidecar/record.c', 'once.c',
   # top, locks and history

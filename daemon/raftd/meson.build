@@ -2,7 +2,7 @@
 raftd_needs = [admin, api, config, dns, health, monitor, net, node, openapi_documents, owners, store, wire, libevent]
 raftd_parts_lib = static_library('raftd_parts',
   'server/addresses.c', 'server/groups.c', 'server/health.c', 'server/holders.c', 'server/snapshots.c',
-  'server/shared_read.c', 'server/stall.c', 'server/systemd.c',
+  'server/shared_read.c', 'server/stall.c',
   'show/lock_changes.c', 'show/lock_list.c', 'show/lock_notes.c', 'show/metrics.c', 'show/notes.c', 'show/overview.c',
   'show/report.c', 'show/view.c', 'show/web.c', 'show/holder_location.c',
   'commands/answers.c', 'commands/backup.c', 'commands/claims.c', 'commands/membership.c', 'commands/requests.c',

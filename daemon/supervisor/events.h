@@ -28,6 +28,8 @@ enum query_type {
     QUERY_HOLD,
     QUERY_WATCH,
     QUERY_RELEASE,
+    QUERY_NOTE_LOCK,
+    QUERY_MOVE_LOCK, /* to this member */
     QUERY_TYPES,
 };
 
@@ -39,6 +41,9 @@ struct query {
     bool names_group;    /* raftd may end the lease when raftctl's control group is empty */
     bool runs;           /* all resources are ready */
     enum ending ending;
+    uint64_t fence;                        /* of the holder that is to be moved */
+    bool is_doubtful, is_proven, is_stuck; /* for raftd's note of the contestant */
+    const char *why;                       /* it is outside, stuck or doubtful; "": it is not */
 };
 
 struct answer { /* also a message of a stream */
@@ -54,6 +59,8 @@ struct answer { /* also a message of a stream */
     bool is_asked;     /* to step down */
     bool is_awaited;   /* a step-down waits until the resources are ready */
     bool is_evicted;   /* the lease still has the time of its last renewal */
+    bool is_drained, is_outdone, is_preferred; /* "Notes" in proto/PROTOCOL.md */
+    uint64_t failures;
 };
 
 struct trouble {
@@ -66,10 +73,10 @@ struct trouble {
 };
 
 enum event_type {
-    EVENT_TIMER,  /* all other events that had come are handled */
-    EVENT_SIGNAL, /* `signal` ends raftctl before the program has started */
-    EVENT_ORPHANED, /* this is a guardian's copy. raftctl has died, and none of its processes is left */
-    EVENT_FITNESS, /* trouble.text says why this host could not hold the resources; NULL: it could */
+    EVENT_TIMER,    /* all other events that had come are handled */
+    EVENT_SIGNAL,   /* `signal` ends raftctl before the program has started */
+    EVENT_ORPHANED, /* raftctl has died, and none of its processes is left. This is a guardian's copy, or `answer` has the lease and the revision */
+    EVENT_FITNESS, /* trouble.text says why this host could not hold the resources. NULL: it could; "": that is not known yet */
 
     EVENT_LINK_UP,
     EVENT_LINK_DOWN, /* or it was not made: `trouble` */
@@ -78,6 +85,8 @@ enum event_type {
     /* From the resource with the number `resource`: */
     EVENT_UP,     /* the next one may start. With `is_starting`, it is reported again when ready */
     EVENT_FAILED, /* `trouble`. It still has to be stopped. If that may pass, and the program has not started, raftctl then waits outside the line */
+    EVENT_AILS,   /* `trouble`: a check that `began` has failed, and none has passed yet */
+    EVENT_STUCK,  /* it was told to stop, and trouble.text says what is left of it */
     EVENT_ENDS,   /* its work is done, or not needed. It still has to be stopped */
     EVENT_EXPIRED, /* its enforcer ends it, because the deadline has passed. May have trouble.text */
     EVENT_ESCAPED, /* it has left the control group */
@@ -90,6 +99,9 @@ struct supervisor_event {
     struct trouble trouble;
     int signal;
     uint32_t resource;
+    const char *doubt; /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
+    bool has_passed;   /* EVENT_FITNESS: that check has passed */
+    uint64_t began;
     bool is_starting;
     bool was_killed;  /* EVENT_DOWN: the program needed SIGKILL */
     bool is_recorded; /* EVENT_DOWN: raftd knows the exit status, so a failure is no death */

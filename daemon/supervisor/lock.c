@@ -1,16 +1,17 @@
 /* The claim of `lock` and `once`. It gets a lease, enters the line, and then asks `hold-lock`, which
  * renews the lease. The lease is known before the key exists, so each request can be repeated on a new
- * link. `watch-holder` is the stream. */
+ * link. `watch-holder` is the stream. Outside the line, it asks `note-lock` instead. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/err.h"
-#include "supervisor/step.h"
+#include "supervisor/standing.h"
 
 enum {
     RELEASE_MS = 3000,     /* outlasts an election or a restart of raftd */
     LEAVE_MS = 1000,       /* instead, if the lock is not held */
     ORPHAN_MS_MAX = 60000, /* of the guardian's attempts, however long the TTL is */
+    NOTE_MS = 1000,        /* at most, between two questions outside the line */
     REPLACED_MS = 100,     /* from SIGTERM to SIGKILL if the next holder may be starting */
 };
 
@@ -23,9 +24,17 @@ static struct query next_question(const struct step *x)
                       .lease = x->t->lease,
                       .ttl_ms = x->t->lease ? 0 : settings->ttl_ms,
                       .runs = x->t->runs,
-                      .names_group = !x->t->has_escaped};
+                      .names_group = !x->t->has_escaped,
+                      .is_doubtful = x->s->doubt[0] && !x->t->runs,
+                      .is_proven = x->s->is_proven,
+                      .is_stuck = x->t->stuck[0] != 0};
 
     q.type = x->t->entered ? QUERY_HOLD_LOCK : q.type;
+    q.why = q.is_doubtful && !q.is_stuck ? x->s->doubt : x->t->stuck;
+    if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
+        q.type = QUERY_NOTE_LOCK;
+        q.why = x->s->unfit;
+    }
     for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
         q.names_group = q.names_group && !settings->resources[i].outlasts_group;
         q.linger_ms = (uint32_t)mono_later(q.linger_ms, settings->resources[i].linger_ms);
@@ -59,8 +68,31 @@ static enum deadline_verdict take_lease(const struct step *x)
 
 static enum deadline_verdict take_entry(const struct step *x)
 {
-    x->t->entered = x->in->answer.revision;
+    x->s->is_drained = x->in->answer.is_drained;
+    x->t->entered = x->s->is_drained ? 0 : x->in->answer.revision;
+    x->t->fit_since = x->now;
     deadline_skip_answer(&x->t->deadline);
+    return DEADLINE_NONE;
+}
+
+/* The note is only for people, so a refusal does not matter. raftd 0.3.0 does not know the request. */
+static enum deadline_verdict take_note(const struct step *x)
+{
+    const int refusal = x->in->trouble.code;
+
+    if (!refusal || refusal == -RD_EINVALID) {
+        x->s->is_drained = x->in->answer.is_drained;
+    }
+    x->t->deadline.open = false;
+    deadline_ask_by(&x->t->deadline, x->now + mono_earlier(x->s->settings.ttl_ms / 4, NOTE_MS));
+    return DEADLINE_NONE;
+}
+
+static enum deadline_verdict take_move(const struct step *x)
+{
+    if (x->in->trouble.code) {
+        STEP_NOTE(x, "the lock does not move to this member: %s", x->in->trouble.text);
+    }
     return DEADLINE_NONE;
 }
 
@@ -99,6 +131,7 @@ static enum deadline_verdict take_claim(const struct step *x)
     x->s->is_taken = !a->holds;
     deadline_keep_alive(&t->deadline, a->remaining_ms, x->now);
     STEP_PRINT(x->s->where, "%s", a->where);
+    standing_take_answer(x);
     return verdict;
 }
 
@@ -114,15 +147,16 @@ static enum deadline_verdict take_news(const struct step *x)
 static bool take(const struct step *x, enum deadline_verdict *out)
 {
     static enum deadline_verdict (*const takers[])(const struct step *) = {
-        [QUERY_ADD_LEASE] = take_lease,
-        [QUERY_ENTER_LOCK] = take_entry,
-        [QUERY_HOLD_LOCK] = take_claim,
-        [QUERY_WATCH_HOLDER] = take_news};
+        [QUERY_ADD_LEASE] = take_lease, [QUERY_ENTER_LOCK] = take_entry,
+        [QUERY_HOLD_LOCK] = take_claim, [QUERY_WATCH_HOLDER] = take_news,
+        [QUERY_NOTE_LOCK] = take_note,  [QUERY_MOVE_LOCK] = take_move};
+    const enum query_type to = x->in->answer.to;
     const struct trouble *refusal = &x->in->trouble;
     struct deadline *d = &x->t->deadline;
 
-    if (!refusal->code || x->in->answer.to == QUERY_WATCH_HOLDER) {
-        *out = takers[x->in->answer.to](x);
+    if (!refusal->code || to == QUERY_WATCH_HOLDER || to == QUERY_MOVE_LOCK ||
+        (to == QUERY_NOTE_LOCK && refusal->code != -RD_ENO_LEASE)) {
+        *out = takers[to](x);
     } else if (refusal->code == -RD_ENO_LEASE) {
         *out = take_loss(x, refusal->text);
     } else {

@@ -3,7 +3,7 @@ supervisor_sources = files(
   # The times of a claim, of checks, and of an address
   'deadline.c', 'check_plan.c', 'lifetime.c', 'vacancy.c',
   # The machine
-  'step.c', 'lock.c', 'leadership.c', 'words.c', 'supervisor.c')
+  'step.c', 'words.c', 'standing.c', 'lock.c', 'leadership.c', 'supervisor.c')
 supervisor_lib = static_library('supervisor', supervisor_sources, include_directories: inc, dependencies: base,
   c_args: warnings)
 supervisor = declare_dependency(link_with: supervisor_lib, include_directories: inc, dependencies: base)

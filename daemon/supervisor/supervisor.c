@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "supervisor/step.h"
+#include "supervisor/standing.h"
 #include "supervisor/words.h"
 
 enum { PREPARE_MS = 250 }; /* for a resource that needs its linger time of the claim to start */
@@ -85,11 +85,14 @@ static void lose(const struct step *x, const char *why)
     }
 }
 
-static void step_outside(const struct step *x, const char *why)
+/* It returns at once, to the end of the line. */
+static void give_way(const struct step *x, const char *why)
 {
-    STEP_PRINT(x->s->unfit, "%s", why);
-    words_tell_unfit(x);
-    x->t->returns = true;
+    if (stop(x)) {
+        STEP_NOTE(x, "giving way to a host whose check passes: %s", why);
+        x->t->ending = ENDING_CHECK_FAILED;
+        x->t->returns = true;
+    }
 }
 
 /* ---- Events of the process ---- */
@@ -108,6 +111,8 @@ static void on_orphaned(const struct step *x)
 {
     struct tenure *t = x->t;
 
+    t->lease = t->lease ? t->lease : x->in->answer.lease;
+    t->entered = t->entered ? t->entered : x->in->answer.revision;
     t->started = x->s->settings.resources_count;
     for (uint32_t i = 0; i < t->started; i++) {
         const struct resource_traits *traits = &x->s->settings.resources[i];
@@ -118,19 +123,23 @@ static void on_orphaned(const struct step *x)
     deadline_lose(&t->deadline);
     (void)stop(x);
     t->is_orphan = true;
+    t->returns = x->s->settings.stays = false;
     t->ending = ENDING_DIED;
 }
 
 static void on_fitness(const struct step *x)
 {
-    const char *why = x->in->trouble.text;
-
     rd_assert(x->s->phase <= PHASE_WAITING);
-    if (why && strncmp(why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
-        step_outside(x, why);
-        (void)stop(x);
+    const char *why = standing_take_fitness(x);
+
+    if (why && why[0] && strncmp(why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
+        standing_step_outside(x, why);
+        if (x->s->phase == PHASE_WAITING) {
+            (void)stop(x);
+        }
     } else if (!why && x->s->phase == PHASE_OUTSIDE) {
         x->s->unfit[0] = 0;
+        deadline_wake(&x->t->deadline);
         enter(x, PHASE_WAITING);
     }
 }
@@ -207,6 +216,21 @@ static void take_verdict(const struct step *x, enum deadline_verdict verdict, bo
     }
 }
 
+static void mind_standing(const struct step *x)
+{
+    const struct supervisor *s = x->s;
+
+    if (s->is_drained && s->phase != PHASE_OUTSIDE && stop(x)) {
+        if (supervisor_has_program(s)) {
+            words_end_claim(x, FATE_MOVED, "its member is drained");
+        } else {
+            standing_step_outside(x, standing_drained);
+        }
+    } else if (s->doubt[0] && !x->t->started && standing_is_outdone(x, x->now)) {
+        give_way(x, s->doubt);
+    }
+}
+
 static void on_answer(const struct step *x)
 {
     struct supervisor *s = x->s;
@@ -228,6 +252,7 @@ static void on_answer(const struct step *x)
     }
     take_verdict(x, verdict,
                  before.fence && !before.lost && x->t->deadline.ends_at < before.ends_at);
+    mind_standing(x);
 }
 
 /* ---- Events of resources ---- */
@@ -250,8 +275,8 @@ static void on_failed(const struct step *x)
     if (!stop(x)) {
         return;
     }
-    if (!supervisor_has_program(x->s) && trouble->may_pass) {
-        step_outside(x, trouble->text);
+    if (x->s->settings.stays || (!supervisor_has_program(x->s) && trouble->may_pass)) {
+        standing_fail(x, trouble->text);
     } else if (!supervisor_has_program(x->s)) {
         words_fail(x, trouble);
     } else {
@@ -260,6 +285,23 @@ static void on_failed(const struct step *x)
         o->is_routine = trouble->is_routine;
     }
     x->t->ending = trouble->ending ? trouble->ending : x->t->ending;
+}
+
+static void on_ails(const struct step *x)
+{
+    if (!x->t->runs && standing_is_outdone(x, x->in->began)) {
+        give_way(x, x->in->trouble.text);
+    }
+}
+
+/* It stays in PHASE_STOPPING, and so the lock stays here (S3, S4). */
+static void on_stuck(const struct step *x)
+{
+    STEP_PRINT(x->t->stuck, "%s", x->in->trouble.text);
+    STEP_WARN(x, "stuck: %s. %s", x->t->stuck,
+              x->t->deadline.lost ? "The lock is lost, so another host may run beside it"
+                                  : "The lock stays here until that ends, or until raftctl evict");
+    deadline_wake(&x->t->deadline);
 }
 
 static void on_ends(const struct step *x)
@@ -298,10 +340,13 @@ static void on_down(const struct step *x)
 
 /* ---- What each phase does after an event ---- */
 
-/* S3: this goes on while resources start and stop. */
+/* S3: this goes on while resources start and stop. Outside the line, the lease keeps the reason. */
 static bool renews(const struct supervisor *s)
 {
-    return s->phase > PHASE_OUTSIDE && s->phase < PHASE_RELEASING && !s->tenure.deadline.lost;
+    if (s->phase == PHASE_OUTSIDE) {
+        return s->unfit[0] && !s->settings.tries_once;
+    }
+    return s->phase < PHASE_RELEASING && !s->tenure.deadline.lost;
 }
 
 static mono_ms talk_at(const struct supervisor *s)
@@ -360,6 +405,7 @@ static void notice_readiness(const struct step *x)
 {
     if (!x->t->runs && !x->t->unready) {
         x->t->runs = true;
+        x->t->ran_at = x->now;
         deadline_ask_by(&x->t->deadline, x->t->is_awaited ? 0 : UINT64_MAX);
     }
 }
@@ -385,8 +431,10 @@ static void release(const struct step *x)
         return;
     }
     step_disconnect(x);
+    x->t->returns |= x->s->settings.stays && x->s->outcome.status == SUPERVISOR_LOST;
     enter(x, x->t->returns ? PHASE_OUTSIDE : PHASE_DONE);
     if (x->t->returns) {
+        standing_return(x);
         begin_tenure(x->s);
     }
 }
@@ -410,6 +458,7 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
         [EVENT_ANSWER] = on_answer,     [EVENT_UP] = on_up,
         [EVENT_FAILED] = on_failed,     [EVENT_ENDS] = on_ends,
         [EVENT_EXPIRED] = on_expired,   [EVENT_ESCAPED] = on_escaped,
+        [EVENT_AILS] = on_ails,         [EVENT_STUCK] = on_stuck,
         [EVENT_DOWN] = on_down};
     static void (*const duties[PHASE_DONE])(const struct step *) = {[PHASE_STARTING] = start_next,
                                                                     [PHASE_ACTIVE] =
@@ -439,8 +488,10 @@ mono_ms supervisor_due(const struct supervisor *s)
 
     if (s->phase <= PHASE_WAITING) {
         const mono_ms tells_at = s->told ? UINT64_MAX : s->began + WORDS_SLOW_MS;
+        const mono_ms returns_at = s->pause.at ? s->pause.at : UINT64_MAX;
 
-        return mono_earlier(talks_at, mono_earlier(tells_at, wait_ends_at(s)));
+        return mono_earlier(mono_earlier(talks_at, returns_at),
+                            mono_earlier(tells_at, wait_ends_at(s)));
     }
     if (s->phase == PHASE_RELEASING) {
         return mono_earlier(s->tenure.release_by,

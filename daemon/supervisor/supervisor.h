@@ -9,6 +9,8 @@
 #ifndef RAFTD_SUPERVISOR_SUPERVISOR_H
 #define RAFTD_SUPERVISOR_SUPERVISOR_H
 
+#include <stddef.h>
+
 #include "supervisor/deadline.h"
 #include "supervisor/events.h"
 #include "supervisor/retry.h"
@@ -19,7 +21,7 @@ enum { /* exit statuses, see raftctl(1) */
        SUPERVISOR_FAILED = 125,
 };
 
-enum { SUPERVISOR_RESOURCES_MAX = 8 };
+enum { SUPERVISOR_RESOURCES_MAX = 24 };
 
 enum phase {
     PHASE_OUTSIDE,   /* this host could not hold the resources, or that is not known yet */
@@ -45,8 +47,11 @@ struct supervisor_settings {
     const struct claim_kind *kind;
     uint64_t ttl_ms; /* of a lock */
     uint64_t grace_ms;
-    uint64_t wait_ms; /* for the claim; UINT64_MAX: no limit */
-    bool tries_once;  /* the wait also ends when another client has the claim */
+    uint64_t wait_ms;   /* for the claim; UINT64_MAX: no limit */
+    bool tries_once;    /* the wait also ends when another client has the claim */
+    bool stays;         /* instead of an exit with 75, it returns to the line */
+    uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
+    uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t resources_count;
     const char *program, *socket; /* for messages */
@@ -63,14 +68,19 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     bool is_asked, is_awaited; /* as in struct answer */
     bool has_waited;           /* behind another holder */
     bool is_replaced;          /* the lock is lost, and the next holder may be starting */
+    mono_ms fit_since;         /* in the line, and with the present result of the check */
+    mono_ms outdone_at;        /* since then a better contestant waits behind it; 0: none does */
 
     enum resource_state resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t started;   /* the number of resources that were told to start */
     uint32_t unready;   /* a bit for each one that is up, and still starts */
-    bool runs;          /* all were ready */
+    bool runs;          /* all were ready, */
+    mono_ms ran_at;     /* at this time */
+    char stuck[256];    /* see EVENT_STUCK; "": it is not */
     bool has_escaped;   /* one has left the control group */
     bool is_orphan;     /* see EVENT_ORPHANED */
     bool returns;       /* to PHASE_OUTSIDE, after the release */
+    bool has_failed;    /* and it pauses there */
     mono_ms stopped_at; /* when the program was stopped against its will; 0: it was not */
     enum ending ending;
     mono_ms release_by;
@@ -103,9 +113,15 @@ struct supervisor { /* read only, outside this directory */
     bool is_taken;    /* its last answer named another holder, or another node as the leader */
     uint32_t leader;  /* 0: none is known */
     char where[1024]; /* raftd's reason, as part of a sentence; "": none yet */
-    char missing[SUPERVISOR_TEXT_SIZE];    /* why raftd does not answer; "": it does */
-    char unfit[1024];                      /* why this host stays outside; "": it does not */
-    bool told_missing, told_waiting, told; /* by a note; the last: by any */
+    char missing[SUPERVISOR_TEXT_SIZE];                /* why raftd does not answer; "": it does */
+    bool told_missing, told_waiting, told_doubt, told; /* by a note; the last: by any */
+
+    /* Its standing (standing.h) */
+    char unfit[1024]; /* why this host stays outside; "": it does not */
+    char doubt[256];  /* as in the last EVENT_FITNESS; "": none */
+    bool is_proven;   /* its check has passed while it waited */
+    bool is_drained;
+    struct retry pause; /* after a failure; `at` is 0 when it is over */
 };
 
 void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now);
@@ -116,6 +132,11 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
 
 /* When EVENT_TIMER is needed. It also has to follow each group of other events. */
 mono_ms supervisor_due(const struct supervisor *s);
+
+/* As keepalived calls it: MASTER, BACKUP or FAULT. NULL: it is changing. */
+const char *supervisor_role(const struct supervisor *s);
+/* One line for people: whether this host holds or waits, and why. */
+void supervisor_describe(const struct supervisor *s, char *text, size_t size);
 
 static inline const char *supervisor_program_name(const struct supervisor *s)
 {

@@ -17,8 +17,8 @@ static const char *why_waiting(const struct supervisor *s)
 {
     const char *last = s->missing[0] ? s->missing : s->where;
 
-    if (s->unfit[0]) {
-        return s->unfit;
+    if (s->unfit[0] || s->phase == PHASE_OUTSIDE) {
+        return s->unfit[0] ? s->unfit : "it is not known yet whether this host is ready";
     }
     return last[0] ? last : s->settings.kind->silence;
 }
@@ -47,7 +47,15 @@ void words_tell_waiting(const struct step *x)
     struct supervisor *s = x->s;
     const bool is_slow = !s->told && x->now >= s->began + WORDS_SLOW_MS;
 
-    if (words_is_refused(s) && !s->missing[0] && !s->told_waiting) {
+    if (s->phase == PHASE_OUTSIDE) {
+        if (is_slow) {
+            STEP_NOTE(x, "waiting outside the line: %s", why_waiting(s));
+            has_told(x);
+        }
+    } else if (words_is_refused(s) && s->doubt[0] && s->told_waiting && !s->told_doubt) {
+        STEP_NOTE(x, "this host is only the last resort: %s", s->doubt);
+        s->told_doubt = true;
+    } else if (words_is_refused(s) && !s->missing[0] && !s->told_waiting) {
         STEP_NOTE(x, "waiting until %s: %s", s->settings.kind->holds, why_waiting(s));
         s->told_waiting = true;
         has_told(x);
@@ -65,6 +73,40 @@ void words_tell_start(const struct step *x)
     if (x->s->told) {
         STEP_NOTE(x, "%s with fence %" PRIu64 "%s%s", x->s->settings.kind->holds,
                   x->t->deadline.fence, program ? ": running " : "", program ? program : "");
+    }
+}
+
+/* ---- The present state ---- */
+
+const char *supervisor_role(const struct supervisor *s)
+{
+    if (s->phase == PHASE_OUTSIDE && s->unfit[0]) {
+        return s->is_drained ? "BACKUP" : "FAULT";
+    }
+    if (s->phase == PHASE_WAITING ? s->tenure.entered != 0
+                                  : s->phase >= PHASE_RELEASING && s->tenure.started) {
+        return "BACKUP";
+    }
+    return s->phase == PHASE_ACTIVE ? "MASTER" : NULL;
+}
+
+void supervisor_describe(const struct supervisor *s, char *text, size_t size)
+{
+    const struct tenure *t = &s->tenure;
+
+    if (s->phase <= PHASE_WAITING) {
+        const bool is_doubtful = s->phase == PHASE_WAITING && s->doubt[0] && !s->missing[0];
+
+        step_print(text, size, "waiting%s: %s",
+                   s->phase == PHASE_OUTSIDE ? " outside the line"
+                   : is_doubtful             ? " as the last resort"
+                                             : "",
+                   is_doubtful ? s->doubt : why_waiting(s));
+    } else if (s->phase <= PHASE_ACTIVE) {
+        step_print(text, size, "holding %s with fence %" PRIu64 "%s", s->settings.kind->what,
+                   t->deadline.fence, t->runs ? "" : ", and still starting");
+    } else {
+        step_print(text, size, "%s%s", t->stuck[0] ? "stuck: " : "stopping", t->stuck);
     }
 }
 
@@ -144,6 +186,9 @@ void words_program_is_down(const struct step *x)
         return;
     }
     x->s->outcome.leader = x->s->leader;
+    if (x->s->settings.stays) { /* units may still run */
+        return;
+    }
     append_program(x->s, x->in->was_killed ? "killed within " : "stopped within ",
                    human_duration_text(x->now - x->t->stopped_at).text);
 }

@@ -35,7 +35,7 @@ static sim_us gone_at(const struct part *p)
 
 static bool has_resource_up(const struct copy *c)
 {
-    for (const struct part *p = c->parts; p < c->parts + SUPERVISOR_RESOURCES_MAX; p++) {
+    for (const struct part *p = c->parts; p < c->parts + COPY_PARTS; p++) {
         if (c->sim->now < gone_at(p)) {
             return true;
         }
@@ -182,6 +182,12 @@ static void report(struct copy *c, uint32_t number)
         event.type = s->recovering || sim_dice(s, 20) ? EVENT_UP : EVENT_FAILED;
         event.trouble.code = -RD_EINVALID;
         p->up_at = SIM_NEVER;
+        event.is_starting = c->fails_check && number == 0;
+    } else if (c->fails_check && number == 0 && !p->is_stopped && !sim_dice(s, 4)) {
+        event.type = EVENT_AILS;
+        event.began = clock_of(c);
+    } else if (p->is_stopped && !sim_dice(s, 20)) {
+        event.type = EVENT_STUCK;
     } else {
         return;
     }
@@ -197,10 +203,14 @@ static void take_turn(struct copy *c)
         const bool is_unfit =
             c->kind == &claim_of_lock && !c->sim->recovering && !sim_dice(c->sim, 200);
 
+        c->fails_check = c->supervisor.settings.doubt_ms && !c->sim->recovering &&
+                         c->fails_check != !sim_dice(c->sim, 20);
         tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
+                                           .doubt = c->fails_check ? "it fails" : NULL,
+                                           .has_passed = !c->fails_check,
                                            .trouble.text = is_unfit ? "unfit" : NULL});
     }
-    for (uint32_t i = SUPERVISOR_RESOURCES_MAX; i-- > 0;) {
+    for (uint32_t i = COPY_PARTS; i-- > 0;) {
         if (t->resources[i] != RESOURCE_DOWN) {
             report(c, i);
         }
@@ -224,11 +234,17 @@ static void begin(struct copy *c)
                                            .grace_ms = sim_dice(s, 3000),
                                            .wait_ms =
                                                sim_dice(s, 8) ? UINT64_MAX : sim_dice(s, 3000),
-                                           .resources_count = 1 + (uint32_t)sim_dice(s, 3),
+                                           .resources_count = 1 + (uint32_t)sim_dice(s, COPY_PARTS),
                                            .socket = "a socket"};
 
     for (uint32_t i = 0; i + 1 < settings.resources_count; i++) {
         settings.resources[i] = others[sim_dice(s, c->kind == &claim_of_lock ? 3 : 1)];
+    }
+    if (c->kind == &claim_of_lock) {
+        settings.stays = sim_dice(s, 2);
+        settings.doubt_ms = sim_dice(s, 2) * 500;
+        settings.prefer_ms = 200 + sim_dice(s, 2000);
+        c->preferred = (uint32_t)sim_dice(s, 3);
     }
     supervisor_init(&c->supervisor, &settings, clock_of(c));
     c->starts_at = SIM_NEVER;
@@ -249,7 +265,7 @@ static void kill_raftctl(struct copy *c, bool is_all)
     struct sim *s = c->sim;
 
     sim_trace(s, c->host, "a copy is killed%s", is_all ? ", with its control group" : "");
-    for (uint32_t i = 0; i < SUPERVISOR_RESOURCES_MAX; i++) {
+    for (uint32_t i = 0; i < COPY_PARTS; i++) {
         const struct resource_traits *traits = &c->supervisor.settings.resources[i];
         const sim_us left = lingers(c, i) ? (traits->linger_ms - SLACK_MS) * 1000ULL : 0;
 
@@ -275,6 +291,9 @@ void copy_act(struct sim *s, uint64_t number)
         return;
     }
     c->wake_at = SIM_NEVER;
+    if (s->recovering && host_is_up(c->host)) { /* the operators are done */
+        c->host->calls->is_drained = false;
+    }
     copy_serve(c);
     if (s->now >= c->starts_at && !has_resource_up(c) && c->tie_ends_at == SIM_NEVER) {
         begin(c);
@@ -333,6 +352,8 @@ void copies_disturb(struct sim *s)
         copy_operate(c);
     } else if (dice == 5) {
         hand_over(s, c->host);
+    } else if (dice == 6 && host_is_up(c->host)) {
+        c->host->calls->is_drained = !sim_dice(s, 2);
     }
 }
 

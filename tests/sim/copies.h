@@ -7,7 +7,7 @@
 #include "outage.h"
 #include "supervisor/supervisor.h"
 
-enum { COPIES_UNDER_LOCK = 3, COPY_PARCELS = 64, COPY_CALLS = 8 };
+enum { COPIES_UNDER_LOCK = 3, COPY_PARCELS = 64, COPY_CALLS = 8, COPY_PARTS = 3 };
 
 struct parcel { /* on a link */
     sim_us at;
@@ -44,8 +44,10 @@ struct copy {
     sim_us starts_at; /* SIM_NEVER: raftctl or its guardian runs */
     struct supervisor supervisor, guardian;
     bool has_guardian;
-    struct part parts[SUPERVISOR_RESOURCES_MAX];
-    uint32_t won_in; /* the number of recoveries before its last claim */
+    struct part parts[COPY_PARTS];
+    bool fails_check;
+    raft_id preferred; /* 0: none */
+    uint32_t won_in;   /* the number of recoveries before its last claim */
 
     uint64_t link, life; /* the number of its connection, or 0; and of the host then */
     struct parcels requests, events;

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "native/native.h"
+#include "state/notes.h"
 
 void copy_wake(struct copy *c, sim_us at)
 {
@@ -158,6 +159,9 @@ static void read_answer(const void *json, struct parcel *p)
     a->holds = tenants_field(json, "\"holds\":true");
     a->is_asked = tenants_field(json, "\"stopping\":true");
     a->is_awaited = tenants_field(json, "\"starting\":true");
+    a->is_drained = tenants_field(json, "\"drained\":true");
+    a->is_outdone = tenants_field(json, "\"outdone\":true");
+    a->is_preferred = tenants_field(json, "\"preferred\":true");
 }
 
 static bool is_wanted(const struct copy_call *k)
@@ -226,15 +230,20 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         lose_link(c);
         return;
     }
-    struct admin_request r = {.key =
-                                  op == NATIVE_REVOKE && !q->only_entry ? NULL : blob_copy("s", 1),
-                              .value = blob_copy("v", 1),
-                              .lease = q->lease,
-                              .ttl_ms = q->ttl_ms,
-                              .fence_set = q->only_entry != 0,
-                              .fence = q->only_entry,
-                              .yields = true,
-                              .runs = q->runs};
+    struct admin_request r = {
+        .key = op == NATIVE_REVOKE && !q->only_entry ? NULL : blob_copy("s", 1),
+        .value = blob_copy("v", 1),
+        .lease = q->lease,
+        .ttl_ms = q->ttl_ms,
+        .fence_set = q->only_entry || q->fence,
+        .fence = q->only_entry | q->fence,
+        .member_id = !link               ? 0
+                     : op == NATIVE_MOVE ? h->id
+                                         : c->preferred,
+        .note_flags = NOTE_AWARE | (c->supervisor.settings.doubt_ms ? NOTE_STARTS : 0U) |
+                      (q->is_doubtful ? NOTE_DOUBTFUL : 0U) | (q->is_proven ? NOTE_PROVEN : 0U),
+        .yields = true,
+        .runs = q->runs};
     host_begin(c->sim, h);
     calls_begin(h->calls, host_clock(c->sim, h));
     *k = (struct copy_call){.copy = c, .link = link, .to = q->type};
@@ -255,11 +264,11 @@ void copy_operate(struct copy *c)
 
 static void serve(struct copy *c, struct query q)
 {
-    static const enum native_op ops[] = {[QUERY_ADD_LEASE] = NATIVE_GRANT,
-                                         [QUERY_ENTER_LOCK] = NATIVE_ENTER,
-                                         [QUERY_HOLD_LOCK] = NATIVE_HOLD,
-                                         [QUERY_WATCH_HOLDER] = NATIVE_WATCH_HOLDER,
-                                         [QUERY_REMOVE_LEASE] = NATIVE_REVOKE};
+    static const enum native_op ops[] = {
+        [QUERY_ADD_LEASE] = NATIVE_GRANT,     [QUERY_ENTER_LOCK] = NATIVE_ENTER,
+        [QUERY_HOLD_LOCK] = NATIVE_HOLD,      [QUERY_WATCH_HOLDER] = NATIVE_WATCH_HOLDER,
+        [QUERY_REMOVE_LEASE] = NATIVE_REVOKE, [QUERY_NOTE_LOCK] = NATIVE_NOTE,
+        [QUERY_MOVE_LOCK] = NATIVE_MOVE};
 
     c->tie = q.type == QUERY_HOLD_LOCK ? q : c->tie;
     if (q.type == QUERY_RELEASE) {

@@ -2,20 +2,21 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
 
 #include "base/human.h"
 #include "base/mono.h"
 #include "raftctl/address/announce.h"
 #include "raftctl/address/host.h"
+#include "raftctl/address/others.h"
 #include "raftctl/address/probe.h"
 #include "raftctl/client/output.h"
+#include "raftctl/sidecar/lock_file.h"
 
 enum {
     LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */
     NO_LINK_MS = 1000, /* a holder outlasts this time without a link */
-    PROBE_MS = 5000,   /* between two probes of a holder */
-    WARN_MS = 60000,   /* between two warnings about another host */
 };
 
 /* ---- The interface ---- */
@@ -51,8 +52,9 @@ static int find(struct address *a, struct ctl_error *e)
     return code;
 }
 
-static const char *why_unfit(struct resource *r)
+static const char *why_unfit(struct resource *r, struct scene *c)
 {
+    (void)c;
     return find(r->self, &r->error) ? r->error.message : why_down(r->self);
 }
 
@@ -128,106 +130,6 @@ static int not_put(const struct address *a, int code, struct ctl_error *e)
                     a->link.name, code == -ETIME ? "the lease ends too soon" : err_text(code));
 }
 
-/* ---- Other hosts that have the address ---- */
-
-static void report_taken(struct address *a, const struct mac_text *other, uint64_t now)
-{
-    (void)ctl_fail(&a->probe.error, -RD_ENOT_READY,
-                   "another host (MAC %s) has %s on the network of %s. "
-                   "Remove the address there, or choose an unused one. All hosts must use the same "
-                   "lock name for it. If that MAC is a proxy that answers for unused addresses, "
-                   "add --force",
-                   other->text, cidr_text(&a->cidr).text, a->link.name);
-    struct trouble *trouble = resource_report_error(&a->probe, EVENT_FAILED);
-    trouble->may_pass = true;
-    trouble->ending = ENDING_ADDRESS_TAKEN;
-    vacancy_shun(&a->vacancy, now);
-}
-
-static const char *why_taken(struct resource *r)
-{
-    struct address *a = r->self;
-    struct mac_text other;
-    const uint64_t now = mono_now_ms();
-
-    if (!vacancy_is_shunned(&a->vacancy, probe_take(a->prober, &other), now)) {
-        return NULL;
-    }
-    if (now >= a->probe_at) {
-        probe_send(a->prober, &a->cidr, &a->link);
-        a->probe_at = now + LOOK_MS / 2;
-    }
-    return r->error.message;
-}
-
-static void start_probe(struct resource *r, struct scene *c)
-{
-    struct address *a = r->self;
-
-    a->vacancy = vacancy_begin(c->supervisor->tenure.has_waited, mono_now_ms());
-    a->probe_at = a->vacancy.began + VACANCY_DOUBT_MS;
-    if (a->link.has_neighbours) {
-        r->due = 0;
-    } else {
-        (void)resource_report(r, EVENT_UP);
-    }
-}
-
-static void turn_probe(struct resource *r, struct scene *c)
-{
-    struct address *a = r->self;
-    struct mac_text other;
-
-    if (r->due == UINT64_MAX) {
-        return;
-    }
-    bool is_answered = probe_take(a->prober, &other);
-    enum vacancy_step step = vacancy_step(&a->vacancy, is_answered, mono_now_ms());
-    r->due = step == VACANCY_TAKEN || step == VACANCY_FREE ? UINT64_MAX : a->vacancy.due;
-    if (step == VACANCY_TAKEN) {
-        report_taken(a, &other, mono_now_ms());
-    } else if (is_answered && !a->told_answered) {
-        ctl_note(c->ctl,
-                 "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
-                 other.text, cidr_text(&a->cidr).text, human_duration_text(VACANCY_DOUBT_MS).text);
-        a->told_answered = true;
-    }
-    if (step == VACANCY_PROBE) {
-        probe_send(a->prober, &a->cidr, &a->link);
-        r->due = a->vacancy.due =
-            ctl_deadline(a->vacancy.pause_ms); /* the send may have been late */
-    } else if (step == VACANCY_FREE) {
-        (void)resource_report(r, EVENT_UP);
-    }
-}
-
-static void stop_probe(struct resource *r, struct scene *c)
-{
-    (void)c;
-    (void)resource_report(r, EVENT_DOWN);
-}
-
-/* The puts make turns frequent enough. An answer before the first probe may be from the previous
- * holder. */
-static void watch_others(struct address *a, uint64_t now)
-{
-    struct mac_text other;
-
-    if (probe_take(a->prober, &other) && a->warn_at && now >= a->warn_at) {
-        ctl_warn(
-            "lock",
-            "another host (MAC %s) has %s, too, so clients may reach the wrong one. Remove the "
-            "address there",
-            other.text, cidr_text(&a->cidr).text);
-        a->warn_at = now + WARN_MS;
-    }
-    if (now >= a->probe_at) {
-        probe_send(a->prober, &a->cidr, &a->link);
-        a->probe_at = now + PROBE_MS;
-        a->warn_at = a->warn_at ? a->warn_at : now;
-    }
-}
-
 /* ---- The address ---- */
 
 static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
@@ -253,9 +155,10 @@ static void start(struct resource *r, struct scene *c)
 {
     struct address *a = r->self;
 
-    a->gone_at = 0;
+    a->gone_at = a->down_since = a->retry_at = 0;
     if (put_first(a, c->supervisor->tenure.deadline.ends_at, &r->error)) {
         resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
+        r->report.trouble.ending = ENDING_DIED;
         return;
     }
     if (!c->inv->rest[0]) {
@@ -295,7 +198,7 @@ static void keep(struct address *a, const struct tenure *t, uint64_t now)
         (void)resource_report_error(r, EVENT_FAILED);
     }
     if (a->prober >= 0 && a->lifetime.put_at) {
-        watch_others(a, now);
+        others_watch(a, now);
     }
     r->due = mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at);
 }
@@ -341,47 +244,105 @@ static void stop(struct resource *r, struct scene *c)
 
 /* ---- The options ---- */
 
-int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_ms,
-                 struct ctl_error *e)
+/* IP[/BITS][%INTERFACE], or IP%INTERFACE/BITS as in RFC 4007. */
+static int parse(struct address *a, const char *text, struct ctl_error *e)
 {
-    static const struct resource_kind probe = {
-        .why_unfit = why_taken, .start = start_probe, .turn = turn_probe, .stop = stop_probe};
-    static const struct resource_kind kind = {
-        .why_unfit = why_unfit, .start = start, .turn = turn, .stop = stop};
+    const char *percent = strchrnul(text, '%'), *rest = strchrnul(percent, '/');
+    char plain[2 * INET6_ADDRSTRLEN];
 
-    *a = (struct address){.probe = {.kind = &probe, .self = a},
-                          .resource = {.kind = &kind, .self = a},
-                          .lifetime = lifetime_of(ttl_ms),
-                          .interface = inv->text[OPT_INTERFACE],
-                          .prober = -1};
-    a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
-    if (ttl_ms < LIFETIME_TTL_MIN_MS) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "--ttl %s is too short for --address: the kernel could not remove the "
-                        "address before the lease ends. Use --ttl %ds or more",
-                        human_duration_text(ttl_ms).text, LIFETIME_TTL_MIN_MS / 1000);
+    (void)snprintf(plain, sizeof plain, "%.*s%s", (int)(percent - text), text, rest);
+    if (!cidr_parse(plain, &a->cidr) ||
+        (*percent && (rest - percent < 2 || rest - percent > IFNAMSIZ))) {
+        return ctl_fail(
+            e, -RD_EINVALID,
+            "--address: '%s' is not an IP address, as in 10.0.0.100/24 or fd00::100/64%s", text,
+            *percent ? ", with an interface, as in 10.0.0.100/24%eth0" : "");
     }
-    if (!cidr_parse(inv->text[OPT_FLOATING], &a->cidr)) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "--address: '%s' is not an IP address, as in 10.0.0.100/24 or fd00::100/64",
-                        inv->text[OPT_FLOATING]);
+    if (*percent) {
+        (void)snprintf(a->link.name, sizeof a->link.name, "%.*s", (int)(rest - percent - 1),
+                       percent + 1);
+        a->interface = a->link.name;
     }
-    const int code = find(a, e);
-    a->announcer = code && code != -RD_ENOT_READY ? code : host_open(&a->cidr, e);
+    return 0;
+}
+
+static int open_sockets(struct address *a, bool probes, struct ctl_error *e)
+{
+    a->announcer = host_open(&a->cidr, e);
     if (a->announcer < 0) {
         return a->announcer;
     }
-    if (!inv->set[OPT_FORCE]) {
+    if (probes) {
         a->prober = a->cidr.family == AF_INET ? a->announcer : probe_open(&a->cidr);
     }
-    if (a->prober < 0 && !inv->set[OPT_FORCE]) {
+    if (a->prober < 0 && probes) {
         (void)ctl_fail(e, -RD_EINVALID,
                        "cannot look for other hosts with %s: %s. Allow packet sockets "
                        "(AF_PACKET), or add --force",
                        cidr_text(&a->cidr).text, err_text(a->prober));
         return host_refuse(a->prober, e);
     }
-    a->put_on =
-        mmap(NULL, sizeof *a->put_on, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    return a->put_on == MAP_FAILED && not_put(a, -ENOMEM, e) ? host_refuse(-ENOMEM, e) : 0;
+    return 0;
+}
+
+/* A trouble of the network may pass, so only --dry-run refuses it. */
+static int open_one(struct addresses *all, struct address *a, const struct invocation *inv,
+                    struct ctl_error *e)
+{
+    int code = parse(a, inv->addresses.text[a - all->items], e);
+
+    for (const struct address *other = all->items; code == 0 && other < a; other++) {
+        if (cidr_is_same(&a->cidr, &other->cidr)) {
+            return ctl_fail(e, -RD_EINVALID, "--address: %s is given twice",
+                            cidr_text(&a->cidr).text);
+        }
+    }
+    code = code ? code : find(a, e);
+    if (inv->set[OPT_CLEAN_UP]) {
+        *a->put_on = code ? 0 : a->link.index;
+        return 0;
+    }
+    if (inv->set[OPT_DRY_RUN] || (code && code != -RD_ENOT_READY)) {
+        return code;
+    }
+    return open_sockets(a, !inv->set[OPT_FORCE], e);
+}
+
+int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t ttl_ms,
+                   struct ctl_error *e)
+{
+    static const struct resource_kind kind = {
+        .why_unfit = why_unfit, .start = start, .turn = turn, .stop = stop};
+
+    if (!inv->addresses.count) {
+        return 0;
+    }
+    if (ttl_ms < LIFETIME_TTL_MIN_MS) {
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "--ttl %s is too short for --address: the kernel could not remove the "
+                       "address before the lease ends. Use --ttl %ds or more",
+                       human_duration_text(ttl_ms).text, LIFETIME_TTL_MIN_MS / 1000);
+        return lock_file_blame(inv, inv->line[OPT_TTL], e);
+    }
+    uint32_t *shared = mmap(NULL, OPTION_VALUES_MAX * sizeof *shared, PROT_READ | PROT_WRITE,
+                            MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (shared == MAP_FAILED) {
+        (void)ctl_fail(e, -RD_EINVALID, "--address: %s", err_text(-ENOMEM));
+        return host_refuse(-ENOMEM, e);
+    }
+    all->probe = (struct resource){.kind = &others_probe, .self = all};
+    for (all->count = 0; all->count < inv->addresses.count; all->count++) {
+        struct address *a = &all->items[all->count];
+
+        *a = (struct address){.resource = {.kind = &kind, .self = a},
+                              .lifetime = lifetime_of(ttl_ms),
+                              .interface = inv->text[OPT_INTERFACE],
+                              .prober = -1,
+                              .put_on = &shared[all->count]};
+        a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
+        if (open_one(all, a, inv, e)) {
+            return lock_file_blame(inv, inv->addresses.line[all->count], e);
+        }
+    }
+    return 0;
 }

@@ -1,6 +1,5 @@
-/* address.h - the floating address of a lock, as two resources. The probe is up when no other host
- * answers for the address. The address is added after that, and is gone before the lease is released or
- * expires. Threads: one. */
+/* address.h - the floating addresses of a lock. Each is a resource, which is gone before the lease is
+ * released or expires. Before them comes the probe (others.h). Threads: one. */
 #ifndef RAFTD_RAFTCTL_ADDRESS_ADDRESS_H
 #define RAFTD_RAFTCTL_ADDRESS_ADDRESS_H
 
@@ -10,17 +9,15 @@
 #include "supervisor/vacancy.h"
 
 struct address {
-    struct resource probe, resource;
+    struct resource resource;
     struct cidr cidr;
     struct source source;
     struct link link;
     const char *interface; /* its name; NULL: it is found by the subnet */
     struct lifetime lifetime;
     int announcer;
-    int prober; /* -1 with --force */
-    struct vacancy vacancy;
+    int prober;                 /* -1 with --force */
     uint64_t probe_at, warn_at; /* of a holder; warn_at is 0 until its first probe */
-    bool told_answered;
     /* The interface that may have the address; 0: none has. The guardians share this memory. */
     volatile uint32_t *put_on;
     bool needs_route;
@@ -32,8 +29,18 @@ struct address {
     char why_down[128];
 };
 
-/* Reads the options, and checks the rights of this process. 0, or the error. */
-int address_open(struct address *a, const struct invocation *inv, uint64_t ttl_ms,
-                 struct ctl_error *e);
+struct addresses {
+    struct address items[OPTION_VALUES_MAX];
+    uint32_t count;
+    struct resource probe;
+    struct vacancy vacancy;
+    uint64_t probe_at; /* while they are shunned */
+    bool told_answered;
+};
+
+/* Reads the options, and checks the rights of this process, except with --dry-run. With --clean-up, each
+ * address counts as put. 0, or the error. */
+int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t ttl_ms,
+                   struct ctl_error *e);
 
 #endif

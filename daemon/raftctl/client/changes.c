@@ -83,9 +83,8 @@ static bool is_number(const char *text)
     return text[strspn(text, digits)] == 0;
 }
 
-/* A number is the id of a member. Any other word is its name, which raftd looks up. */
-static int fill_id_or_name(const char *what, const char *text, uint32_t *id,
-                           struct admin_request *req, struct ctl_error *e)
+int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
+                    struct ctl_error *e)
 {
     if (!is_number(text) && strlen(text) < sizeof req->text) {
         memcpy(req->text, text, strlen(text) + 1);

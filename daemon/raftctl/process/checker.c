@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -19,10 +18,10 @@
 #include "base/mono.h"
 #include "base/utf8.h"
 #include "raftctl/client/output.h"
+#include "raftctl/process/aide.h"
 #include "raftctl/process/family.h"
 
 enum {
-    SOCKET = STDERR_FILENO + 1,
     LINE_SIZE = 200,
     SWEEPS_MAX = 50, /* 1 ms apart. A process may be stuck in the kernel, or be another user's */
     SLOW_MS = 2000,  /* after this time without a first success, a note says so */
@@ -43,8 +42,9 @@ struct checker {
     struct checker_task task;
     struct spawn shell;
     struct check_plan plan;
-    int children; /* a signalfd for SIGCHLD */
-    bool told;    /* a line on stderr says that the check does not pass */
+    int children;  /* a signalfd for SIGCHLD */
+    bool restarts; /* raftctl has said so since the last check began */
+    bool told;     /* a line on stderr says that the check does not pass */
     struct family family;
 };
 
@@ -77,13 +77,14 @@ static void sweep(struct checker *c)
 }
 
 /* False: raftctl needs no more checks. A pipe that has ended is closed. */
-static bool doze(const struct checker *c, int *output, struct last_line *line, uint64_t until)
+static bool doze(struct checker *c, int *output, struct last_line *line, uint64_t until)
 {
     uint64_t now = mono_now_ms();
-    struct pollfd p[] = {{.fd = SOCKET, .events = POLLIN},
+    struct pollfd p[] = {{.fd = AIDE_SOCKET, .events = POLLIN},
                          {.fd = c->children, .events = POLLIN},
                          {.fd = output ? *output : -1, .events = POLLIN}};
     struct signalfd_siginfo ignored;
+    pid_t program;
 
     (void)poll(p, sizeof p / sizeof p[0], until > now ? (int)(until - now) : 0);
     (void)!read(c->children, &ignored, sizeof ignored);
@@ -91,7 +92,8 @@ static bool doze(const struct checker *c, int *output, struct last_line *line, u
         (void)close(*output);
         *output = -1;
     }
-    return !p[0].revents;
+    c->restarts |= p[0].revents != 0;
+    return !p[0].revents || recv(AIDE_SOCKET, &program, sizeof program, 0) > 0;
 }
 
 /* The shell's pid, or -errno. */
@@ -179,7 +181,7 @@ static bool run_check(struct checker *c, struct outcome *out)
 
 static void report(const struct checker_report *r)
 {
-    (void)send(SOCKET, r, sizeof *r, MSG_NOSIGNAL);
+    (void)send(AIDE_SOCKET, r, sizeof *r, MSG_NOSIGNAL);
 }
 
 static bool cannot_run(const struct outcome *o)
@@ -234,7 +236,7 @@ static void tell(struct checker *c, enum check_verdict verdict, const struct out
 
 /* ---- The process ---- */
 
-static bool wait_for_next(const struct checker *c)
+static bool wait_for_next(struct checker *c)
 {
     uint64_t at = check_plan_next_at(&c->plan);
     bool goes_on;
@@ -245,44 +247,53 @@ static bool wait_for_next(const struct checker *c)
     return goes_on;
 }
 
-static void keep_checking(struct checker *c)
+static void report_result(const struct checker *c, const struct outcome *o)
+{
+    struct checker_report r = {.news = o->status ? CHECKER_AILS : CHECKER_PASSED,
+                               .began = c->plan.last_at};
+
+    (void)snprintf(r.why, sizeof r.why, "%s fails: %s",
+                   c->task.mode == CHECKER_OF_READINESS ? "--ready" : "the check", o->why);
+    report(&r);
+}
+
+/* A restart gets a new start period only if the check has passed since the last one. */
+static void check_holder(struct checker *c)
 {
     struct outcome o;
 
-    check_plan_init(&c->plan, &c->task.rules, mono_now_ms());
     while (wait_for_next(c) && run_check(c, &o)) {
-        bool had_passed = c->plan.has_passed;
-        enum check_verdict verdict = check_plan_judge(&c->plan, o.status == 0);
+        if (c->restarts && c->plan.has_passed) {
+            check_plan_init(&c->plan, &c->task.rules, mono_now_ms());
+        }
+        c->restarts = false;
+        const bool had_passed = c->plan.has_passed;
+        const enum check_verdict verdict = check_plan_judge(&c->plan, o.status == 0);
 
         if (verdict == CHECK_FAILED) {
             fail(c, &o);
         }
-        if (c->plan.has_passed && !had_passed) {
-            report(&(struct checker_report){.news = CHECKER_PASSED});
+        if (!had_passed) {
+            report_result(c, &o);
         }
         tell(c, verdict, &o);
     }
 }
 
-/* Of raftctl's descriptors only stderr stays. SIGCONT comes when raftctl dies, as for the guardian. */
-static bool settle_down(struct checker *c, int socket)
+/* A check may fail only because the lock is moving. So it is soon repeated, as during a start. */
+static void check_standby(struct checker *c)
 {
-    sigset_t signals;
+    struct outcome o;
 
-    (void)sigfillset(&signals);
-    (void)pthread_sigmask(SIG_SETMASK, &signals, NULL);
-    (void)setsid();
-    (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
-    (void)dup2(socket, SOCKET);
-    (void)fcntl(SOCKET, F_SETFD, FD_CLOEXEC);
-    spawn_close_from(SOCKET + 1);
-    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    (void)dup2(null, STDIN_FILENO);
-    (void)dup2(null, STDOUT_FILENO);
-    (void)sigemptyset(&signals);
-    (void)sigaddset(&signals, SIGCHLD);
-    c->children = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
-    return null >= 0 && c->children >= 0 && family_open(&c->family) == 0;
+    c->task.rules.start_ms = c->task.mode == CHECKER_OF_STANDBY ? UINT64_MAX : 0;
+    for (int fails = -1; (fails < 0 || wait_for_next(c)) && run_check(c, &o);) {
+        if (fails != (o.status != 0)) {
+            fails = o.status != 0;
+            report_result(c, &o);
+            check_plan_init(&c->plan, &c->task.rules, c->plan.last_at);
+            c->plan.has_passed = !fails;
+        }
+    }
 }
 
 static bool await_program(void)
@@ -290,7 +301,7 @@ static bool await_program(void)
     char text[16];
     pid_t pid;
 
-    if (recv(SOCKET, &pid, sizeof pid, 0) != (ssize_t)sizeof pid) {
+    if (recv(AIDE_SOCKET, &pid, sizeof pid, 0) != (ssize_t)sizeof pid) {
         return false;
     }
     (void)snprintf(text, sizeof text, "%d", pid);
@@ -298,17 +309,22 @@ static bool await_program(void)
     return setenv("RAFTD_COMMAND_PID", text, 1) == 0;
 }
 
-_Noreturn void checker_run(const struct checker_task *task, const struct spawn *how, int socket)
+void checker_run(void *task)
 {
     static struct checker c; /* large */
     static char shell[] = "/bin/sh", option[] = "-c";
-    char *argv[] = {shell, option, mem_strdup(task->script), NULL};
+    sigset_t child;
 
-    c.task = *task;
-    c.shell = (struct spawn){.argv = argv, .mask = how->mask};
-    spawn_rename(how, "exec-check");
-    if (settle_down(&c, socket) && await_program()) {
-        keep_checking(&c);
+    c.task = *(const struct checker_task *)task;
+    char *argv[] = {shell, option, mem_strdup(c.task.script), NULL};
+    const bool is_holder = c.task.mode == CHECKER_OF_HOLDER;
+    c.shell = (struct spawn){.argv = argv, .mask = c.task.how->mask};
+    spawn_rename(c.task.how, "exec-check");
+    (void)sigemptyset(&child);
+    (void)sigaddset(&child, SIGCHLD);
+    c.children = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (c.children >= 0 && family_open(&c.family) == 0 && (!is_holder || await_program())) {
+        check_plan_init(&c.plan, &c.task.rules, mono_now_ms());
+        (is_holder ? check_holder : check_standby)(&c);
     }
-    _exit(0);
 }

@@ -114,7 +114,7 @@ static void terminate(struct guardian *g, uint64_t now)
     static const int signals[] = {SIGTERM, SIGCONT};
 
     g->stopped_at = now;
-    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
+    for (size_t i = 0; g->leader && i < sizeof signals / sizeof signals[0]; i++) {
         (void)kill(-g->leader, signals[i]);
         family_signal(&g->family, signals[i], g->leader);
     }
@@ -360,6 +360,17 @@ static void guard_command(struct guardian *g, const struct spawn *command)
     report(g, GUARD_GONE, g->status);
 }
 
+static void guard_others(struct guardian *g, const struct spawn *command)
+{
+    for (;; sleep_until(g, next_due(g))) {
+        take_orders(g, mono_now_ms());
+        g->killing |= mono_now_ms() >= kill_due(g);
+        if (g->killing && !command->enforce(command->arg) && g->alone) {
+            return;
+        }
+    }
+}
+
 /* Orders no longer matter. */
 static void outlive_raftctl(const struct guardian *g)
 {
@@ -379,6 +390,9 @@ static _Noreturn void guardian_run(struct guardian *g, const struct spawn *comma
     } else {
         spawn_rename(command, GUARDIAN_NAME);
         close_others(g);
+    }
+    if (command->enforce) {
+        guard_others(g, command);
     }
     if (command->orphaned) {
         outlive_raftctl(g);

@@ -11,7 +11,8 @@
  * it also finds those that left the group, and reports GUARD_GONE only when none is left.
  *
  * After that report the guardian stays until guard_end(). If raftctl dies before that, the guardian
- * calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does only this.
+ * calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does only this,
+ * or calls `enforce` where it would send SIGKILL.
  *
  * The guardian never reaps the program itself. When the guardian has ended, raftctl inherits the
  * program and reaps it. Until then the id of the process group cannot be reused, so both may kill

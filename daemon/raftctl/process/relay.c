@@ -175,6 +175,18 @@ int relay_next(struct relay *r)
     return (int)info.ssi_signo;
 }
 
+int relay_next_ending(struct relay *r)
+{
+    while (relay_next(r) != 0) {
+    }
+    for (size_t i = 0; i < RULES_ENDING; i++) {
+        if (sigismember(&r->seen, rules[i].number) == 1) {
+            return rules[i].number;
+        }
+    }
+    return 0;
+}
+
 static sigset_t only(int number)
 {
     sigset_t one;

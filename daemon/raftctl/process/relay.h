@@ -43,6 +43,8 @@ pid_t relay_fork(int *gate);
 
 /* The next signal; 0: none. */
 int relay_next(struct relay *r);
+/* Reads all signals. Returns one that ends raftctl, even if it has come earlier; 0: none has. */
+int relay_next_ending(struct relay *r);
 /* Remove this blocked signal. False: it is not pending. In the keeper, true means that the signal of
  * relay_next() was sent to both processes. */
 bool relay_take(int number);

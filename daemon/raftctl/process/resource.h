@@ -23,14 +23,17 @@ struct scene { /* what the resources and the link share */
     struct job job;
     struct client *client;             /* of the link; NULL: it is closed */
     char cgroup[ADMIN_CGROUP_MAX + 1]; /* of raftctl when it got the claim; "": it has none */
+    struct supervisor_event fitness;   /* `why_unfit` may add what a standby's check says */
+    uint64_t restarts;                 /* grows while a unit restarts */
 };
 
 struct resource;
 
 struct resource_kind { /* `why_unfit`, `turn` and `renew` may be NULL */
-    /* Several times a second while raftctl waits. If it returns a reason why this host could not have
-     * the resource, raftctl stays out of the line. NULL: it could. */
-    const char *(*why_unfit)(struct resource *r);
+    /* While raftctl waits: several times a second, and when a descriptor is readable. If it returns a
+     * reason why this host could not have the resource, raftctl stays out of the line. NULL: it could.
+     * "": that is not known yet. */
+    const char *(*why_unfit)(struct resource *r, struct scene *c);
     void (*start)(struct resource *r, struct scene *c);
     /* Until it is down: when a descriptor is readable, at `due`, and after each change of the claim. */
     void (*turn)(struct resource *r, struct scene *c);
@@ -43,8 +46,9 @@ struct resource {
     const struct resource_kind *kind;
     void *self;
     struct resource_traits traits;
-    int fds[2];  /* -1: none. The loop resets these two before `start` */
-    mono_ms due; /* UINT64_MAX: never */
+    uint32_t number; /* in the order of the supervisor */
+    int fds[2];      /* -1: none. The loop resets these two before `start`, and after EVENT_DOWN */
+    mono_ms due;     /* UINT64_MAX: never */
     bool has_report;
     struct supervisor_event report;
     struct ctl_error error; /* of the report */

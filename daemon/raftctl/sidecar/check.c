@@ -1,41 +1,71 @@
 #include "raftctl/sidecar/check.h"
 
-#include <errno.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <stdio.h>
 
+#include "raftctl/sidecar/lock_file.h"
 #include "raftctl/sidecar/program.h"
 
-enum { END_MS = 2000 }; /* for the checker to kill the last check */
+enum {
+    END_MS = 2000,   /* for the checker to kill the last check */
+    FIRST_MS = 500,  /* a standby enters the line after this time, even without a result */
+    AGAIN_MS = 1000, /* between two starts of a standby's checker */
+};
+
+static const char has_died[] = "the process exec-check, which runs the check, has died";
 
 /* The checker exists before the program, so the job does not count it as one of its processes. */
-static int start_checker(struct check *c, const struct scene *scene, struct ctl_error *e)
+static int start_checker(struct check *c, const struct scene *scene)
 {
-    int ends[2] = {-1, -1};
-
     c->task.ctl = scene->ctl;
-    c->checker = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 ? fork() : -1;
-    if (c->checker == 0) {
-        (void)close(ends[0]);
-        checker_run(&c->task, &scene->how, ends[1]);
+    c->task.how = &scene->how;
+    c->started_at = mono_now_ms();
+    const int code = aide_start(&c->checker, checker_run, &c->task);
+    if (code) {
+        return ctl_fail(&c->resource.error, -RD_EINVALID, "cannot start the check: %s",
+                        err_text(code));
     }
-    int error = errno;
-    (void)close(ends[1]);
-    if (c->checker < 0) {
-        (void)close(ends[0]);
-        return ctl_fail(e, -RD_EINVALID, "cannot start the check: %s", err_text(-error));
-    }
-    c->resource.fds[0] = c->socket = ends[0];
+    c->resource.fds[0] = c->checker.socket;
     return 0;
 }
+
+/* True: it has ended. */
+static bool await_end(struct check *c)
+{
+    struct checker_report ignored;
+    int code;
+
+    while ((code = aide_next(&c->checker, &ignored, sizeof ignored)) > 0) {
+    }
+    if (code < 0 || mono_now_ms() >= c->resource.due) {
+        aide_end(&c->checker);
+        c->resource.fds[0] = -1;
+    }
+    return !c->checker.pid;
+}
+
+static void dismiss(struct check *c)
+{
+    aide_dismiss(&c->checker);
+    c->resource.fds[0] = c->checker.pid ? c->checker.socket : -1;
+}
+
+static void stop(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+
+    (void)scene;
+    dismiss(c);
+    r->due = ctl_deadline(c->checker.pid ? END_MS : 0);
+}
+
+/* ---- Of a holder ---- */
 
 static void start(struct resource *r, struct scene *scene)
 {
     struct check *c = r->self;
 
-    c->checker = -1;
-    if (program_set_environment(scene, &r->error) || start_checker(c, scene, &r->error)) {
+    c->told = 0;
+    if (program_set_environment(scene, &r->error) || start_checker(c, scene)) {
         resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
     } else {
         resource_report(r, EVENT_UP)->is_starting = true;
@@ -44,46 +74,34 @@ static void start(struct resource *r, struct scene *scene)
 
 static void end_checks(struct check *c)
 {
-    (void)shutdown(c->socket, SHUT_WR);
+    aide_dismiss(&c->checker);
     c->resource.fds[0] = -1;
 }
 
-static void take_report(struct check *c, pid_t program)
+static void take_report(struct check *c, const struct scene *scene)
 {
+    struct resource *r = &c->resource;
     struct checker_report report;
 
-    if (program && !c->has_begun) {
-        c->has_begun = true;
-        (void)send(c->socket, &program, sizeof program, MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (scene->job.group && c->told != 1 + scene->restarts) {
+        c->told = 1 + scene->restarts;
+        aide_send(&c->checker, &scene->job.group, sizeof scene->job.group);
     }
-    ssize_t n = recv(c->socket, &report, sizeof report, MSG_DONTWAIT);
-    if (n > 0 && report.news == CHECKER_PASSED) {
-        (void)resource_report(&c->resource, EVENT_UP);
-    } else if (n >= 0 || errno != EAGAIN) {
-        end_checks(c);
-        (void)ctl_fail(&c->resource.error, -RD_ENOT_READY, "%s",
-                       n > 0 ? report.why
-                             : "the process exec-check, which runs the check, has died");
-        struct trouble *trouble = resource_report_error(&c->resource, EVENT_FAILED);
+    const int code = aide_next(&c->checker, &report, sizeof report);
+    if (code > 0 && report.news == CHECKER_PASSED) {
+        (void)resource_report(r, EVENT_UP);
+    } else if (code) {
+        const bool ails = code > 0 && report.news == CHECKER_AILS;
+
+        (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s", code > 0 ? report.why : has_died);
+        struct trouble *trouble = resource_report_error(r, ails ? EVENT_AILS : EVENT_FAILED);
         trouble->is_routine = true;
         trouble->ending = ENDING_CHECK_FAILED;
-    }
-}
-
-/* On a terminal the checker is a child of the front (relay.h). The front never reaps it, so its id
- * is valid there, too. */
-static void await_end(struct check *c)
-{
-    struct checker_report ignored;
-    ssize_t n;
-
-    while ((n = recv(c->socket, &ignored, sizeof ignored, MSG_DONTWAIT)) > 0) {
-    }
-    if (n == 0 || errno != EAGAIN || mono_now_ms() >= c->resource.due) {
-        (void)kill(c->checker, SIGKILL);
-        (void)waitpid(c->checker, NULL, 0);
-        (void)close(c->socket);
-        (void)resource_report(&c->resource, EVENT_DOWN);
+        if (ails) {
+            r->report.began = report.began;
+        } else {
+            end_checks(c);
+        }
     }
 }
 
@@ -93,50 +111,107 @@ static void turn(struct resource *r, struct scene *scene)
     struct check *c = r->self;
 
     if (r->due != UINT64_MAX) {
-        await_end(c);
+        if (await_end(c)) {
+            (void)resource_report(r, EVENT_DOWN);
+        }
     } else if (r->fds[0] >= 0 && scene->job.is_ending) {
         end_checks(c);
     } else if (r->fds[0] >= 0) {
-        take_report(c, scene->job.group);
+        take_report(c, scene);
     }
 }
 
-static void stop(struct resource *r, struct scene *scene)
+/* ---- Of a standby ---- */
+
+static void fail_standby(struct check *c, const char *why)
+{
+    c->last = (struct checker_report){.news = CHECKER_AILS, .began = c->started_at};
+    (void)snprintf(c->last.why, sizeof c->last.why, "%.500s", why);
+}
+
+/* NULL: it passes. "": there is no result yet. */
+static const char *result_of(struct check *c, const struct scene *scene)
+{
+    int code = 0;
+
+    if (!c->checker.pid && mono_now_ms() >= c->started_at + AGAIN_MS && start_checker(c, scene)) {
+        fail_standby(c, c->resource.error.message);
+    }
+    while (c->checker.pid && (code = aide_next(&c->checker, &c->last, sizeof c->last)) > 0) {
+    }
+    if (code < 0) {
+        (void)await_end(c);
+        fail_standby(c, has_died);
+    }
+    return c->last.began && c->last.news == CHECKER_PASSED ? NULL : c->last.why;
+}
+
+static const char *why_unfit(struct resource *r, struct scene *scene)
+{
+    struct check *c = r->self;
+    const char *why = result_of(c, scene);
+
+    if (c->task.mode == CHECKER_OF_READINESS) {
+        return why;
+    }
+    if (why && !why[0] && mono_now_ms() < c->started_at + FIRST_MS) {
+        return why;
+    }
+    scene->fitness.doubt = why && !why[0] ? "the check has not ended yet" : why;
+    scene->fitness.has_passed = !why;
+    return NULL;
+}
+
+static void start_standby(struct resource *r, struct scene *scene)
 {
     struct check *c = r->self;
 
     (void)scene;
-    if (c->checker < 0) {
-        (void)resource_report(r, EVENT_DOWN);
-        return;
-    }
-    end_checks(c);
-    (void)kill(c->checker, SIGCONT);
-    r->fds[0] = c->socket;
-    r->due = ctl_deadline(END_MS);
+    dismiss(c);
+    c->last = (struct checker_report){0};
+    c->started_at = 0;
+    (void)resource_report(r, EVENT_UP);
 }
 
-int check_open(struct check *c, const struct invocation *inv, struct ctl_error *e)
+static void turn_standby(struct resource *r, struct scene *scene)
 {
-    static const struct resource_kind kind = {.start = start, .turn = turn, .stop = stop};
-    const struct {
-        enum option_id id;
-        uint64_t *value;
-    } settings[] = {{OPT_CHECK_INTERVAL, &c->task.rules.interval_ms},
-                    {OPT_CHECK_TIMEOUT, &c->task.rules.timeout_ms},
-                    {OPT_CHECK_FAILURES, &c->task.rules.failures},
-                    {OPT_CHECK_START, &c->task.rules.start_ms}};
+    (void)scene;
+    if (await_end(r->self) && r->due != UINT64_MAX) {
+        (void)resource_report(r, EVENT_DOWN);
+    }
+}
 
-    *c = (struct check){.resource = {.kind = &kind, .self = c},
-                        .task = {.name = inv->command->name,
-                                 .script = inv->text[OPT_CHECK],
-                                 .rules = check_rules_default}};
+/* ---- The options ---- */
+
+int check_open(struct check *c, enum checker_mode mode, const struct invocation *inv,
+               struct ctl_error *e)
+{
+    static const struct resource_kind of_holder = {.start = start, .turn = turn, .stop = stop};
+    static const struct resource_kind of_standby = {
+        .why_unfit = why_unfit, .start = start_standby, .turn = turn_standby, .stop = stop};
+    const struct {
+        uint64_t *value;
+        enum option_id id;
+        bool is_for_ready;
+    } settings[] = {{&c->task.rules.interval_ms, OPT_CHECK_INTERVAL, true},
+                    {&c->task.rules.timeout_ms, OPT_CHECK_TIMEOUT, true},
+                    {&c->task.rules.failures, OPT_CHECK_FAILURES, false},
+                    {&c->task.rules.start_ms, OPT_CHECK_START, false}};
+
+    *c = (struct check){
+        .resource = {.kind = mode == CHECKER_OF_HOLDER ? &of_holder : &of_standby, .self = c},
+        .task = {.name = inv->command->name,
+                 .script = inv->text[mode == CHECKER_OF_READINESS ? OPT_READY : OPT_CHECK],
+                 .mode = mode,
+                 .rules = check_rules_default}};
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         enum option_id id = settings[i].id;
 
-        if (inv->set[id] && !inv->set[OPT_CHECK]) {
-            return ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a check. Add --check CMD",
-                            ctl_options[id].name);
+        if (inv->set[id] && !inv->set[OPT_CHECK] &&
+            !(settings[i].is_for_ready && inv->set[OPT_READY])) {
+            (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a check. Add --check CMD",
+                           ctl_options[id].name);
+            return lock_file_blame(inv, inv->line[id], e);
         }
         *settings[i].value = inv->set[id] ? inv->number[id] : *settings[i].value;
     }

@@ -1,20 +1,23 @@
-/* check.h - the resource of --check: it fails when the program's check does (process/checker.h).
- * Threads: one. */
+/* check.h - the resources of --check and --ready (process/checker.h). That of a holder fails when its
+ * check does. The other two only say whether a standby is fit. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_CHECK_H
 #define RAFTD_RAFTCTL_SIDECAR_CHECK_H
 
+#include "raftctl/process/aide.h"
 #include "raftctl/process/checker.h"
 #include "raftctl/process/resource.h"
 
 struct check {
     struct resource resource; /* it has the socket while reports matter */
     struct checker_task task;
-    pid_t checker;
-    int socket;
-    bool has_begun;
+    struct aide checker;
+    uint64_t told;              /* the checker knows of so many starts of the program */
+    struct checker_report last; /* of a standby; `began` is 0 before the first */
+    mono_ms started_at;
 };
 
-/* Reads the options, also without --check. 0, or -RD_EUSAGE. */
-int check_open(struct check *c, const struct invocation *inv, struct ctl_error *e);
+/* Reads the options, also without a script. 0, or -RD_EUSAGE. */
+int check_open(struct check *c, enum checker_mode mode, const struct invocation *inv,
+               struct ctl_error *e);
 
 #endif

@@ -11,8 +11,8 @@
 #include "base/check.h"
 #include "raftctl/client/client.h"
 #include "raftctl/client/output.h"
+#include "raftctl/sidecar/notifier.h"
 #include "raftctl/sidecar/program.h"
-#include "raftctl/sidecar/uplink.h"
 
 enum {
     POLL_MS_MAX = 60000,
@@ -24,6 +24,8 @@ struct loop {
     struct supervisor supervisor;
     struct scene scene;
     struct uplink link;
+    struct program last;
+    struct notifier notifier;
     struct ctl ctl;
     /* Copies, because the keeper and the guardian overwrite their command lines. */
     char program[PATH_MAX], socket[PATH_MAX];
@@ -112,30 +114,42 @@ static void tell(struct loop *l, const struct supervisor_event *event)
     if (l->supervisor.phase == PHASE_DONE) {
         return;
     }
+    const enum phase before = l->supervisor.phase;
     supervisor_step(&l->supervisor, mono_now_ms(), event, &effects);
-    l->is_busy |= effects.count || (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
+    l->is_busy |= effects.count || l->supervisor.phase != before ||
+                  (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
+    if (l->supervisor.phase == PHASE_OUTSIDE && before != PHASE_OUTSIDE) {
+        program_forget(&l->last, &l->scene);
+    }
+    if (l->plan.service) {
+        service_follow(l->plan.service, &l->scene);
+    }
     for (uint32_t i = 0; i < effects.count; i++) {
         carry_out(l, &effects.items[i], &effects);
     }
+    notifier_follow(&l->notifier, &l->scene);
 }
 
+/* The first reason counts. Each resource is asked, so that it reads its descriptors. */
 static void look_at_fitness(struct loop *l)
 {
-    const char *why = NULL;
+    struct supervisor_event *event = &l->scene.fitness;
 
     l->fitness_at = UINT64_MAX;
     if (l->supervisor.phase > PHASE_WAITING) {
         return;
     }
-    for (uint32_t i = 0; i < l->plan.settings.resources_count && !why; i++) {
+    *event = (struct supervisor_event){.type = EVENT_FITNESS};
+    for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         struct resource *r = l->plan.resources[i];
+        const char *why = r->kind->why_unfit ? r->kind->why_unfit(r, &l->scene) : NULL;
 
-        if (r->kind->why_unfit) {
-            why = r->kind->why_unfit(r);
-            l->fitness_at = ctl_deadline(FITNESS_MS);
+        if (why && (!event->trouble.text || !event->trouble.text[0])) {
+            event->trouble.text = why;
         }
+        l->fitness_at = r->kind->why_unfit ? ctl_deadline(FITNESS_MS) : l->fitness_at;
     }
-    tell(l, &(struct supervisor_event){.type = EVENT_FITNESS, .trouble.text = why});
+    tell(l, event);
 }
 
 static void turn_resources(struct loop *l)
@@ -151,6 +165,9 @@ static void turn_resources(struct loop *l)
 
             r->has_report = false;
             report.resource = i;
+            if (report.type == EVENT_DOWN) {
+                reset(r);
+            }
             tell(l, &report);
         }
     }
@@ -169,7 +186,7 @@ static void take_turn(struct loop *l)
 {
     struct supervisor_event event = {.type = EVENT_SIGNAL};
 
-    event.signal = signals_fd(l) < 0 ? 0 : relay_next(&l->scene.relay);
+    event.signal = signals_fd(l) < 0 ? 0 : relay_next_ending(&l->scene.relay);
     if (event.signal) {
         tell(l, &event);
     }
@@ -189,8 +206,9 @@ static void doze(const struct loop *l)
     mono_ms until = mono_earlier(supervisor_due(&l->supervisor), l->fitness_at);
     nfds_t count = 2;
 
-    for (uint32_t i = 0; i < SUPERVISOR_RESOURCES_MAX; i++) {
-        const struct resource *r = live(l, i);
+    for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
+        const struct resource *r =
+            l->supervisor.phase <= PHASE_WAITING ? l->plan.resources[i] : live(l, i);
 
         if (r) {
             p[count++] = (struct pollfd){.fd = r->fds[0], .events = POLLIN};
@@ -212,16 +230,18 @@ static void run(struct loop *l)
     }
 }
 
-/* In a guardian, which has closed all descriptors. */
+/* In a guardian, which has closed all descriptors, or for --clean-up. */
 static void orphaned(void *loop)
 {
     struct loop *l = loop;
 
     l->scene.client = NULL;
+    l->notifier = (struct notifier){0};
+    l->plan.service = NULL; /* ExecStopPost= still needs the record if this process is killed */
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         reset(l->plan.resources[i]);
     }
-    tell(l, &(struct supervisor_event){.type = EVENT_ORPHANED});
+    tell(l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.left});
     run(l);
 }
 
@@ -232,6 +252,8 @@ void loop_plan_add(struct loop_plan *plan, struct resource *r)
     if (r) {
         rd_assert(plan->settings.resources_count < SUPERVISOR_RESOURCES_MAX);
         plan->settings.resources[plan->settings.resources_count] = r->traits;
+        reset(r);
+        r->number = plan->settings.resources_count;
         plan->resources[plan->settings.resources_count++] = r;
     }
 }
@@ -247,7 +269,7 @@ static struct spawn spawn_of(struct loop *l)
     return (struct spawn){.mask = l->scene.relay.mask,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
-                          .orphaned = l->plan.name ? orphaned : NULL,
+                          .orphaned = l->plan.contestant.name ? orphaned : NULL,
                           .arg = l};
 }
 
@@ -257,7 +279,7 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
 
     *l = (struct loop){.plan = *plan, .ctl = *plan->ctl};
     l->scene = (struct scene){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
-    l->link = (struct uplink){.scene = &l->scene, .name = plan->name, .value = plan->value};
+    l->link = (struct uplink){.scene = &l->scene, .lock = plan->contestant};
     (void)snprintf(l->program, sizeof l->program, "%s", program ? program : "");
     (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);
     l->plan.settings.program = program ? l->program : NULL;
@@ -278,22 +300,26 @@ static int result_of(const struct outcome *o, struct ctl_error *e)
 
 int loop_run(const struct loop_plan *plan, struct ctl_error *e)
 {
-    static struct loop l; /* large */
-    struct program program;
+    static struct loop l;                      /* large */
     const char *around = getenv("RAFTD_HELD"); /* NOLINT(concurrency-mt-unsafe): one thread */
 
     prepare(&l, plan);
-    int code = program_open(&program, &l.scene, &l.plan.settings.absent, e);
+    int code = program_open(&l.last, &l.scene, &l.plan.settings.absent, e);
     if (code) {
         return code;
     }
     char *copy = mem_strdup(around ? around : "");
     l.scene.around = copy;
     l.scene.how = spawn_of(&l);
-    loop_plan_add(&l.plan, &program.resource);
+    loop_plan_add(&l.plan, &l.last.resource);
     supervisor_init(&l.supervisor, &l.plan.settings, mono_now_ms());
-    run(&l);
+    if (plan->left.lease) {
+        orphaned(&l);
+    } else {
+        run(&l);
+    }
     mem_free(copy);
-    program_close(&program, &l.scene);
+    notifier_finish(&l.notifier);
+    program_close(&l.last, &l.scene);
     return result_of(&l.supervisor.outcome, e);
 }

@@ -3,14 +3,18 @@
 #ifndef RAFTD_RAFTCTL_SIDECAR_LOOP_H
 #define RAFTD_RAFTCTL_SIDECAR_LOOP_H
 
-#include "raftctl/process/resource.h"
+#include "raftctl/sidecar/service.h"
+#include "raftctl/sidecar/uplink.h"
 
 struct loop_plan { /* all borrowed */
     const struct ctl *ctl;
     const struct invocation *inv;
     struct supervisor_settings settings; /* the loop fills in the traits and the texts */
     struct resource *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the program */
-    struct blob *name, *value;                            /* of the lock; NULL: there is none */
+    struct contestant_facts contestant;
+    struct service *service; /* may be NULL */
+    struct answer
+        left; /* `lease` and `revision` of a raftctl that was killed; zeros: this is none */
 };
 
 void loop_plan_add(struct loop_plan *plan, struct resource *r); /* NULL is ignored */

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "raftctl/client/client.h"
@@ -57,6 +58,15 @@ int program_set_environment(const struct scene *c, struct ctl_error *e)
     return 0;
 }
 
+static int take_terminal(struct program *p, struct scene *c)
+{
+    p->has_run = true;
+    p->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    p->was_in_foreground = tcgetpgrp(p->terminal) == getpgrp();
+    relay_widen(&c->relay);
+    return p->terminal >= 0 ? relay_split(&c->relay, client_fd(c->client)) : 0;
+}
+
 static int launch(struct program *p, struct scene *c, struct ctl_error *e)
 {
     struct spawn command = c->how;
@@ -64,11 +74,8 @@ static int launch(struct program *p, struct scene *c, struct ctl_error *e)
     guard_end(&c->stand_in); /* it would not wait for the end of the program */
     command.argv = c->inv->rest;
     p->is_absent = command.argv[0] && spawn_look(command.argv[0]);
-    p->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    p->was_in_foreground = tcgetpgrp(p->terminal) == getpgrp();
+    int code = p->has_run ? 0 : take_terminal(p, c);
     command.terminal = p->terminal >= 0;
-    relay_widen(&c->relay);
-    int code = command.terminal ? relay_split(&c->relay, client_fd(c->client)) : 0;
     code = code ? code : job_start(&c->job, &command, &c->supervisor->tenure.deadline);
     if (code) {
         return ctl_fail(e, -RD_EINVALID, "cannot start the guardian of %s: %s",
@@ -238,6 +245,18 @@ static void take_terminal_back(const struct program *p)
     if (group > 0 && kill(-group, 0) != 0 && errno == ESRCH) {
         (void)tcsetpgrp(p->terminal, getpgrp());
     }
+}
+
+void program_forget(struct program *p, struct scene *c)
+{
+    if (c->job.gone) {
+        job_end(&c->job);
+        (void)unsetenv("RAFTD_FENCE"); /* NOLINT(concurrency-mt-unsafe): one thread */
+        (void)unsetenv("RAFTD_LEASE"); /* NOLINT(concurrency-mt-unsafe): one thread */
+    }
+    memset(&c->job, 0, sizeof c->job);
+    p->reported = 0;
+    p->look = (struct retry){0};
 }
 
 void program_close(const struct program *p, struct scene *c)

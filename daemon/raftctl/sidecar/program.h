@@ -9,7 +9,7 @@ struct program {
     struct resource resource;
     int terminal; /* the controlling one; -1: none */
     bool was_in_foreground;
-    bool is_absent;
+    bool is_absent, has_run;
     unsigned reported; /* a bit for each type of event */
     struct retry look; /* at the control groups of its processes */
 };
@@ -18,7 +18,10 @@ struct program {
  * in struct supervisor_settings. 0, or the error. */
 int program_open(struct program *p, struct scene *c, const char **absent, struct ctl_error *e);
 
-/* After the release. Ends the guardians, and raftctl if a signal was meant to. */
+/* After a release, if raftctl returns to the line. */
+void program_forget(struct program *p, struct scene *c);
+
+/* After the last release. Ends the guardians, and raftctl if a signal was meant to. */
 void program_close(const struct program *p, struct scene *c);
 
 /* For the program and its checks. 0, or the error. */

@@ -8,9 +8,12 @@
 #include "node/locks/lock_end.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
+#include "raftctl/client/changes.h"
 #include "raftctl/client/client.h"
 #include "raftctl/client/leases.h"
+#include "raftctl/client/output.h"
 #include "raftctl/client/status.h"
+#include "state/notes.h"
 
 /* raftd may also have too many clients, or not be in a cluster yet. */
 bool uplink_may_pass(int code)
@@ -78,7 +81,29 @@ static void refuse_own_holder(struct uplink *l, const struct answer *a)
         (void)ctl_fail(&l->error, -RD_EINVALID,
                        "this command runs under the lock %.*s already, and would wait for itself. "
                        "Remove the inner raftctl lock, or give it another name",
-                       (int)l->name->size, (const char *)l->name->data);
+                       (int)l->lock.name->size, (const char *)l->lock.name->data);
+    }
+}
+
+static void mind_setup(struct uplink *l, const json_t *json)
+{
+    if (says(json, "differs") && !l->told_differs) {
+        ctl_warn("lock", "the holder has other addresses or units than this host, so a move would "
+                         "change the service. Give the lock the same ones on each host");
+    }
+    l->told_differs = says(json, "differs");
+}
+
+static void mind_preferred(struct uplink *l, const json_t *json)
+{
+    const json_t *preferred = json_object_get(json, "preferred");
+    const char *member = l->scene->inv->text[OPT_PREFER];
+
+    if (member && !json_is_boolean(preferred) && !l->told_preferred) {
+        ctl_warn("lock", "--prefer %s has no effect now: %s", member,
+                 preferred ? "no member has that name or id. raftctl members lists them"
+                           : "this member runs an earlier raftd. Upgrade and restart it");
+        l->told_preferred = true;
     }
 }
 
@@ -88,13 +113,18 @@ static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
 
     read_claim(l, json, a);
     (void)snprintf(l->where, sizeof l->where, "%.100s holds %.*s with fence %" PRIu64,
-                   value && value[0] ? value : "another client", (int)l->name->size,
-                   (const char *)l->name->data, a->fence);
+                   value && value[0] ? value : "another client", (int)l->lock.name->size,
+                   (const char *)l->lock.name->data, a->fence);
     a->where = l->where;
     a->holds = says(json, "holds");
     a->is_asked = says(json, "stopping");
     a->is_awaited = says(json, "starting");
+    a->is_outdone = says(json, "outdone");
+    a->is_preferred = says(json, "preferred");
+    a->failures = answer_number(json, "failures", 0);
     refuse_own_holder(l, a);
+    mind_setup(l, json);
+    mind_preferred(l, json);
 }
 
 static void read_change(struct uplink *l, const json_t *json, struct answer *a)
@@ -122,7 +152,37 @@ static void read_change(struct uplink *l, const json_t *json, struct answer *a)
 static void name_lock(struct uplink *l, const struct query *q, struct admin_request *r)
 {
     (void)q;
-    r->key = l->name;
+    r->key = l->lock.name;
+}
+
+int uplink_fill_preferred(const struct invocation *inv, struct admin_request *req,
+                          struct ctl_error *e)
+{
+    const char *member = inv->text[OPT_PREFER];
+
+    return member ? fill_id_or_name("--prefer", member, &req->member_id, req, e) : 0;
+}
+
+static void fill_note(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    r->note_flags = l->lock.note_flags | (q->is_doubtful ? NOTE_DOUBTFUL : 0U) |
+                    (q->is_proven ? NOTE_PROVEN : 0U) | (q->is_stuck ? NOTE_STUCK : 0U);
+    r->setup = l->lock.setup;
+    r->key = l->lock.name;
+    if (q->type == QUERY_ENTER_LOCK) {
+        r->value = blob_ref(l->lock.value);
+    } else if (q->why[0]) {
+        r->value = blob_copy(q->why, strlen(q->why));
+    }
+    (void)uplink_fill_preferred(l->scene->inv, r, &l->error); /* it was checked */
+}
+
+static void fill_move(struct uplink *l, const struct query *q, struct admin_request *r)
+{
+    r->key = l->lock.name;
+    r->member_id = l->scene->supervisor->tenure.node;
+    r->fence_set = true;
+    r->fence = q->fence;
 }
 
 /* raftctl may be moved while it waits. Once the program runs, program.c checks the group. */
@@ -139,9 +199,10 @@ static void fill_renewal(struct uplink *l, const struct query *q, struct admin_r
     r->ttl_ms = q->ttl_ms;
     r->runs = q->runs;
     r->yields = true;
-    r->key = q->lease ? l->name : NULL;
-    r->value = q->type == QUERY_ENTER_LOCK ? l->value : NULL;
     r->unfit = q->lease && waits && c->inv->rest[0] && spawn_look(c->inv->rest[0]) != 0;
+    if (q->lease) {
+        fill_note(l, q, r);
+    }
 }
 
 static void fill_removal(struct uplink *l, const struct query *q, struct admin_request *r)
@@ -155,7 +216,7 @@ static void fill_removal(struct uplink *l, const struct query *q, struct admin_r
     r->yields = true;
     r->reason = reasons[q->ending];
     if (q->only_entry) {
-        r->key = l->name;
+        r->key = l->lock.name;
         r->fence_set = true;
         r->fence = q->only_entry;
         (void)snprintf(r->text, sizeof r->text,
@@ -176,6 +237,8 @@ static const struct {
     [QUERY_HOLD] = {"hold", NULL, read_claim},
     [QUERY_WATCH] = {"watch", NULL, read_change},
     [QUERY_RELEASE] = {"release", NULL, NULL},
+    [QUERY_NOTE_LOCK] = {"note-lock", fill_renewal, NULL},
+    [QUERY_MOVE_LOCK] = {"move-lock", fill_move, NULL},
 };
 
 /* So few requests are open that the socket always has room. */
@@ -193,6 +256,7 @@ void uplink_send(struct uplink *l, const struct query *query)
     l->is_broken = client_send(l->scene->client, &request, 0, &l->error) != 0;
     l->ids[query->type] = request.id;
     blob_unref(request.cgroup);
+    blob_unref(request.value);
 }
 
 /* ---- Events ---- */
@@ -232,8 +296,10 @@ static bool take(struct uplink *l, const struct admin_reply *reply, struct super
         return false;
     }
     json_t *json = client_json(reply);
-    out->answer =
-        (struct answer){.to = to, .has_more = reply->more, .is_evicted = says(json, "evicted")};
+    out->answer = (struct answer){.to = to,
+                                  .has_more = reply->more,
+                                  .is_evicted = says(json, "evicted"),
+                                  .is_drained = says(json, "drained")};
     if (!reply->code && queries[to].read) {
         queries[to].read(l, json, &out->answer);
     }

@@ -5,17 +5,26 @@
 
 #include "raftctl/process/resource.h"
 
-struct uplink { /* the caller sets the first three fields, and the rest to zeros */
+struct contestant_facts {
+    struct blob *name, *value; /* borrowed; NULL: there is no lock */
+    uint32_t note_flags;       /* these two are for state/notes.h */
+    uint64_t setup;
+};
+
+struct uplink { /* the caller sets the first two fields, and the rest to zeros */
     struct scene *scene;
-    struct blob *name, *value; /* of the lock; borrowed */
+    struct contestant_facts lock;
     uint64_t ids[QUERY_TYPES]; /* of the last request of each type on this connection */
     bool is_new, is_broken;    /* this has not been reported yet */
-    struct ctl_error error;    /* these three have the texts of the last event */
+    bool told_differs, told_preferred;
+    struct ctl_error error; /* these three have the texts of the last event */
     char cluster_id[64], where[1024];
 };
 
 /* Errors that may be gone at the next attempt. */
 bool uplink_may_pass(int code);
+
+fill_fn uplink_fill_preferred; /* the member of --prefer, if that is given */
 
 void uplink_open(struct uplink *l);
 void uplink_close(struct uplink *l);

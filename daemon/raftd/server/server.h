@@ -8,6 +8,7 @@
 #include "admin/admin.h"
 #include "api/api.h"
 #include "base/prng.h"
+#include "base/systemd.h"
 #include "call/calls.h"
 #include "config/config.h"
 #include "dns/dns.h"
@@ -19,7 +20,6 @@
 #include "raftd/server/holders.h"
 #include "raftd/server/shared_read.h"
 #include "raftd/server/stall.h"
-#include "raftd/server/systemd.h"
 #include "store/memo.h"
 #include "store/store.h"
 

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "raftd/server/systemd.h"
+#include "base/systemd.h"
 
 static int manager = -1; /* the service manager's end */
 static char directory[64];

@@ -4,7 +4,7 @@
  *      1500 answer hold-lock holds fence=7 remaining=3000 -> STARTING, start address ...
  *
  * On the left are a time and an event. On the right are a new phase and the effects. `timer` has to come
- * at supervisor_due(), unless it is `early` or `late`. */
+ * at supervisor_due(), unless it is `early` or `late`. With `status`, the role and the status follow. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -29,10 +29,11 @@ enum { EPOCH = 1000000, LINE_SIZE = 600, ARROW_COLUMN = 62 };
 static const char *const phases[] = {"OUTSIDE",  "WAITING",   "STARTING", "ACTIVE",
                                      "STOPPING", "RELEASING", "DONE"};
 static const char *const queries[] = {"add-lease",    "enter-lock", "hold-lock", "watch-holder",
-                                      "remove-lease", "hold",       "watch",     "release"};
-static const char *const events[] = {"timer",     "signal",  "orphaned", "fitness", "link-up",
-                                     "link-down", "answer",  "up",       "failed",  "ends",
-                                     "expired",   "escaped", "down"};
+                                      "remove-lease", "hold",       "watch",     "release",
+                                      "note-lock",    "move-lock"};
+static const char *const events[] = {"timer",     "signal", "orphaned", "fitness", "link-up",
+                                     "link-down", "answer", "up",       "failed",  "ails",
+                                     "stuck",     "ends",   "expired",  "escaped", "down"};
 static const char *const endings[] = {"released", "died", "check-failed", "stopped",
                                       "address-taken"};
 static const char *const kinds[] = {"program", "check", "address", "unit"};
@@ -79,6 +80,9 @@ static void begin(const char *line)
                                            .grace_ms = number(line, "grace=", 2000),
                                            .wait_ms = number(line, "wait=", UINT64_MAX),
                                            .tries_once = has(line, "once"),
+                                           .prefer_ms = 30000,
+                                           .stays = has(line, "stays"),
+                                           .doubt_ms = number(line, "doubt=", 0),
                                            .program = "app",
                                            .socket = "the socket"};
 
@@ -106,6 +110,9 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .type = choice(line, events, COUNT(events)),
         .resource = choice(line, resources, s.settings.resources_count),
         .signal = 15,
+        .doubt = has(line, "doubtful") ? "the check fails" : NULL,
+        .has_passed = has(line, "passed"),
+        .began = EPOCH + number(line, "began=", 0),
         .is_starting = has(line, "starting"),
         .was_killed = has(line, "killed"),
         .is_recorded = has(line, "recorded"),
@@ -125,6 +132,10 @@ static struct supervisor_event event_of(const char *line, const char *text)
                    .where = text ? text : "a host has it",
                    .is_asked = has(line, "asked"),
                    .is_awaited = has(line, "awaited"),
+                   .is_drained = has(line, "drained"),
+                   .is_outdone = has(line, "outdone"),
+                   .is_preferred = has(line, "preferred"),
+                   .failures = number(line, "failures=", 0),
                    .is_evicted = has(line, "evicted")}};
 }
 
@@ -134,6 +145,14 @@ static void put_query(const struct query *q, struct buf *out)
 {
     buf_printf(out, "send %s%s%s", queries[q->type], q->names_group ? " group" : "",
                q->runs ? " runs" : "");
+    buf_printf(out, "%s%s%s", q->is_doubtful ? " doubtful" : "", q->is_proven ? " proven" : "",
+               q->is_stuck ? " stuck" : "");
+    if (q->why && q->why[0]) {
+        buf_printf(out, " '%s'", q->why);
+    }
+    if (q->fence) {
+        buf_printf(out, " fence=%" PRIu64, q->fence);
+    }
     if (q->linger_ms) {
         buf_printf(out, " linger=%" PRIu32, q->linger_ms);
     }
@@ -187,6 +206,13 @@ static void step(const char *line, const char *text, struct buf *out)
     for (uint32_t i = 0; i < effects.count; i++, comma = ", ") {
         buf_put_str(out, comma);
         put_effect(&effects.items[i], &effects, out);
+    }
+    if (has(line, "status")) {
+        char status[256];
+        const char *role = supervisor_role(&s);
+
+        supervisor_describe(&s, status, sizeof status);
+        buf_printf(out, "%s[%s] %s", comma, role ? role : "", status);
     }
     if (s.phase == PHASE_DONE) {
         buf_printf(out, ", exit %d%s%s", s.outcome.status, s.outcome.code ? ": " : "",

@@ -1,4 +1,4 @@
-#include "raftd/server/systemd.h"
+#include "base/systemd.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -38,7 +38,7 @@ static int connect_to(const char *name)
     return fd;
 }
 
-/* raftd never changes its environment. */
+/* No other thread changes the environment. */
 static const char *environment(const char *variable)
 {
     return getenv(variable); /* NOLINT(concurrency-mt-unsafe) */

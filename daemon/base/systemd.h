@@ -1,10 +1,10 @@
 /* systemd.h - reports the state of the process to systemd (sd_notify(3)).
  *
  * Without NOTIFY_SOCKET in the environment each call does nothing. A message that cannot be sent
- * is dropped, because the daemon must not wait for systemd. Only READY=1 waits. Threads: loop
+ * is dropped, because the process must not wait for systemd. Only READY=1 waits. Threads: loop
  * thread only. */
-#ifndef RAFTD_RAFTD_SERVER_SYSTEMD_H
-#define RAFTD_RAFTD_SERVER_SYSTEMD_H
+#ifndef RAFTD_BASE_SYSTEMD_H
+#define RAFTD_BASE_SYSTEMD_H
 
 #include <stdint.h>
 

@@ -1,0 +1,105 @@
+#include "raftctl/sidecar/notifier.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "raftctl/client/output.h"
+#include "raftctl/follow/hook.h"
+
+enum { SCRIPT_MS = 30000, FINISH_MS = 5000, ROLE_SIZE = 8 };
+
+/* A command gets the arguments appended, as in keepalived. A script that names them does not. */
+static bool takes_appended(const char *script)
+{
+    for (const char *at = strchr(script, '$'); at; at = strchr(at + 1, '$')) {
+        const char name = at[1 + (at[1] == '{')];
+
+        if (name && strchr("123@*", name)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static _Noreturn void become_script(const struct scene *c, const char *role)
+{
+    const char *script = c->inv->text[OPT_NOTIFY], *comment = strstr(script, " #");
+    struct buf text = BUF_INIT;
+    const bool has_comment = comment && !strpbrk(script, "'\"");
+
+    buf_printf(&text, "%.*s%s", (int)(has_comment ? (size_t)(comment - script) : strlen(script)),
+               script, takes_appended(script) ? " \"$@\"" : "");
+    (void)setpgid(0, 0);
+    (void)dup2(STDERR_FILENO, STDOUT_FILENO);
+    (void)pthread_sigmask(SIG_SETMASK, &c->how.mask, NULL);
+    (void)execl("/bin/sh", "sh", "-c", buf_str(&text), "notify", "INSTANCE", c->inv->args[0], role,
+                (char *)NULL);
+    _exit(spawn_status(errno));
+}
+
+static void run_script(const struct scene *c, const char *role)
+{
+    struct hook hook = {.pid = fork(), .runs = true, .due = ctl_deadline(SCRIPT_MS)};
+    struct hook_end end = {.status = SPAWN_NOT_RUNNABLE};
+    sigset_t child;
+
+    if (hook.pid == 0) {
+        become_script(c, role);
+    }
+    (void)sigemptyset(&child);
+    (void)sigaddset(&child, SIGCHLD);
+    while (hook.pid > 0 && !hook_step(&hook, &end)) {
+        (void)sigtimedwait(&child, NULL, &(struct timespec){.tv_sec = 1});
+    }
+    if (end.told_to_end) {
+        ctl_warn("lock", "--notify for %s was ended after %ds", role, SCRIPT_MS / 1000);
+    } else if (end.status) {
+        ctl_warn("lock", "--notify for %s failed: %s %d", role,
+                 end.signal ? "signal" : "exit status", end.signal ? end.signal : end.status);
+    }
+}
+
+static void run(void *notifier)
+{
+    const struct scene *c = ((const struct notifier *)notifier)->scene;
+    char role[ROLE_SIZE];
+
+    spawn_rename(&c->how, "exec-notify");
+    while (recv(AIDE_SOCKET, role, sizeof role, 0) > 0) {
+        run_script(c, role);
+    }
+}
+
+void notifier_follow(struct notifier *n, const struct scene *c)
+{
+    const char *role = supervisor_role(c->supervisor);
+    char none;
+
+    if (!c->inv->set[OPT_NOTIFY] || !role || (n->role && strcmp(role, n->role) == 0)) {
+        return;
+    }
+    if (aide_next(&n->aide, &none, sizeof none) < 0) {
+        aide_end(&n->aide);
+    }
+    n->scene = c;
+    n->role = role;
+    const int code = n->aide.pid ? 0 : aide_start(&n->aide, run, n);
+    if (code) {
+        ctl_warn("lock", "cannot run --notify for %s: %s", role, err_text(code));
+    } else {
+        aide_send(&n->aide, role, strlen(role) + 1);
+    }
+}
+
+/* A service manager would kill the script that runs. */
+void notifier_finish(struct notifier *n)
+{
+    if (n->aide.pid) {
+        aide_dismiss(&n->aide);
+        (void)poll(&(struct pollfd){.fd = n->aide.socket, .events = POLLIN}, 1, FINISH_MS);
+    }
+}

@@ -1,0 +1,18 @@
+/* notifier.h - the aide `exec-notify`, which runs the script of --notify for each new role, one after the
+ * other. Nothing waits for it, except the exit of raftctl. Threads: one. */
+#ifndef RAFTD_RAFTCTL_SIDECAR_NOTIFIER_H
+#define RAFTD_RAFTCTL_SIDECAR_NOTIFIER_H
+
+#include "raftctl/process/aide.h"
+#include "raftctl/process/resource.h"
+
+struct notifier { /* begins as zeros */
+    const struct scene *scene;
+    struct aide aide;
+    const char *role; /* the last one */
+};
+
+void notifier_follow(struct notifier *n, const struct scene *c); /* after each step */
+void notifier_finish(struct notifier *n);
+
+#endif
