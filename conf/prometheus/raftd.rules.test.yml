@@ -246,6 +246,60 @@ tests:
               description: "5 holders failed within 10 minutes, or it had 60. raftctl history --lock NAME shows the reasons."
       - {eval_time: 25m, alertname: RaftdLockFlaps}
 
+  - name: a job fails, runs again and succeeds, and a node that is cut off still knows the failure
+    interval: 1m
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x15'
+      - series: 'raftd_has_leader{job="raftd",instance="b"}'
+        values: '1x5 0x9'
+      - series: 'raftd_jobs_failed{job="raftd",instance="a"}'
+        values: '0x1 1x7 0x5'
+      - series: 'raftd_job_failures{job="raftd",instance="a",name="backup"}'
+        values: '0x1 1x7 0x5'
+      - series: 'raftd_job_failures{job="raftd",instance="b",name="backup"}'
+        values: '0x1 1x13'
+      - series: 'raftd_job_failures{job="raftd",instance="a",name="report"}'
+        values: '0x15'
+      - series: 'raftd_job_last_run_info{job="raftd",instance="a",name="backup",state="died",host="db2"}'
+        values: '_x2 1x3 stale'
+      - series: 'raftd_job_last_run_info{job="raftd",instance="a",name="backup",state="running",host="db1"}'
+        values: '_x6 1x3 stale'
+    alert_rule_test:
+      - {eval_time: 2m, alertname: RaftdJobFailed}
+      - eval_time: 4m
+        alertname: RaftdJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, name: backup}
+            exp_annotations:
+              summary: "The job backup has failed on db2"
+              description: "raftctl once shows its last run. The next success ends this alert. If the job was removed, end it with: raftctl once NAME --forget"
+      - eval_time: 8m
+        alertname: RaftdJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, name: backup}
+            exp_annotations:
+              summary: "The job backup has failed"
+              description: "raftctl once shows its last run. The next success ends this alert. If the job was removed, end it with: raftctl once NAME --forget"
+      - {eval_time: 11m, alertname: RaftdJobFailed}
+
+  - name: the names of jobs are hidden
+    interval: 1m
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x5'
+      - series: 'raftd_jobs_failed{job="raftd",instance="a"}'
+        values: '0x1 1x3'
+    alert_rule_test:
+      - {eval_time: 1m, alertname: RaftdJobFailed}
+      - eval_time: 4m
+        alertname: RaftdJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "A job has failed"
+              description: "raftctl once shows its last run. The next success ends this alert. If the job was removed, end it with: raftctl once NAME --forget"
+
   - name: the names of locks are hidden
     interval: 30s
     input_series:

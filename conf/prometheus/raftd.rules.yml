@@ -106,6 +106,16 @@ groups:
           summary: "{{ with $labels.lock }}The lock {{ . }}{{ else }}A lock{{ end }} changes its holder often"
           description: "5 holders failed within 10 minutes, or it had 60. raftctl history --lock NAME shows the reasons."
 
+      # The host is no label of this alert, so that it stays one alert if the job fails on each host in turn.
+      - alert: RaftdJobFailed
+        expr: quantile by (name) (0.5, raftd_job_failures{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 or (quantile(0.5, raftd_jobs_failed{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_job_failures{job="raftd"})
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ with $labels.name }}The job {{ . }} has failed{{ with printf `topk(1, count by (host) (raftd_job_last_run_info{job="raftd",name=%q,state=~"failed|died|not_started"}))` . | query }} on {{ first . | label "host" }}{{ end }}{{ else }}A job has failed{{ end }}'
+          description: "raftctl once shows its last run. The next success ends this alert. If the job was removed, end it with: raftctl once NAME --forget"
+
       - alert: RaftdHandOverFails
         expr: increase(raftd_handovers_failed_total{job="raftd"}[15m]) > 0
         labels:

@@ -1,5 +1,9 @@
 /* The runs of `raftctl once`. Each request reads the record, decides, and writes on the condition that
  * the record is the same. So a client may repeat each of them. */
+#include "native/once.h"
+
+#include <string.h>
+
 #include "base/err.h"
 #include "native/handlers.h"
 #include "native/lock.h"
@@ -14,10 +18,10 @@ static struct run_record record_of(const struct call *call)
     return runs_find(call_state(call), name->data, name->size);
 }
 
-static struct state_kv holder_of(const struct call *call, const struct run_record *r)
+static struct state_kv holder_of(const struct state *state, const struct run_record *r)
 {
     struct blob *name = blob_copy(r->name, r->name_size);
-    const struct state_kv holder = lock_holder(call_state(call), name);
+    const struct state_kv holder = lock_holder(state, name);
 
     blob_unref(name);
     return holder;
@@ -27,10 +31,10 @@ static struct state_kv holder_of(const struct call *call, const struct run_recor
 
 enum outcome { RUNNING, SUCCEEDED, FAILED, DIED, NOT_STARTED };
 
-static enum outcome outcome_of(const struct call *call, const struct run_record *r)
+static enum outcome outcome_of(const struct state *state, const struct run_record *r)
 {
     if (r->phase == RUN_BEGUN) {
-        return holder_of(call, r).create_revision == r->fence ? RUNNING : DIED;
+        return holder_of(state, r).create_revision == r->fence ? RUNNING : DIED;
     }
     if (r->phase == RUN_NOT_STARTED) {
         return NOT_STARTED;
@@ -38,14 +42,25 @@ static enum outcome outcome_of(const struct call *call, const struct run_record 
     return r->status ? FAILED : SUCCEEDED;
 }
 
-static void put_run(struct jw *j, const char *key, const struct call *call,
-                    const struct run_record *r)
+struct run_result run_result(const struct state *state, const struct run_record *r)
 {
     static const char *const names[] = {[RUNNING] = "running",
                                         [SUCCEEDED] = "succeeded",
                                         [FAILED] = "failed",
                                         [DIED] = "died",
                                         [NOT_STARTED] = "not_started"};
+    const enum outcome outcome = outcome_of(state, r);
+
+    if (outcome == SUCCEEDED) {
+        return (struct run_result){names[outcome], r->began_ms + r->took_ms, 0};
+    }
+    return (struct run_result){names[outcome], r->earlier_success_ms,
+                               r->earlier_failures + (outcome != RUNNING)};
+}
+
+void run_put(struct jw *j, const char *key, const struct state *state, const struct run_record *r)
+{
+    const struct run_result result = run_result(state, r);
 
     jw_object(j, key);
     jw_bytes(j, "name", r->name, r->name_size);
@@ -54,7 +69,9 @@ static void put_run(struct jw *j, const char *key, const struct call *call,
     jw_u64(j, "fence", r->fence);
     jw_u64(j, "every_ms", r->every_ms);
     jw_u64(j, "began_ms", r->began_ms);
-    jw_str(j, "state", names[outcome_of(call, r)]);
+    jw_str(j, "state", result.state);
+    jw_u64_or_null(j, "last_success_ms", result.success_ms != 0, result.success_ms);
+    jw_u64(j, "failures", result.failures);
     if (r->phase == RUN_BEGUN) {
         jw_null(j, "status");
         jw_null(j, "took_ms");
@@ -63,6 +80,28 @@ static void put_run(struct jw *j, const char *key, const struct call *call,
         jw_u64(j, "took_ms", r->took_ms);
     }
     jw_object_end(j);
+}
+
+static bool choose(void *list, const struct run_record *r)
+{
+    struct run_list *l = list;
+    const bool has_failed = run_result(l->state, r).failures > 0;
+    const uint64_t place = has_failed ? l->failed++ : l->count;
+
+    l->all++;
+    if (place < l->limit) {
+        l->count += l->count < l->limit;
+        memmove(&l->rows[place + 1], &l->rows[place], (l->count - place - 1) * sizeof *r);
+        l->rows[place] = *r;
+        l->rows[place].host_size =
+            r->host_size < RUN_LIST_HOST_MAX ? r->host_size : RUN_LIST_HOST_MAX;
+    }
+    return true;
+}
+
+void run_list_fill(struct run_list *l)
+{
+    runs_each(l->state, choose, l);
 }
 
 /* True: the call has ended. */
@@ -84,7 +123,7 @@ static void reply_last(struct call *call)
         const struct run_record last = record_of(call);
         struct jw json = jw_begin(call_text(call));
 
-        put_run(&json, NULL, call, &last);
+        run_put(&json, NULL, call_state(call), &last);
         native_reply(call);
     }
 }
@@ -101,7 +140,7 @@ static bool list_run(void *listing, const struct run_record *r)
 
     l->has_more = l->json.out->size > LIST_BYTES_MAX;
     if (!l->has_more) {
-        put_run(&l->json, NULL, l->call, r);
+        run_put(&l->json, NULL, call_state(l->call), r);
     }
     return !l->has_more;
 }
@@ -182,7 +221,8 @@ static enum verdict judge(const struct call *call, const struct run_record *last
     }
     const enum verdict verdicts[] = {[PERIOD_DONE] = DONE,
                                      [PERIOD_DUE] = DUE,
-                                     [PERIOD_DUE_AGAIN] = if_begun[outcome_of(call, last)],
+                                     [PERIOD_DUE_AGAIN] =
+                                         if_begun[outcome_of(call_state(call), last)],
                                      [PERIOD_OTHER_CLOCK] = OTHER_CLOCK};
     return verdicts[period_judge(last->revision ? &last->times : NULL, asked->every_ms,
                                  asked->fired_ms, next)];
@@ -193,14 +233,14 @@ static void reply_verdict(struct call *call, enum verdict verdict)
     static const char *const names[] = {
         [DONE] = "done", [DUE] = "due", [WAIT] = "wait", [OTHER_CLOCK] = "other_clock"};
     const struct run_record last = record_of(call);
-    const struct state_kv holder = holder_of(call, &last);
+    const struct state_kv holder = holder_of(call_state(call), &last);
     struct jw json = jw_begin(call_text(call));
 
     jw_object(&json, NULL);
     jw_str(&json, "verdict", names[verdict]);
     jw_bool(&json, "held", holder.lease != 0);
     if (verdict == OTHER_CLOCK) {
-        put_run(&json, "last", call, &last);
+        run_put(&json, "last", call_state(call), &last);
     }
     jw_object_end(&json);
     native_reply(call);
@@ -219,11 +259,17 @@ static void reply_other_clock(struct call *call)
 static void begin(struct call *call, struct run_record record)
 {
     const struct admin_request *r = native_request(call);
-    const struct state_kv holder = holder_of(call, &record);
+    const struct state_kv holder = holder_of(call_state(call), &record);
 
     if (!lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
         call_fail(call, -RD_ESTALE_FENCE, call->why);
         return;
+    }
+    if (record.revision && record.id != r->run.id) {
+        const struct run_result earlier = run_result(call_state(call), &record);
+
+        record.earlier_success_ms = earlier.success_ms;
+        record.earlier_failures = earlier.failures;
     }
     record.host = holder.value;
     record.host_size =
@@ -301,7 +347,7 @@ static void forget(struct call *call)
         return;
     }
     const struct run_record record = record_of(call);
-    if (outcome_of(call, &record) == RUNNING) {
+    if (outcome_of(call_state(call), &record) == RUNNING) {
         call_fail(call, -RD_ECONFLICT, "the job is running: try again when it has ended");
     } else {
         write_record(call, &record, STATE_OP_DELETE, NULL, reply_name);

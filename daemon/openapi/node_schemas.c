@@ -166,7 +166,22 @@ const struct schema node_schemas[] = {
         FIELD("free_locks_count", INTEGER_OR_NULL, "The number of such locks.")
         FIELD("leases", F_OBJECT | F_LIST | F_NULL, "Always null over HTTP.")
         FIELD("leases_count", F_INTEGER, "The number of key leases.")
+        FIELD_OF("jobs", F_OBJECT | F_LIST, "Run", "The last runs of up to 20 jobs of `raftctl once`, the failed ones first. Empty if show_locks is no.")
+        FIELD("jobs_count", F_INTEGER, "The number of jobs.")
+        FIELD("jobs_failed", F_INTEGER, "The number of jobs whose last finished run did not succeed.")
         FIELD_OF("history", F_OBJECT | F_LIST, "LeaderChange", "The newest 20 changes of /v1/history."))},
+    {"Run", "The last run of a job.", FIELDS(
+        FIELD("name", F_BYTES, "The name of the job.")
+        FIELD("host", F_BYTES, "The host of the run, cut to 100 bytes.")
+        FIELD("member", F_INTEGER, "The member through which it began.")
+        FIELD("fence", F_INTEGER, "The fence of its lock.")
+        FIELD("every_ms", F_INTEGER, "The length of a period, or 0 for a calendar month.")
+        FIELD("began_ms", F_INTEGER, "Its start, on the wall clock of its host.")
+        FIELD("state", F_STRING, "`running`, `succeeded`, `failed`, `died` or `not_started`.")
+        FIELD("last_success_ms", INTEGER_OR_NULL, "The end of the last run that succeeded, or null if none is known.")
+        FIELD("failures", F_INTEGER, "The number of runs since then that failed, died or were not started.")
+        FIELD("status", INTEGER_OR_NULL, "The exit status, or null if no end is recorded.")
+        FIELD("took_ms", INTEGER_OR_NULL, "How long it ran, or null if no end is recorded."))},
     {"Flaps", "A part of other schemas.", FIELDS(
         FLAG("flapping", "if the lock changes its holder too often.")
         FIELD("recent_holders", F_INTEGER | F_ABSENT, "With `flapping`, the number of holders in the last 10 minutes.")

@@ -1,5 +1,6 @@
 /* The value: u8 phase, u8 changed_clock, u32 member, u32 status, u64 id, fence, every_ms, began_ms,
- * took_ms, fired, counts_at, waits and ahead, u8 size, the host. Later versions may append fields.
+ * took_ms, fired, counts_at, waits and ahead, u8 size, the host, u64 earlier_success_ms, u32
+ * earlier_failures. 0.3.0 ignores the last two, and does not write them. Later versions may append fields.
  * Its size does not change during a run, so the quota never refuses the end. */
 #include "state/runs.h"
 
@@ -34,6 +35,8 @@ static void encode(const struct run_record *r, struct buf *out)
     buf_put_u64(out, r->times.ahead);
     buf_put_u8(out, r->host_size);
     buf_put(out, r->host, r->host_size);
+    buf_put_u64(out, r->earlier_success_ms);
+    buf_put_u32(out, r->earlier_failures);
 }
 
 static struct run_record decode(const struct kv_item *item)
@@ -59,6 +62,8 @@ static struct run_record decode(const struct kv_item *item)
     r.host_size = cursor_u8(&at);
     r.host = cursor_bytes(&at, r.host_size);
     r.host_size = at.bad ? 0 : r.host_size;
+    r.earlier_success_ms = cursor_u64(&at);
+    r.earlier_failures = cursor_u32(&at);
     return r;
 }
 

@@ -38,6 +38,8 @@ struct run_record {
     uint64_t every_ms;
     uint64_t began_ms, took_ms;
     struct run_times times;
+    uint64_t earlier_success_ms; /* the end of the last success before this run; 0: none is known */
+    uint32_t earlier_failures;   /* runs between that success and this run */
 };
 
 /* Without a record, only the name is set, and borrows `name`. */

@@ -143,6 +143,39 @@ CHANGED = {
 }
 
 
+def test_a_failed_job(make_cluster, tmp_path):
+    """Also among more jobs than have series, after a restart, and if the names are hidden."""
+    node = make_cluster(1).formed()[1]
+    node.run("once", "z", "--every", "1s", "--", "true")
+    success = node.ok("once", "z")["last_success_ms"]
+    for i in range(256):
+        node.run("once", f"job{i}", "--every", "1h", "--", "true")
+    before = scrape([node])
+    wait_until(lambda: node.run("once", "z", "--every", "1s", "--value", 'db"2', "--", "false").returncode, 30, "a run")
+    node.stop()
+    node.start()
+    wait_until(lambda: node.ctl("once", "z").code == 0, 30, "it has the record")
+    failed = scrape([node])
+    labels = '{job="raftd",instance="n1",name="z"'
+    assert float(failed[f"raftd_job_last_success_timestamp_seconds{labels}}}"]) == success / 1000
+    assert float(failed[f"raftd_job_last_run_timestamp_seconds{labels}}}"]) >= success / 1000
+    assert f'raftd_job_last_run_info{labels},state="failed",host="db\\"2"}}' in failed
+    assert sum(series.startswith("raftd_job_failures") for series in failed) == 256
+    assert len(node.get("/v1/overview").obj["jobs"]) == 20
+    node.stop()
+    node.options["http.show_locks"] = "no"
+    node.start()
+    wait_until(lambda: node.ctl("once", "z").code == 0, 30, "it has the record")
+    hidden = scrape([node])
+    assert not any(series.startswith("raftd_job_") for series in hidden) and not node.get("/v1/overview").obj["jobs"]
+
+    def few(metrics):
+        return {series: value for series, value in metrics.items() if 'name="job' not in series}
+
+    for after in (failed, hidden):
+        assert firing(tmp_path, few(before), few(after)) - firing(tmp_path, few(before), few(before)) == {"RaftdJobFailed"}
+
+
 def test_one_metric_fires_one_alert(make_cluster, tmp_path):
     cluster = make_cluster(3, options=CALM)
     Certs(tmp_path / "certs").use(cluster)

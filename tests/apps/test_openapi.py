@@ -236,6 +236,8 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     keys_and_leases(api, node)
     a_move(api, http, node, tmp_path)
     locks(api, http, node)
+    node.run("once", "\udcff", "--every", "1h", "--value", "\udcff", "--", "false")
+    node.run("once", "job", "--every", "1h", "--", "true")
     views(http)
     a_full_quota(api)
 

@@ -104,6 +104,26 @@ def test_locks_in_trouble_come_first(browser, single):
         assert "no holder" in browser.driver.title
 
 
+def test_a_failed_job_is_named_with_its_host(browser, single):
+    def run(name, host, command):
+        single[1].run("once", name, "--every", "1h", "--retry", "--value", host, "--", command)
+
+    with browser.visit(f"http://{single[1].http}/"):
+        assert browser.text("#job-list") == ""
+        run("a" * 400, "\udcff<img src=x>", "true")
+        run("report", "db2", "false")
+        browser.shows("#troubles", "Job “report” failed on db2")
+        browser.shows("#jobs tr", r"report\s+failed: exit 1\s+db2[\s\S]*none known")
+        browser.shows("#jobs tr:last-child", r"succeeded\s+\ufffd<img src=x>")
+        assert "failed" in browser.driver.title
+        for width in (320, 900, 1200):
+            browser.emulate(width, 800)
+            assert browser.run("const e = document.documentElement; return e.scrollWidth <= e.clientWidth"), width
+        run("report", "db1", "true")
+        browser.shows("#jobs tr:last-child", r"report\s+succeeded\s+db1")
+        assert browser.text("#troubles") == ""
+
+
 def test_keyboard_selection_and_a_long_history(browser, make_cluster):
     node = make_cluster(1, options=CALM).formed()[1]
     contend(node, "m", "selected")

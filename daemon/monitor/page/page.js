@@ -51,6 +51,7 @@ const number = n => n?.toLocaleString("en") ?? "";
 const plural = (n, word) => `${number(n)} ${word}${n === 1 ? "" : "s"}`;
 const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
 const printable = text => text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "\ufffd");
+const short = text => text.replace(/^(.{60}).+/u, "$1…");
 
 function duration(ms) {
   if (ms === null) return "";
@@ -143,8 +144,9 @@ function drawHead({status}) {
   put($("summary"), capital(status.health.summary.replace(new RegExp(`^${verdict}: `, "i"), "")));
   put($("facts"), [plural(status.keys, "key"), plural(status.key_leases, "lease"), `revision ${status.revision}`,
                    `raftd ${status.version}`, `up\u00a0${duration(status.process.uptime_ms)}`].join(" · "));
-  put($("troubles"), lockTroubles(status));
-  drawTab(...tone !== "bad" && lockTroubles(status) ? [lockTroubles(status), "bad"] : [verdict, tone]);
+  const troubles = `${lockTroubles(status)} ${jobTroubles(overview)}`.trim();
+  put($("troubles"), troubles);
+  drawTab(...tone !== "bad" && troubles ? [troubles, "bad"] : [verdict, tone]);
 }
 
 function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms}) {
@@ -334,7 +336,7 @@ function allLocks() {
 function lockTroubles(status) {
   const sentence = (count, flag, one, many) => {
     const only = count === 1 && allLocks().find(lock => lock[flag]);
-    const subject = only ? `Lock “${lockName(only).replace(/^(.{60}).+/u, "$1…")}”` : plural(count, "lock");
+    const subject = only ? `Lock “${short(lockName(only))}”` : plural(count, "lock");
     return count ? `${subject} ${count === 1 ? one : many}.` : [];
   };
   return [sentence(status.abandoned_locks, "abandoned", "has no holder", "have no holder"),
@@ -466,6 +468,31 @@ function drawLocks() {
   $("lock-ranges").hidden = $("locks-axis").hidden = !all.length;
 }
 
+// ---- Jobs ----
+
+const hostOf = job => lockName({name: job.host, name_base64: job.host_base64}) || memberName(job.member);
+
+function jobTroubles({jobs: [job] = [], jobs_failed: count}) {
+  if (count !== 1 || !job?.failures) return count ? `${plural(count, "job")} failed.` : "";
+  return `Job “${short(lockName(job))}” failed${job.state === "running" ? "" : ` on ${short(hostOf(job))}`}.`;
+}
+
+function jobState({state, status, failures}) {
+  if (state === "succeeded") return [state, "dot good"];
+  if (state === "running") return failures ? [`running after ${plural(failures, "failure")}`, "dot warn"] : [state, "dot lead"];
+  const why = {died: "its host or raftctl died", not_started: "not started"}[state] ?? `exit ${status}`;
+  return [`failed: ${why}` + (failures > 1 ? ` (${number(failures)} in a row)` : ""), "alarm strong bad long"];
+}
+
+function drawJobs({jobs = [], jobs_count: count}) {
+  $("job-list").hidden = !count;
+  put($("jobs-note"), count > jobs.length ? `${plural(count - jobs.length, "job")} not shown: see raftctl once` : "");
+  table("jobs", jobs, lockKey, job => [
+    [lockName(job), "strong long"], jobState(job), [hostOf(job), "long"], [clock(job.began_ms)], [duration(job.took_ms)],
+    [job.last_success_ms ? `${duration(overview.now_ms - job.last_success_ms)} ago` : "none known"],
+  ]);
+}
+
 // ---- The connection: a stream, and requests whenever the stream is silent or refused ----
 
 const link = {
@@ -489,7 +516,7 @@ function show(next) {
   overview = next;
   Object.assign(link, {heard: performance.now(), shown: Date.now(), trouble: ""});
   for (const step of [takeChanges, takeRates, drawHead, drawLeader, drawRates, drawMembers,
-                      drawLeadership, drawLocks]) {
+                      drawLeadership, drawLocks, drawJobs]) {
     step(overview);
   }
   put($("link"), link.streamWorks ? "live" : "polling", "dot good");

@@ -4,6 +4,7 @@
 
 #include "base/utf8.h"
 #include "native/lock.h"
+#include "native/once.h"
 #include "native/report.h"
 #include "node/locks/lock_verdict.h"
 #include "raftd/show/lock_changes.h"
@@ -285,6 +286,21 @@ static uint32_t put_leases(struct jw *j, const struct state *state)
     return steps;
 }
 
+static uint32_t put_jobs(struct jw *j, const struct state *state, uint32_t limit)
+{
+    struct run_list l = {.state = state, .limit = limit};
+
+    run_list_fill(&l);
+    jw_array(j, "jobs");
+    for (uint32_t i = 0; i < l.count; i++) {
+        run_put(j, NULL, state, &l.rows[i]);
+    }
+    jw_array_end(j);
+    jw_u64(j, "jobs_count", l.all);
+    jw_u64(j, "jobs_failed", l.failed);
+    return (uint32_t)(l.all / LOCK_LIST_JOBS_PER_STEP);
+}
+
 uint32_t lock_list_put(struct buf *out, const struct lock_view *v)
 {
     const struct state *state = node_state(v->node);
@@ -302,5 +318,5 @@ uint32_t lock_list_put(struct buf *out, const struct lock_view *v)
         jw_null(&j, "leases");
     }
     jw_u64(&j, "leases_count", state_leases(state));
-    return steps;
+    return steps + put_jobs(&j, state, v->access == LOCK_LIST_NOTHING ? 0 : LOCK_LIST_JOBS_MAX);
 }

@@ -1,4 +1,4 @@
-/* lock_list.h - the locks (native/lock.h) and key leases of the overview, as JSON.
+/* lock_list.h - the locks (native/lock.h), key leases and jobs of the overview, as JSON.
  *
  * The lists have a limited length, and the counts say what they leave out. Threads: that of the state. */
 #ifndef RAFTD_RAFTD_SHOW_LOCK_LIST_H
@@ -17,6 +17,8 @@ enum {
     LOCK_LIST_CHANGES_MAX = 32,
     LOCK_LIST_STEPS_MAX = 8000, /* after so many leases and keys, no keys are counted */
     LOCK_LIST_KEYS_MAX = 2000,  /* of one lease; above it, their number is unknown */
+    LOCK_LIST_JOBS_MAX = 20,
+    LOCK_LIST_JOBS_PER_STEP = 16,
 };
 
 enum lock_list_access {

@@ -23,6 +23,7 @@ struct metric {
 #define SECONDS(field, per_second) put_seconds, FIELD(metrics_view, field), per_second
 #define MEMBERS(field, divisor) put_members, FIELD(report_member, field), divisor
 #define LOCKS(field) put_locks, FIELD(lock_sample, field), 1
+#define JOBS(value, divisor) put_jobs, value, 0, divisor
 #define BY(function) function, 0, 0, 1
 
 #define MS 1e3
@@ -228,6 +229,26 @@ static void put_left_out(struct buf *out, const struct metric *m, const struct m
     buf_printf(out, "%s %" PRIu64 "\n", m->name, count);
 }
 
+/* ---- One series for each job ---- */
+
+enum job_value { JOB_INFO, JOB_BEGAN, JOB_SUCCESS, JOB_FAILURES }; /* indexes of values[] */
+
+static void put_jobs(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    for (const struct run_record *r = v->jobs.rows; r < v->jobs.rows + v->jobs.count; r++) {
+        const struct run_result result = run_result(v->jobs.state, r);
+        const uint64_t values[] = {1, r->began_ms, result.success_ms, result.failures};
+
+        buf_printf(out, "%s{name=\"", m->name);
+        put_label(out, r->name, r->name_size);
+        if (m->offset == JOB_INFO) {
+            buf_printf(out, "\",state=\"%s\",host=\"", result.state);
+            put_label(out, r->host, r->host_size);
+        }
+        buf_printf(out, "\"} %.15g\n", (double)values[m->offset] / m->divisor);
+    }
+}
+
 #define GAUGE "gauge"
 #define COUNTER "counter"
 
@@ -273,6 +294,12 @@ static const struct metric metrics[] = {
     {"raftd_locks_flapping", GAUGE, "Locks with 5 failed holders or 60 new ones within 10 minutes (status: flapping_locks), also if [http] show_locks is no.", NUMBER(status.flapping_locks)},
     {"raftd_cgroup_leases", GAUGE, "Key leases that this node revokes as soon as the control group of their client is empty.", NUMBER(group_leases)},
     {"raftd_cgroup_revocations_total", COUNTER, "Key leases that this node has revoked because the control group of their client was empty.", NUMBER(group_revocations)},
+    {"raftd_jobs", GAUGE, "Jobs of raftctl once that have a record.", NUMBER(jobs.all)},
+    {"raftd_jobs_failed", GAUGE, "Jobs whose last finished run did not succeed, also those without a series.", NUMBER(jobs.failed)},
+    {"raftd_job_failures", GAUGE, "Runs of a job since its last success that failed, died or were not started. At most 256 jobs, the failed ones first; none if [http] show_locks is no.", JOBS(JOB_FAILURES, 1)},
+    {"raftd_job_last_run_info", GAUGE, "State and host of a job's last run, as labels; always 1.", JOBS(JOB_INFO, 1)},
+    {"raftd_job_last_run_timestamp_seconds", GAUGE, "When the last run of a job began.", JOBS(JOB_BEGAN, MS)},
+    {"raftd_job_last_success_timestamp_seconds", GAUGE, "When the last successful run of a job ended; 0 if none is known.", JOBS(JOB_SUCCESS, MS)},
     {"raftd_key_watches", GAUGE, "Watches of keys on this node.", NUMBER(status.key_watches)},
     {"raftd_key_watches_cancelled_total", COUNTER, "Watches of keys that needed a revision which the history no longer had.", NUMBER(watches_cancelled)},
     {"raftd_history_oldest_revision", GAUGE, "The first revision that can be watched on this node; 0 if there is none.", NUMBER(status.history.oldest)},

@@ -5,6 +5,7 @@
 #ifndef RAFTD_RAFTD_SHOW_METRICS_H
 #define RAFTD_RAFTD_SHOW_METRICS_H
 
+#include "native/once.h"
 #include "raftd/server/server.h"
 #include "raftd/show/lock_list.h"
 #include "raftd/show/report.h"
@@ -20,6 +21,7 @@ struct metrics_view {
     uint32_t watches, holders;
     uint64_t group_leases, group_revocations;
     struct lock_view locks;
+    struct run_list jobs;
     double started_s, cpu_s; /* wall clock time of the start; CPU time used */
 };
 

@@ -69,13 +69,14 @@ static void expect(const char *shown, const char *plain, const char *with_retry)
 static void the_outcome_decides_whether_a_run_counts(void **state)
 {
     begin_first_run(state);
-    expect("\"running\",\"status\":null", "done", "wait");
+    expect("\"running\",\"last_success_ms\":null,\"failures\":0,\"status\":null", "done", "wait");
     release();
     expect("\"died\"", "done", "due");
     (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .status = 126, .not_started = true)));
     expect("\"not_started\"", "due", "due");
     (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .status = 3, .elapsed_ms = 70)));
-    expect("\"failed\",\"status\":3,\"took_ms\":70", "done", "due");
+    expect("\"failed\",\"last_success_ms\":null,\"failures\":1,\"status\":3,\"took_ms\":70", "done",
+           "due");
     acquire();
     assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(1, .retry = true)))), "done");
     assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(2, .retry = true)))), "due");
@@ -95,6 +96,33 @@ static void a_client_that_missed_the_answer_is_still_the_runner(void **state)
     assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(2)))), "done");
     assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(RUN(1)))), "due");
     expect("\"running\"", "done", "wait");
+}
+
+static void the_last_success_outlasts_later_runs(void **state)
+{
+    struct admin_request next = RUN(2, .retry = true);
+
+    begin_first_run(state);
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .elapsed_ms = 70)));
+    next.run.fired_ms += DAY;
+    for (int i = 0; i < 2; i++) { /* a repeated request is no failure */
+        release();
+        acquire();
+        assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(next))), "due");
+    }
+    assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), "8640000070,\"failures\":0");
+    release();
+    acquire();
+    next.run.id = 3;
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(next))), "due");
+    assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)),
+               "\"running\",\"last_success_ms\":8640000070,\"failures\":1");
+    next.run.not_started = true;
+    (void)desk_answer(ask(NATIVE_END_RUN, next));
+    assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), "8640000070,\"failures\":2");
+    next.run.not_started = false;
+    (void)desk_answer(ask(NATIVE_END_RUN, next));
+    assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), "8726400000,\"failures\":0");
 }
 
 static void of_two_requests_at_once_only_one_begins(void **state)
@@ -141,6 +169,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         desk_test(the_outcome_decides_whether_a_run_counts),
         desk_test(a_client_that_missed_the_answer_is_still_the_runner),
+        desk_test(the_last_success_outlasts_later_runs),
         desk_test(of_two_requests_at_once_only_one_begins),
         desk_test(a_wrong_clock_is_noted_once),
         desk_test(the_record_is_hidden_and_can_be_forgotten),

@@ -92,6 +92,7 @@ static const char *lock_list(enum lock_list_access access)
 #define MORE                                                                                       \
     "'member':null,'since_ms':5,'waiting_members':[null],"                                         \
     "'changes':[{'at_ms':5,'held':true,'member':null,'cause':'acquired'}]"
+#define NO_JOBS ",'jobs':[],'jobs_count':0,'jobs_failed':0"
 #define NONE_FREE "'free_locks':[],'free_locks_count':0"
 
 static void test_each_access(void **state)
@@ -104,15 +105,16 @@ static void test_each_access(void **state)
         "'locks':[{'name':'db','value':'first','fence':2,'lease':'b0','ttl_ms':9000,"
         "'waiting':1," MORE "}],'locks_count':1,'locks_partial':false," NONE_FREE ",'leases':["
         "{'lease':'a','ttl_ms':9000,'keys':1},{'lease':'b0','ttl_ms':9000,'keys':1}],"
-        "'leases_count':2");
+        "'leases_count':2" NO_JOBS);
     assert_string_equal(
         lock_list(LOCK_LIST_LOCKS),
         "'locks':[{'name':'db','value':'first','fence':2,'ttl_ms':9000,'waiting':1," MORE "}],"
-        "'locks_count':1,'locks_partial':false," NONE_FREE ",'leases':null,'leases_count':2");
+        "'locks_count':1,'locks_partial':false," NONE_FREE
+        ",'leases':null,'leases_count':2" NO_JOBS);
     assert_string_equal(lock_list(LOCK_LIST_NOTHING),
                         "'locks':null,'locks_count':null,"
                         "'locks_partial':false,'free_locks':null,'free_locks_count':null,'leases':"
-                        "null,'leases_count':2");
+                        "null,'leases_count':2" NO_JOBS);
 }
 
 static void test_other_keys_are_never_shown(void **state)
