@@ -47,19 +47,28 @@ def application(hosts: Hosts) -> str:
     return "exit status 2: started again"
 
 
+def install_lock_app(host: Host, program: str, argument: str = "") -> None:
+    """The installed example. With this TTL, only a release lets the next copy start."""
+    text = (host.root / "usr/share/doc/raftd/examples/lock-app.service").read_text()
+    host.unit("lock-app.service", text.replace("--reuid=app --regid=app", "--reuid=nobody --regid=nogroup")
+              .replace("-- setpriv $AS_APP /usr/bin/app", f"--ttl 1h -- setpriv $AS_APP {program} {argument}")
+              .replace("/usr/bin/app", program))
+
+
 def lock(hosts: Hosts) -> str:
     """The installed example outlasts a restart of raftd. If both stop, as at a shutdown, it releases its lock."""
     def copies() -> list[str]:
         return [host.run("pidof", "locked-app", check=False) for host in hosts]
 
-    text = (hosts[0].root / "usr/share/doc/raftd/examples/lock-app.service").read_text()
     for host in hosts:
         host.run("cp", "/bin/sleep", "/usr/local/bin/locked-app")
-        host.unit("lock-app.service", text.replace(  # with this TTL, only a release lets the next copy start
-            "-- /usr/bin/app", "--ttl 1h -- /usr/local/bin/locked-app infinity").replace("User=app", "User=nobody"))
+        install_lock_app(host, "/usr/local/bin/locked-app", "infinity")
         host.run("systemctl", "start", "lock-app")
         wait_until(lambda: copies()[0], 30, "the first host runs the application")
     before = copies()
+    status = hosts[0].run("cat", f"/proc/{before[0].strip()}/status")
+    rights = {words[0]: set(words[1:]) for words in map(str.split, status.splitlines())}
+    expect(rights["Uid:"] | rights["Gid:"] | rights["Groups:"] == {"65534"} and rights["CapPrm:"] == {"0" * 16}, status)
     hosts[0].run("systemctl", "restart", "raftd")
     hosts[0].ctl("holder", "app")
     expect(copies() == [before[0], "", ""], "the same process still runs, and no other")
@@ -85,12 +94,10 @@ KILLS = {"raftctl": 'pid=$(systemctl show -P MainPID "$0"); date +%s%N; kill -KI
 
 def contend(host: Host, place: int) -> None:
     """Start the installed example, with a TTL that cannot help. It gets this place in the line."""
-    text = (host.root / "usr/share/doc/raftd/examples/lock-app.service").read_text()
     (host.root / "usr/local/bin/stamped-app").write_text(STAMPED_APP)
     (host.root / "usr/local/bin/stamped-app").chmod(0o755)
     host.run("rm", "-f", "/tmp/started")
-    host.unit("lock-app.service", text.replace("-- /usr/bin/app", "--ttl 1h -- /usr/local/bin/stamped-app")
-              .replace("User=app", "User=nobody"))
+    install_lock_app(host, "/usr/local/bin/stamped-app")
     host.run("systemctl", "start", "lock-app")
     wait_until(lambda: len(host.ctl("list", "app/")["kvs"]) == place, 30, f"{host.name} is in the line")
 
