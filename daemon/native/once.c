@@ -239,7 +239,7 @@ static void reply_verdict(struct call *call, enum verdict verdict)
     jw_object(&json, NULL);
     jw_str(&json, "verdict", names[verdict]);
     jw_bool(&json, "held", holder.lease != 0);
-    if (verdict == OTHER_CLOCK) {
+    if (last.revision) {
         run_put(&json, "last", call_state(call), &last);
     }
     jw_object_end(&json);

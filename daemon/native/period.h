@@ -23,7 +23,8 @@ enum period_verdict {
     PERIOD_OTHER_CLOCK, /* not due, and the clocks are far apart */
 };
 
-/* `last` is NULL if the job has never run. `next` gets the times to store: with the new run if one is due.
+/* `every_ms` is 0 for the months of the calendar in UTC.
+ * `last` is NULL if the job has never run. `next` gets the times to store: with the new run if one is due.
  * After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has changed. */
 enum period_verdict period_judge(const struct run_times *last, uint64_t every_ms, uint64_t fired,
                                  struct run_times *next);

@@ -103,9 +103,10 @@ const char *native_check_any_name(const struct admin_request *r)
 const char *native_check_run(const struct admin_request *r)
 {
     const uint64_t time_max = UINT64_C(1) << 52U;
+    const uint64_t every = r->run.every_ms;
 
-    if (r->run.every_ms < ADMIN_EVERY_MS_MIN || r->run.every_ms > ADMIN_EVERY_MS_MAX) {
-        return "run: every_ms is required, 1 second to 366 days";
+    if (r->run.monthly ? every != 0 : every < ADMIN_EVERY_MS_MIN || every > ADMIN_EVERY_MS_MAX) {
+        return "run: every_ms has to be 1 second to 366 days, or 0 with monthly";
     }
     if (!r->run.id || r->run.fired_ms > time_max || r->run.elapsed_ms > time_max) {
         return "run: an id is required, and times are at most 2^52";

@@ -239,6 +239,7 @@ const struct command command_table[] = {
      .details = once_details,
      .examples = "  raftctl once nightly --every 24h -- ./nightly\n"
                  "  raftctl once report --every 7d --retry -- ./report --weekly\n"
+                 "  raftctl once invoices --every month -- ./invoices\n"
                  "  raftctl once nightly\n",
      .run = once_run_or_show},
     {.name = "holder",

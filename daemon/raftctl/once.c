@@ -1,5 +1,8 @@
 #include "raftctl/once.h"
 
+#include <string.h>
+
+#include "raftctl/client/output.h"
 #include "raftctl/sidecar/once.h"
 #include "raftctl/top/runs.h"
 
@@ -24,12 +27,16 @@ static const char *mistake_of(const struct invocation *inv)
 
 int once_run_or_show(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    const char *mistake = mistake_of(inv);
+    const char *mistake = mistake_of(inv), *every = inv->text[OPT_EVERY];
 
     if (mistake) {
         (void)ctl_fail(e, -RD_EUSAGE, "%s", mistake);
         e->status = inv->command->usage_status;
         return e->code;
+    }
+    if (every && strcmp(every + strspn(every, "0123456789. "), "M") == 0) {
+        ctl_warn("once", "--every %s is minutes, but for systemd M is a month: write m or month",
+                 every);
     }
     return (inv->rest[0] ? once_run : runs_show)(ctl, inv, e);
 }

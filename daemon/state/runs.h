@@ -35,7 +35,7 @@ struct run_record {
     uint64_t fence;
     uint32_t member;
     uint32_t status;
-    uint64_t every_ms;
+    uint64_t every_ms; /* 0: a calendar month */
     uint64_t began_ms, took_ms;
     struct run_times times;
     uint64_t earlier_success_ms; /* the end of the last success before this run; 0: none is known */

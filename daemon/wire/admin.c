@@ -77,6 +77,7 @@ static Raftd__Admin__Run *run_view(const struct admin_run *run, Raftd__Admin__Ru
     m->elapsed_ms = run->elapsed_ms;
     m->retry = run->retry;
     m->status = run->status;
+    m->monthly = run->monthly;
     m->not_started = run->not_started;
     return run->id ? m : NULL;
 }
@@ -90,6 +91,7 @@ static struct admin_run run_build(const Raftd__Admin__Run *m)
                               .every_ms = m->every_ms,
                               .fired_ms = m->fired_ms,
                               .elapsed_ms = m->elapsed_ms,
+                              .monthly = m->monthly != 0,
                               .retry = m->retry != 0,
                               .status = m->status,
                               .not_started = m->not_started != 0};

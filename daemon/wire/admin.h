@@ -31,7 +31,7 @@ struct admin_run { /* of `raftctl once` */
     uint64_t id;   /* 0: the request has no run */
     uint64_t every_ms, fired_ms, elapsed_ms;
     uint32_t status;
-    bool retry, not_started;
+    bool retry, not_started, monthly;
 };
 
 enum { ADMIN_TAGS_MAX = 8 };

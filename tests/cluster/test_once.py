@@ -1,4 +1,5 @@
 """raftctl once. The rule for periods has its tests in tests/unit/native."""
+import calendar
 import contextlib
 import os
 import socket
@@ -57,6 +58,24 @@ def test_the_others_do_not_wait_for_the_runner(single, tmp_path):
     assert timer(node).result() == (0, "ran\n")
     status, output = timer(node, day=-400).result()
     assert status == 0 and "before the last run" in output
+
+
+def test_a_monthly_job(single, tmp_path):
+    def on(month, day, every="month", *options, script="echo ran"):
+        return Timer(single[1], calendar.timegm((2027, month, day, 0, 0, 0)), "job", "--every", every, *options,
+                     "--", "sh", "-c", script)
+
+    assert [on(*day).result() for day in ((2, 1), (2, 28), (3, 1))] == [(0, "ran\n"), (0, ""), (0, "ran\n")]
+    runner = on(4, 1, "1 month", script=until_file(tmp_path / "end") + "; exit 3")
+    until_state(single[1], "running")
+    waiter = on(4, 1, "monthly", "--retry")
+    (tmp_path / "end").touch()
+    assert (runner.result(), waiter.result()) == ((3, ""), (0, "ran\n"))
+    status, output = on(4, 2, "1M").result()
+    assert status == 0 and "for systemd M is a month" in output and output.endswith("ran\n")
+    assert output.count("another --every than 1M") == 1
+    assert on(4, 3, "1m").result() == (0, "ran\n")
+    assert "another --every than month" in on(4, 4).result()[1]
 
 
 def test_a_long_run_delays_the_next_period(single, tmp_path):

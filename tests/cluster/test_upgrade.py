@@ -65,6 +65,7 @@ first_version = with_each(VERSIONS[:1])  # 0.1.0 has no leases, no journal, and 
 later_versions = with_each(VERSIONS[1:])
 LEVEL_1_FOUNDERS = VERSIONS[:2]  # later releases found a cluster at level 2
 second_version = with_each(VERSIONS[1:2])  # 0.2.0 has leases, but no marks and no invitations
+third_version = with_each(VERSIONS[2:3])  # 0.3.0 has jobs, but no months and no last success
 
 
 def founding_level(old: pathlib.Path) -> int:
@@ -180,6 +181,39 @@ def test_once_is_refused_while_a_member_would_list_its_record(make_cluster, old)
         assert done.returncode == 125 and why in done.stdout
     change_to(cluster[3], BUILD)
     assert cluster[1].run("once", "job", "--every", "1h", "echo", "ran").stdout == b"ran\n"
+
+
+@third_version
+def test_jobs_beside_a_member_without_months(make_cluster, old):
+    cluster = make_cluster(2)
+    make_old([cluster[2]], old)
+    new, other = cluster.formed()
+    month = ("once", "job", "--every", "month", "--retry", "--")
+    done = subprocess.run(other.command(*month, "echo", "ran", as_json=False, program=RAFTCTL), capture_output=True,
+                          text=True, check=False)
+    assert (done.returncode, done.stdout) == (125, "") and "does not know --every month: upgrade" in done.stderr
+    assert new.run(*month, "false").returncode == 1
+    shown = other.ok("once", "job")
+    assert shown["state"] == "failed" and shown.items() < new.ok("once", "job").items()
+    assert other.run("once", "job", "--every", "30d", "--retry", "echo", "ran").stdout == b"ran\n"
+    shown = new.ok("once", "job")
+    assert (shown["failures"], shown["last_success_ms"]) == (0, shown["began_ms"] + shown["took_ms"])
+    done = new.run(*month, "echo", "ran", text=True)
+    assert (done.returncode, done.stdout) == (0, "") and "give all the same --every" in done.stderr
+
+
+@third_version
+def test_a_monthly_run_ends_after_going_back(make_cluster, old, tmp_path):
+    node = make_cluster(1).formed()[1]
+    script = f"touch {tmp_path}/runs; until test -e {tmp_path}/end; do sleep 0.02; done"
+    with subprocess.Popen(node.command("once", "job", "--every", "month", "--ttl", "1h", "sh", "-c", script)) as runner:
+        try:
+            wait_until((tmp_path / "runs").exists, 30, "the job runs")
+            make_old([node], old)
+            change_to(node, old)
+        finally:
+            (tmp_path / "end").touch()
+    assert (runner.returncode, node.ok("once", "job")["state"]) == (0, "succeeded")
 
 
 @each_version

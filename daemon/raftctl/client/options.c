@@ -140,7 +140,7 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_TOLERATES] = {"tolerates", 0, OPTION_NUMBER, "N", 0, 4, NULL,
                        "exit 0 if the cluster works and tolerates N more failures"},
     [OPT_EVERY] = {"every", 0, OPTION_DURATION, "D", ADMIN_EVERY_MS_MIN, ADMIN_EVERY_MS_MAX, NULL,
-                   "the length of a period, as in 15m, 24h or 7d"},
+                   "the length of a period, as in 15m, 24h, 7d or month"},
     [OPT_RETRY] = {"retry", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "a run that failed or whose host died does not count"},
     [OPT_FORGET] = {"forget", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -236,6 +236,14 @@ static void take_choice(struct parser *p, const struct option *o, const char *te
     bad_choice(p, o, text);
 }
 
+static bool is_month(const char *text)
+{
+    const char *word = typed_skip_blanks(text + (text[0] == '1' || text[0] == '@'));
+
+    return !strcasecmp(word, "month") || !strcasecmp(word, "months") ||
+           !strcasecmp(word, "monthly") || !strcasecmp(word, "mo");
+}
+
 static void take_duration(struct parser *p, const struct option *o, const char *text,
                           uint64_t *number)
 {
@@ -247,7 +255,7 @@ static void take_duration(struct parser *p, const struct option *o, const char *
                 "--%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
                 "h with its unit, as in %s",
                 o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
-                o->high / 3600000, is_long ? "15m, 24h or 7d" : "500ms or 2s");
+                o->high / 3600000, is_long ? "15m, 24h, 7d or month" : "500ms or 2s");
         return;
     }
     *number = v;
@@ -343,7 +351,9 @@ static void take_value(struct parser *p, enum option_id id, const char *given)
         take_number(p, o, text, number);
         break;
     case OPTION_DURATION:
-        take_duration(p, o, text, number);
+        if (id != OPT_EVERY || !is_month(text)) { /* a month is the number 0 */
+            take_duration(p, o, text, number);
+        }
         break;
     case OPTION_CHOICE:
         take_choice(p, o, text, number);

@@ -4,6 +4,7 @@
 #include "raftctl/sidecar/once.h"
 
 #include <poll.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/human.h"
@@ -31,6 +32,7 @@ struct once {
     const struct invocation *inv;
     /* A host that was faster has recorded its start by then; 0: no try of the lock yet. */
     mono_ms recorded_by;
+    bool has_warned; /* of another period */
 };
 
 /* Asks until raftd answers, or until --timeout has passed. NULL: see the error. */
@@ -79,6 +81,18 @@ static void warn_of_clock(const struct once *o, const json_t *last)
              now > then ? "after" : "before", (unsigned)answer_number(last, "member", 0));
 }
 
+/* Months and fixed periods end on different days, and each host judges by its own. */
+static void warn_of_period(struct once *o, const json_t *last)
+{
+    if (last && !o->has_warned && o->record.run.monthly != !answer_number(last, "every_ms", 0)) {
+        ctl_warn("once",
+                 "the last run, on member %u, had another --every than %s. If the hosts differ, "
+                 "the job can run twice in a month: give all the same --every",
+                 (unsigned)answer_number(last, "member", 0), o->inv->text[OPT_EVERY]);
+        o->has_warned = true;
+    }
+}
+
 static enum step take_lock(struct once *o, int *result, struct ctl_error *e)
 {
     *result = try_lock(o, e);
@@ -100,6 +114,12 @@ static enum step take_step(struct once *o, int *result, struct ctl_error *e)
     const bool is_held = json_is_true(json_object_get(answer, "held"));
 
     *result = answer ? 0 : e->code;
+    if (*result == -RD_EINVALID && strstr(e->message, "every_ms is required")) { /* 0.3.0 */
+        (void)ctl_fail(e, e->code,
+                       "this host's raftd is older than 0.4.0, and does not know "
+                       "--every month: upgrade and restart it. The job is left to the other hosts");
+    }
+    warn_of_period(o, json_object_get(answer, "last"));
     if (record_says(answer, "other_clock")) {
         warn_of_clock(o, json_object_get(answer, "last"));
     }
@@ -123,7 +143,8 @@ static int waited_enough(const struct once *o, struct ctl_error *e)
 /* After a period, the next timers take over. */
 static uint64_t longest_wait(const struct once *o)
 {
-    const uint64_t limit = mono_later(o->record.run.every_ms, WAIT_MS_MIN);
+    const uint64_t limit = o->record.run.monthly ? 28 * UINT64_C(86400000)
+                                                 : mono_later(o->record.run.every_ms, WAIT_MS_MIN);
 
     return o->inv->set[OPT_WAIT_TIMEOUT] ? mono_earlier(o->inv->number[OPT_WAIT_TIMEOUT], limit)
                                          : limit;

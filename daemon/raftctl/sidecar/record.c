@@ -44,6 +44,10 @@ static int send_request(struct record *r, const struct scene *c, struct ctl_erro
         record_request(r, begins ? "begin-run" : "end-run", r->give_up_at);
     const int code = client_open(c->ctl->socket, 0, &r->ctl.client, e);
 
+    if (!begins && r->run.monthly) { /* raftd may be 0.3.0 again, and an end needs no true period */
+        request.run.monthly = false;
+        request.run.every_ms = ADMIN_EVERY_MS_MAX;
+    }
     request.fence_set = begins;
     request.fence = begins ? c->supervisor->tenure.deadline.fence : 0;
     r->resource.due = ctl_deadline(request.timeout_ms + CTL_GRACE_MS);
@@ -163,6 +167,7 @@ void record_init(struct record *r, const struct ctl *ctl, const struct invocatio
                          .ctl = *ctl,
                          .name = name,
                          .run = {.every_ms = inv->number[OPT_EVERY],
+                                 .monthly = inv->number[OPT_EVERY] == 0,
                                  .fired_ms = mono_wall_ms(),
                                  .retry = inv->set[OPT_RETRY]},
                          .fired_at = mono_now_ms()};

@@ -1,6 +1,7 @@
 /* The handlers of `raftctl once`. */
 #include "../call/desk.h"
 #include "native/lock.h"
+#include "native/request.h"
 #include "state/runs.h"
 
 #define DAY UINT64_C(86400000)
@@ -136,6 +137,20 @@ static void of_two_requests_at_once_only_one_begins(void **state)
     assert_has(desk_answer(&other), "due");
 }
 
+static void a_request_has_a_length_or_a_month(void **state)
+{
+    struct admin_request request = RUN(1, .monthly = true);
+
+    (void)state;
+    assert_has(native_check_run(&request), "every_ms");
+    request.run.every_ms = 0;
+    request.key = blob_copy("job", 3);
+    assert_null(native_check_run(&request));
+    request.run.monthly = false;
+    assert_has(native_check_run(&request), "every_ms");
+    blob_unref(request.key);
+}
+
 static void a_wrong_clock_is_noted_once(void **state)
 {
     struct admin_request past = RUN(2);
@@ -171,6 +186,7 @@ int main(void)
         desk_test(a_client_that_missed_the_answer_is_still_the_runner),
         desk_test(the_last_success_outlasts_later_runs),
         desk_test(of_two_requests_at_once_only_one_begins),
+        cmocka_unit_test(a_request_has_a_length_or_a_month),
         desk_test(a_wrong_clock_is_noted_once),
         desk_test(the_record_is_hidden_and_can_be_forgotten),
     };

@@ -1,4 +1,6 @@
 /* The rule for the periods of `raftctl once`. */
+#include <time.h>
+
 #include "../call/desk.h"
 #include "native/period.h"
 
@@ -6,6 +8,7 @@
 #define MINUTE (60 * SECOND)
 #define HOUR (60 * MINUTE)
 #define DAY (24 * HOUR)
+#define MONTH 0
 #define MONDAY (20458 * DAY) /* 5 January 2026 */
 
 enum { SEEDS = 3000, PERIODS = 60, HOSTS = 3 };
@@ -214,6 +217,76 @@ static void a_wrong_clock_causes_one_extra_run(void **state)
     }
 }
 
+/* By the C library. Month 0 is January 1970. */
+static uint64_t first_of(uint64_t month)
+{
+    return (uint64_t)timegm(&(struct tm){.tm_year = 70, .tm_mon = (int)month, .tm_mday = 1}) *
+           SECOND;
+}
+
+static void months_follow_the_calendar(void **state)
+{
+    (void)state;
+    for (uint64_t month = 0; month < 10000; month++) {
+        const uint64_t start = first_of(month), end = first_of(month + 1);
+
+        for (uint64_t day = start; day < end; day += DAY) {
+            begin(0);
+            assert_true(runs(MONTH, day));
+            assert_false(runs(MONTH, end - 30 * SECOND - 1));
+            assert_true(runs(MONTH, end - 30 * SECOND));
+        }
+        assert_false(runs(MONTH, end + HOUR));
+        assert_false(call(MONTH, end - HOUR, true));
+        assert_true(call(MONTH, end + HOUR, true));
+    }
+}
+
+static void each_round_of_monthly_timers_has_one_run(void **state)
+{
+    (void)state;
+    for (uint64_t number = 1; number <= SEEDS; number++) {
+        begin(number);
+        const uint64_t shift = below(2) ? below(3 * MINUTE) : below(27 * DAY);
+
+        for (uint64_t month = 680; month < 680 + PERIODS; month++) {
+            const uint64_t hosts = below(HOSTS + 1);
+
+            for (uint64_t host = 0; host < hosts; host++) {
+                assert_int_equal(runs(MONTH, around(first_of(month) - 2 * MINUTE + shift, DAY)),
+                                 host == 0);
+            }
+        }
+    }
+}
+
+static void a_wrong_clock_does_not_take_a_monthly_job_from_a_working_host(void **state)
+{
+    (void)state;
+    begin(0);
+    for (uint64_t month = 680; month < 680 + PERIODS; month++) {
+        for (uint64_t day = first_of(month); day < first_of(month + 1); day += DAY) {
+            assert_int_equal(runs(MONTH, day), day == first_of(month));
+            assert_false(call(MONTH, day - 400 * DAY, true));
+        }
+    }
+}
+
+static void a_monthly_job_returns_from_a_clock_in_the_future(void **state)
+{
+    (void)state;
+    for (uint64_t month = 680; month < 692; month++) {
+        begin(0);
+        assert_true(runs(MONTH, first_of(month + 120)));
+        assert_false(runs(MONTH, first_of(month)));
+        assert_int_equal(runs(MONTH, first_of(month + 1)),
+                         first_of(month + 1) - first_of(month) == 31 * DAY);
+        for (uint64_t later = month + 2; later < month + 130; later++) {
+            assert_true(runs(MONTH, first_of(later)));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +299,10 @@ int main(void)
         cmocka_unit_test(a_clock_in_the_future_blocks_one_period_at_most),
         cmocka_unit_test(a_clock_that_takes_over_does_not_run_again_at_its_next_boundary),
         cmocka_unit_test(a_wrong_clock_causes_one_extra_run),
+        cmocka_unit_test(months_follow_the_calendar),
+        cmocka_unit_test(each_round_of_monthly_timers_has_one_run),
+        cmocka_unit_test(a_wrong_clock_does_not_take_a_monthly_job_from_a_working_host),
+        cmocka_unit_test(a_monthly_job_returns_from_a_clock_in_the_future),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

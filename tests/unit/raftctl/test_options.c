@@ -54,6 +54,29 @@ static void once_has_weeks_and_its_own_help(void **state)
     buf_done(&help);
 }
 
+static void once_has_months(void **state)
+{
+    static const struct {
+        const char *line;
+        uint64_t ms;
+    } lines[] = {{"once j --every month true", 0},        {"once j --every Monthly true", 0},
+                 {"once j --every 1month true", 0},       {"once j --every @monthly true", 0},
+                 {"once j --every 1mo true", 0},          {"once j --every 1M true", 60000},
+                 {"once j --every 31d true", 2678400000}, {"once j --every 30d true", 2592000000}};
+    static const char *const wrong[] = {"once j --every 0 true", "once j --every 1 true",
+                                        "once j --every 11months true",
+                                        "once j --every 1h --ttl month true"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        good(lines[i].line);
+        assert_int_equal(inv.number[OPT_EVERY], lines[i].ms);
+    }
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
+        assert_int_equal(parse(wrong[i]), -RD_EUSAGE);
+    }
+}
+
 static void takes_global_options_on_both_sides(void **state)
 {
     (void)state;
@@ -552,6 +575,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(takes_global_options_on_both_sides),
         cmocka_unit_test(once_has_weeks_and_its_own_help),
+        cmocka_unit_test(once_has_months),
         cmocka_unit_test(takes_a_commands_own_options),
         cmocka_unit_test(takes_the_options_of_changes),
         cmocka_unit_test(takes_the_options_of_offline_commands),
