@@ -172,8 +172,9 @@ def test_a_failed_job(make_cluster, tmp_path):
     def few(metrics):
         return {series: value for series, value in metrics.items() if 'name="job' not in series}
 
+    usual = firing(tmp_path, few(before), few(before))
     for after in (failed, hidden):
-        assert firing(tmp_path, few(before), few(after)) - firing(tmp_path, few(before), few(before)) == {"RaftdJobFailed"}
+        assert firing(tmp_path, few(before), few(after)) - usual == {"RaftdJobFailed"}
 
 
 def test_one_metric_fires_one_alert(make_cluster, tmp_path):

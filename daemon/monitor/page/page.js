@@ -478,8 +478,8 @@ function jobTroubles({jobs: [job] = [], jobs_failed: count}) {
 }
 
 function jobState({state, status, failures}) {
-  if (state === "succeeded") return [state, "dot good"];
-  if (state === "running") return failures ? [`running after ${plural(failures, "failure")}`, "dot warn"] : [state, "dot lead"];
+  if (!failures) return [state, state === "running" ? "dot lead" : "dot good"];
+  if (state === "running") return [`running after ${plural(failures, "failure")}`, "dot warn"];
   const why = {died: "its host or raftctl died", not_started: "not started"}[state] ?? `exit ${status}`;
   return [`failed: ${why}` + (failures > 1 ? ` (${number(failures)} in a row)` : ""), "alarm strong bad long"];
 }
