@@ -223,7 +223,8 @@ const struct command command_table[] = {
      .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
                  "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
                  "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
-                 "  raftctl lock gateway --address fd00::100\n"
+                 "  raftctl lock gateway --address fd00::100 --address 10.0.0.1 --prefer gw1\n"
+                 "  raftctl lock db --config /etc/raftd/locks/db.conf --dry-run\n"
                  "  raftctl lock web --address 10.0.0.100/24 --interface eth0 -- ./server\n",
      .run = lock_run},
     {.name = "once",

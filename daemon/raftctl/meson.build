@@ -15,7 +15,7 @@ raftctl_sources = files(
   'follow/follow.c', 'follow/hook.c', 'follow/hook_list.c', 'follow/round.c', 'follow/stream.c',
   # exec and lock: the supervisor's loop and its resources
   'sidecar/check.c', 'sidecar/commands.c', 'sidecar/details.c', 'sidecar/uplink.c', 'sidecar/loop.c', 'sidecar/program.c',
-  'sidecar/lock_file.c',
+  'client/lock_file.c',
   'sidecar/notifier.c', 'sidecar/service.c',
   # the units of a lock
   'units/gate.c', 'units/steward.c', 'units/systemctl.c', 'units/units.c',

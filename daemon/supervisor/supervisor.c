@@ -138,7 +138,7 @@ static void on_fitness(const struct step *x)
             (void)stop(x);
         }
     } else if (!why && x->s->phase == PHASE_OUTSIDE) {
-        x->s->unfit[0] = 0;
+        x->s->unfit[0] = x->s->where[0] = 0;
         deadline_wake(&x->t->deadline);
         enter(x, PHASE_WAITING);
     }

@@ -40,7 +40,7 @@ ONCE = example("once")
 FENCED_PUT = example("fenced-put")
 CURL = example("curl", "docs/api.md")
 EXAMPLES = example("programs", "docs/api.md")
-MOVE, PREFER = (text.replace("transfer web", "transfer n") for text in (MOVE, PREFER))  # the names of the tests' nodes
+MOVE, PREFER = MOVE.replace("transfer web", "transfer n"), PREFER.replace("web1", "n1")  # the names of the tests' nodes
 
 
 @pytest.fixture(name="shell")
@@ -130,7 +130,6 @@ def test_moving(trio, shell):
     output(shell(two, MOVE))
     assert (holder(), statuses({node: copies[node] for node in (one, two)})) == (3, {75})
 
-    assert shell(two, PREFER).wait(30 * SLOWDOWN) and holder() == 3, "no copy waits on the preferred host"
     refused = shell(three, EMPTY)
     assert "systemctl" not in refused.communicate()[0] and refused.returncode and holder() == 3
 
@@ -141,10 +140,14 @@ def test_moving(trio, shell):
     enter(one, 3)
     assert (output(shell(two, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop lock-app raftd", 3)
     assert (output(shell(three, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop lock-app raftd", 2)
-    output(shell(three, PREFER))
-    first = one.ok("holder", "web")
-    output(shell(three, PREFER))
-    assert (holder(), one.ok("holder", "web")["fence"]) == (1, first["fence"])
+
+
+def test_preferring(api_node, shell):
+    """tests/cluster waits for the move itself."""
+    holder = shell(api_node, "exec 2>&1 " + PREFER)
+    until_started(api_node, 1)
+    holder.terminate()
+    assert "--prefer" not in holder.communicate()[0]
 
 
 def test_floating_address(api_node, shell):

@@ -11,8 +11,8 @@
 #include "raftctl/address/host.h"
 #include "raftctl/address/others.h"
 #include "raftctl/address/probe.h"
+#include "raftctl/client/lock_file.h"
 #include "raftctl/client/output.h"
-#include "raftctl/sidecar/lock_file.h"
 
 enum {
     LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */

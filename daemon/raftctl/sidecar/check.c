@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "raftctl/sidecar/lock_file.h"
+#include "raftctl/client/lock_file.h"
 #include "raftctl/sidecar/program.h"
 
 enum {

@@ -65,7 +65,11 @@ const char lock_details[] =
     "before the lease ends, even if all processes are killed or frozen. This needs a --ttl of at "
     "least 3s, CAP_NET_ADMIN and CAP_NET_RAW. While the interface has no carrier, raftctl stays "
     "out of the line. If another host answers for the address, raftctl releases the lock and waits "
-    "outside the line.\n\nraftctl(1) has more, under RUNNING UNDER A LOCK.";
+    "outside the line. Without CMD and --unit, the check also runs on the hosts that wait, and one "
+    "that passes goes first.\n\nFor systemd's units, write the options into a file, as in "
+    "`unit = nginx.service`, and enable raftd-lock@NAME.service. With --config and no CMD, raftctl "
+    "returns to the line instead of exiting with 75.\n\nraftctl(1) has more, under RUNNING UNDER "
+    "A LOCK and SERVICES UNDER A LOCK.";
 
 const char once_details[] =
     "Give cron or a timer the same command on each host. In each period of --every, the first "

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "config/config.h"
-#include "raftctl/sidecar/lock_file.h"
+#include "raftctl/client/lock_file.h"
 #include "raftctl/units/systemctl.h"
 
 enum {

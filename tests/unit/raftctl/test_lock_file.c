@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
+#include "raftctl/client/lock_file.h"
 #include "raftctl/client/words.h"
 #include "raftctl/commands.h"
-#include "raftctl/sidecar/lock_file.h"
 
 static char dir[] = "/tmp/raftd-lock-file-XXXXXX";
 static struct words words;

@@ -1,13 +1,13 @@
 /* lock_file.h - the file of `lock --config`. Each key is a long option of the command, or `socket`.
  *
  * Threads: one. Ownership: the texts stay valid until the process ends. */
-#ifndef RAFTD_RAFTCTL_SIDECAR_LOCK_FILE_H
-#define RAFTD_RAFTCTL_SIDECAR_LOCK_FILE_H
+#ifndef RAFTD_RAFTCTL_CLIENT_LOCK_FILE_H
+#define RAFTD_RAFTCTL_CLIENT_LOCK_FILE_H
 
 #include "raftctl/client/options.h"
 
 /* Adds the options that `inv` does not have yet. 0, or a negative code and the first mistake, with
- * status 125. The message for a missing file has several lines. */
+ * the command's status for a bad command line. The message for a missing file has several lines. */
 int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e);
 
 /* Puts "FILE:LINE: " before the message, unless `line` is 0. Returns e->code. */

@@ -1,4 +1,4 @@
-#include "raftctl/sidecar/lock_file.h"
+#include "raftctl/client/lock_file.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -11,7 +11,6 @@
 #include "base/typed.h"
 #include "config/config.h"
 #include "raftctl/client/command.h"
-#include "supervisor/supervisor.h"
 
 #define EXAMPLE                                                                                    \
     "\n  address = 10.0.0.101/24\n  unit = var-lib-redis.mount\n  unit = redis-server.service\n  " \
@@ -175,7 +174,7 @@ int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e
 {
     inv->text[OPT_LOCK_FILE] = keep(path);
     if (check_path(path, e) || read_keys(path, inv, e)) {
-        e->status = SUPERVISOR_FAILED;
+        e->status = inv->command->usage_status;
         return e->code;
     }
     return 0;
