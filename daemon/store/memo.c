@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "store/files.h"
@@ -17,9 +18,10 @@ enum { STEP = 16 << 10 }; /* by which the file grows */
 
 struct store_memo {
     struct store_worker worker;
-    struct buf path, content;
+    struct buf dir, path, content;
     bool is_writing, hangs;
-    int code; /* of the last write */
+    bool is_named; /* durably, in its directory. Only the thread uses this */
+    int code;      /* of the last write */
 };
 
 static void read_file(const char *path, size_t size_max, struct buf *out)
@@ -37,7 +39,7 @@ static void read_file(const char *path, size_t size_max, struct buf *out)
 /* Space is allocated first, so that a full disk leaves the old content whole. */
 static int write_file(void *memo, const void *job)
 {
-    const struct store_memo *m = memo;
+    struct store_memo *m = memo;
     const struct buf *content = job;
     int fd = open(m->worker.path, O_RDWR | O_CREAT | FILE_FLAGS, 0600);
 
@@ -51,6 +53,8 @@ static int write_file(void *memo, const void *job)
     }
     code = code || fdatasync(fd) == 0 ? code : -errno;
     (void)close(fd);
+    code = code || m->is_named ? code : fd_sync_dir(AT_FDCWD, (const char *)m->dir.data);
+    m->is_named = code == 0;
     return code;
 }
 
@@ -65,6 +69,7 @@ static void note_result(struct store_memo *m, int code)
 
 static void memo_free(struct store_memo *m)
 {
+    buf_done(&m->dir);
     buf_done(&m->path);
     buf_done(&m->content);
     mem_free(m);
@@ -75,7 +80,8 @@ struct store_memo *store_memo_open(const char *data_dir, const char *name, size_
 {
     struct store_memo *m = mem_zalloc(sizeof *m);
 
-    buf_printf(&m->path, "%s/" STORE_ENV_LOG "/%s", data_dir, name);
+    buf_printf(&m->dir, "%s/" STORE_ENV_LOG, data_dir);
+    buf_printf(&m->path, "%s/%s", buf_str(&m->dir), name);
     read_file(buf_str(&m->path), size_max, found);
     int code = store_worker_init(&m->worker, "raftd-memo", buf_str(&m->path), write_file, NULL, m);
     if (code == 0) {
@@ -100,6 +106,11 @@ bool store_memo_is_ready(struct store_memo *m)
         note_result(m, code);
     }
     return !m->is_writing;
+}
+
+bool store_memo_has_failed(const struct store_memo *m)
+{
+    return !m || m->code;
 }
 
 void store_memo_write(struct store_memo *m, const struct buf *content)

@@ -18,7 +18,8 @@ enum { STORE_MEMO_WAIT_MS = 1000 };
  * thread to write it. */
 struct store_memo *store_memo_open(const char *data_dir, const char *name, size_t size_max,
                                    struct buf *found);
-bool store_memo_is_ready(struct store_memo *m); /* the last write has ended */
+bool store_memo_is_ready(struct store_memo *m);         /* the last write has ended */
+bool store_memo_has_failed(const struct store_memo *m); /* that write; true for NULL */
 void store_memo_write(struct store_memo *m, const struct buf *content); /* if it is ready. Copies */
 /* Waits until it is ready, but at most STORE_MEMO_WAIT_MS, and not again after that. */
 bool store_memo_wait(struct store_memo *m);
