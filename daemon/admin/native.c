@@ -189,6 +189,7 @@ const struct admin_command admin_native_commands[] = {
     ROW("holder", ADMIN_ONCE, native_check_name, NATIVE_HOLDER),
     ROW("evict", ADMIN_ONCE, native_check_name, NATIVE_EVICT),
     ROW("move-lock", ADMIN_ONCE, native_check_name, NATIVE_MOVE),
+    ROW("drain-lock", ADMIN_ONCE, native_check_name, NATIVE_DRAIN),
     ROW("enter-lock", ADMIN_ONCE, native_check_contestant, NATIVE_ENTER),
     ROW("hold-lock", ADMIN_ONCE, native_check_contestant, NATIVE_HOLD),
     ROW("note-lock", ADMIN_ONCE, native_check_contestant, NATIVE_NOTE),

@@ -461,6 +461,19 @@ void calls_run(struct calls *calls)
     }
 }
 
+static void wake_contestant(struct call *call)
+{
+    if (call->contestant && call->method->flags & METHOD_STREAM) {
+        call_wake(call);
+    }
+}
+
+void calls_set_drained(struct calls *calls, bool is_drained)
+{
+    calls->is_drained = is_drained;
+    each_call(calls, wake_contestant);
+}
+
 static void tell_checkpoint(struct call *call)
 {
     if (call->checkpoint && !call->is_abandoned && call->sink->has_room(call->client)) {

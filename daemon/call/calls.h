@@ -21,8 +21,9 @@ void calls_init(struct calls *calls, const struct calls_config *config);
 struct entrance *calls_add_entrance(struct calls *calls, const struct entrance *model);
 /* The process stops soon: held calls of this entrance are stopped or cut, the others finish. */
 void calls_drain(struct entrance *entrance);
-void calls_done(struct calls *calls);                       /* cuts all calls */
-const struct call_error *calls_stop_error(bool may_change); /* for a request that is still open */
+void calls_done(struct calls *calls);                         /* cuts all calls */
+const struct call_error *calls_stop_error(bool may_change);   /* for a request that is still open */
+void calls_set_drained(struct calls *calls, bool is_drained); /* wakes the streams of contestants */
 /* `find` returns the user that replaces this one. If that is NULL, the user's calls are cut. */
 void calls_replace_users(struct calls *calls,
                          const struct user *(*find)(const void *arg, const struct user *user),

@@ -304,13 +304,18 @@ static bool watch_marks(struct call *call, uint64_t lease)
     return call_watch(call, watch_open(state_watches(call_state(call)), &wish)) != NULL;
 }
 
-/* Not 0, and it changes with everything that the client acts on. */
+/* Not 0, and it changes with everything that the client acts on. A drain does not wake a holder, so
+ * that a move can choose its successor first. */
 static uint64_t news_of(const struct call *call, const struct state_kv *holder, uint64_t lease)
 {
     const struct own_contestant c = own_contestant(call_state(call), lease);
     struct state_kv own;
     const uint64_t facts[] = {
-        c.member, c.is_evicted, c.is_asked, c.chosen_at,
+        c.member,
+        c.is_evicted,
+        c.is_asked,
+        c.chosen_at,
+        call->calls->is_drained && lease != holder->lease,
         call->lease && contest_own_key(&call->contestant->contest, call_state(call), &own)};
 
     return hash64(lock_mark(holder), facts, sizeof facts) | 1U;

@@ -12,6 +12,7 @@
 #include "raft/membership.h"
 #include "state/notes.h"
 #include "state/own.h"
+#include "state/runs.h"
 
 enum { CONFIRM_MS = 2000 }; /* for the chosen one to show that it is alive */
 
@@ -38,6 +39,12 @@ static const struct node *node_of(const struct call *call)
 static struct move *move_of(const struct call *call)
 {
     return native_of(call)->memory;
+}
+
+/* Such a move leaves this member. Until the member is drained, it is only checked. */
+static bool drains(const struct call *call)
+{
+    return call->method == &native_methods[NATIVE_DRAIN];
 }
 
 /* Another lock with the same lease has made no promise. */
@@ -180,6 +187,9 @@ static const char *trouble_of(const struct call *call, const struct line *line,
         is_silent(move_of(call), contestant->lease)) {
         return "has stopped renewing its lease";
     }
+    if (drains(call) && c.member == call->calls->config.id) {
+        return "is on the same member";
+    }
     if (has_habits) {
         return NULL;
     }
@@ -263,13 +273,14 @@ static const struct state_kv *choose(struct call *call, const struct line *line)
 
 /* ---- The move ---- */
 
+/* `chosen` may be NULL: then none is passed. */
 static void begin_passing(const struct line *line, const struct state_kv *chosen,
                           struct state_txn *txn)
 {
     state_txn_init(txn);
     contest_require(&line->holder, txn);
-    contest_require(chosen, txn);
-    for (const struct state_kv *passed = line->waiting; passed < chosen; passed++) {
+    contest_require(chosen ? chosen : &line->holder, txn);
+    for (const struct state_kv *passed = line->waiting; chosen && passed < chosen; passed++) {
         txn->compares[txn->compares_count++] =
             (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
                                    .key = passed->key,
@@ -325,6 +336,16 @@ static void moved(struct call *call)
     }
 }
 
+static void ask_holder(struct call *call, const struct line *line, const struct state_kv *chosen)
+{
+    prepare_answer(call, &line->holder, chosen ? chosen : &line->holder);
+    if (drains(call) && !call->calls->is_drained) {
+        moved(call);
+    } else {
+        call_write(call, move_txn(line, chosen), moved);
+    }
+}
+
 static void marked(struct call *call)
 {
     call->code = call->code == -RD_ENO_LEASE ? 0 : call->code;
@@ -371,8 +392,7 @@ static void move(struct call *call)
     }
     const struct state_kv *chosen = choose(call, &line);
     if (chosen && (!yields(call, chosen) || has_confirmed(call, chosen->lease))) {
-        prepare_answer(call, &line.holder, chosen);
-        call_write(call, move_txn(&line, chosen), moved);
+        ask_holder(call, &line, chosen);
     }
 }
 
@@ -405,6 +425,9 @@ static void look(struct call *call)
     if (!r->member_id && first && first != line.holder.create_revision) {
         refuse_for(call, -RD_ETRANSFER, "the lock has moved meanwhile, and its new holder",
                    line.holder.lease, "was not asked to step down");
+    } else if (drains(call) && runs_find(call_state(call), r->key->data, r->key->size).fence ==
+                                   line.holder.create_revision) {
+        call_fail(call, -RD_ECONFLICT, "the holder runs a job: try again when it has ended");
     } else if (r->member_id && r->member_id == holder.member && !is_leaving) {
         prepare_answer(call, &line.holder, &line.holder);
         moved(call);
@@ -416,6 +439,8 @@ static void look(struct call *call)
                          "does not end its program"
                        : "cannot be asked to step down while a member runs raftd 0.2.0. Finish "
                          "the upgrade, or stop that client");
+    } else if (drains(call) && r->force) {
+        ask_holder(call, &line, NULL);
     } else if (line.count == 0) {
         refuse_empty(call, &line);
     } else {

@@ -25,6 +25,7 @@ enum native_op {
     NATIVE_WATCH_HOLDER,
     NATIVE_EVICT,
     NATIVE_MOVE,
+    NATIVE_DRAIN,
     NATIVE_LAST_RUN, /* these four are for `raftctl once` */
     NATIVE_BEGIN_RUN,
     NATIVE_END_RUN,

@@ -203,7 +203,7 @@ static void reply_name(struct call *call)
 
 /* ---- The start ---- */
 
-enum verdict { DONE, DUE, WAIT, OTHER_CLOCK };
+enum verdict { DONE, DUE, WAIT, OTHER_CLOCK, DRAINED };
 
 static enum verdict judge(const struct call *call, const struct run_record *last,
                           struct run_times *next)
@@ -219,6 +219,10 @@ static enum verdict judge(const struct call *call, const struct run_record *last
         *next = last->times;
         return last->phase == RUN_BEGUN ? DUE : DONE;
     }
+    if (call->calls->is_drained) {
+        *next = last->times;
+        return DRAINED;
+    }
     const enum verdict verdicts[] = {[PERIOD_DONE] = DONE,
                                      [PERIOD_DUE] = DUE,
                                      [PERIOD_DUE_AGAIN] =
@@ -230,8 +234,11 @@ static enum verdict judge(const struct call *call, const struct run_record *last
 
 static void reply_verdict(struct call *call, enum verdict verdict)
 {
-    static const char *const names[] = {
-        [DONE] = "done", [DUE] = "due", [WAIT] = "wait", [OTHER_CLOCK] = "other_clock"};
+    static const char *const names[] = {[DONE] = "done",
+                                        [DUE] = "due",
+                                        [WAIT] = "wait",
+                                        [OTHER_CLOCK] = "other_clock",
+                                        [DRAINED] = "drained"};
     const struct run_record last = record_of(call);
     const struct state_kv holder = holder_of(call_state(call), &last);
     struct jw json = jw_begin(call_text(call));

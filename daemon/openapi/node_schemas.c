@@ -78,6 +78,7 @@ const struct schema node_schemas[] = {
         FIELD("node.address", STRING_OR_NULL, "Its HOST:PORT for other members.")
         FIELD("node.listen", STRING_OR_NULL, "The address on which it listens for them, in numbers.")
         FIELD("node.only_local", F_BOOLEAN, "True if that is a loopback address, although other hosts have to reach it.")
+        FIELD("node.drained", F_BOOLEAN, "True from `raftctl drain` until `raftctl undrain`.")
         FIELD("node.uri", STRING_OR_NULL, "Its `uri` from raftd.conf, for the clients of an application.")
         FIELD("node.http", F_STRING | F_LIST, "The addresses of its [http] port.")
         FIELD("node.api", F_STRING | F_LIST, "The addresses of its [api] port.")

@@ -24,6 +24,7 @@
 #include "raftctl/data/recover.h"
 #include "raftctl/data/reset.h"
 #include "raftctl/data/restore.h"
+#include "raftctl/drain.h"
 #include "raftctl/follow/follow.h"
 #include "raftctl/help.h"
 #include "raftctl/once.h"
@@ -282,6 +283,30 @@ const struct command command_table[] = {
                  "  raftctl evict mail --fence 23 --no-wait\n",
      .call = moves_evict,
      .render = render_evict},
+    {.name = "drain",
+     .group = GROUP_LOCKS,
+     .options = OPTIONS(OPT_FORCE, OPT_END),
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .help = "move all locks away from this member, and keep them away",
+     .details =
+         "Holders step down, contestants leave their lines, and once skips its jobs. That lasts "
+         "until undrain, also if this command is interrupted or the host reboots. Without --force, "
+         "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
+         "The command waits until the next holders run and running jobs have ended. It cannot move "
+         "the locks of other clients, or waiting contestants of 0.3.0. The exit status is 1 if it "
+         "refuses or a lock remains, and 5 if a move or a job outlasts --timeout.",
+     .call = drain_member,
+     .judge = judge_drain,
+     .render = render_drain},
+    {.name = "undrain",
+     .group = GROUP_LOCKS,
+     .options = OPTIONS(OPT_END),
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .help = "let this member take locks and run jobs again",
+     .details = "Works without a quorum. A lock moves back only if it has --prefer.",
+     .render = render_undrain},
     {.name = "put",
      .group = GROUP_KEYS,
      .args = "KEY VALUE",

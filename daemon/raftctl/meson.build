@@ -1,6 +1,6 @@
 # Everything but main(), so that the tests can link it.
 raftctl_sources = files(
-  'commands.c', 'help.c',
+  'commands.c', 'drain.c', 'help.c',
   # what commands share, and the commands that ask raftd
   'client/answer.c', 'client/batch.c', 'client/call.c', 'client/changes.c', 'client/client.c', 'client/command.c',
   'client/error.c', 'client/key_text.c', 'client/keys.c', 'client/many_keys.c', 'client/options.c', 'client/output.c',

@@ -47,6 +47,11 @@ void raftd_memos_turn(struct server *s);
 mono_ms raftd_memos_due(const struct server *s); /* UINT64_MAX: nothing waits */
 void raftd_memos_close(struct server *s);
 
+/* drain.c */
+extern const struct admin_command raftd_drain_commands[];
+void raftd_drain_set(struct server *s, bool is_drained);
+void raftd_drain_saved(struct server *s); /* the write of its memo has ended */
+
 /* key_history.c */
 void raftd_key_history_load(struct server *s); /* before node_start() */
 void raftd_key_history_save(struct server *s); /* right before store_close() */

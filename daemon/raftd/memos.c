@@ -1,4 +1,4 @@
-/* Keeps the history of leadership, the history of locks and the names of the members in their files. */
+/* Keeps the memos: the histories of leadership and locks, the names of the members, and the drain. */
 #include <stdio.h>
 
 #include "base/log.h"
@@ -25,6 +25,13 @@ static bool restore_names(struct server *s, const struct buf *in)
     return node_restore_names(s->node, in->data, in->size);
 }
 
+/* One byte needs no sum. */
+static bool restore_drained(struct server *s, const struct buf *in)
+{
+    raftd_drain_set(s, in->data[0] == '1');
+    return in->data[0] == '1' || in->data[0] == '0';
+}
+
 static void encode_leaders(const struct server *s, struct buf *out)
 {
     leader_history_encode(&s->leaders, &s->seen_view.cluster, out);
@@ -38,6 +45,11 @@ static void encode_locks(const struct server *s, struct buf *out)
 static void encode_names(const struct server *s, struct buf *out)
 {
     node_save_names(s->node, out);
+}
+
+static void encode_drained(const struct server *s, struct buf *out)
+{
+    buf_put_str(out, s->calls.is_drained ? "1" : "0");
 }
 
 static const struct {
@@ -58,13 +70,16 @@ static const struct {
     [MEMO_NAMES] = {"names", NODE_NAMES_BYTES_MAX, restore_names, encode_names,
                     "the names of the members are learned again from the other members",
                     .needs_cluster = false},
+    [MEMO_DRAINED] = {"drained", 1, restore_drained, encode_drained, "this member is not drained",
+                      .needs_cluster = false},
 };
 
 static uint64_t edits_of(const struct server *s, enum memo m)
 {
     const uint64_t edits[MEMOS] = {[MEMO_LEADERS] = s->leaders.edits,
                                    [MEMO_LOCKS] = node_lock_history(s->node)->edits,
-                                   [MEMO_NAMES] = node_names_edits(s->node)};
+                                   [MEMO_NAMES] = node_names_edits(s->node),
+                                   [MEMO_DRAINED] = s->drain_requests};
 
     return edits[m];
 }
@@ -109,6 +124,10 @@ void raftd_memos_turn(struct server *s)
         struct server_memo *memo = &s->memos[m];
         bool is_ready = memo->file && store_memo_is_ready(memo->file); /* logs a failed write */
 
+        if (memo->is_awaited && !is_unsaved(s, m) && (is_ready || !memo->file)) {
+            memo->is_awaited = false;
+            raftd_drain_saved(s);
+        }
         if (is_unsaved(s, m) && s->now >= memo->save_at) {
             memo->save_at = s->now + kinds[m].pause_ms;
             if (is_ready) {
@@ -123,7 +142,8 @@ mono_ms raftd_memos_due(const struct server *s)
     mono_ms due = UINT64_MAX;
 
     for (enum memo m = 0; m < MEMOS; m++) {
-        due = is_unsaved(s, m) ? mono_earlier(due, s->memos[m].save_at) : due;
+        due = is_unsaved(s, m) || s->memos[m].is_awaited ? mono_earlier(due, s->memos[m].save_at)
+                                                         : due;
     }
     return due > s->now ? due : s->now + RETRY_MS;
 }

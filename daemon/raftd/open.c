@@ -303,9 +303,11 @@ static int open_net(struct server *s)
 static int open_admin(struct server *s)
 {
     static const struct admin_command *const tables[] = {
-        commands_status_table,     commands_claim_table,    commands_lock_state_table,
-        commands_membership_table, admin_native_commands,   commands_backup_table,
-        raftd_reload_commands,     commands_overview_table, NULL,
+        commands_status_table,     commands_claim_table,
+        commands_lock_state_table, commands_membership_table,
+        admin_native_commands,     commands_backup_table,
+        raftd_reload_commands,     commands_overview_table,
+        raftd_drain_commands,      NULL,
     };
     const struct admin_config config = {.socket_path = s->config->admin_socket,
                                         .mode = s->config->admin_mode,

@@ -32,6 +32,7 @@ DIG = example("dig")
 ADDRESS = example("address")
 MOVE = example("move")
 EMPTY = example("empty")
+UNDRAIN = example("undrain")
 PREFER = example("prefer")
 EVICT = example("evict")
 CHECK = example("check")
@@ -133,13 +134,11 @@ def test_moving(trio, shell):
     refused = shell(three, EMPTY)
     assert "systemctl" not in refused.communicate()[0] and refused.returncode and holder() == 3
 
-    mistyped = shell(three, EMPTY.replace("web", "wbe"))
-    assert "systemctl" not in mistyped.communicate()[0] and mistyped.returncode
-
     enter(two, 2)
     enter(one, 3)
-    assert (output(shell(two, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop lock-app raftd", 3)
-    assert (output(shell(three, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop lock-app raftd", 2)
+    assert (output(shell(three, EMPTY)).splitlines()[-1], holder()) == ("systemctl stop raftd", 2)
+    output(shell(three, UNDRAIN))
+    assert not three.status()["node"]["drained"]
 
 
 def test_preferring(api_node, shell):

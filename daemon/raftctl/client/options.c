@@ -169,6 +169,7 @@ static const struct {
     const char *help;
 } own_helps[] = {
     {"lock", OPT_FORCE, "take --address even if another host answers for it"},
+    {"drain", OPT_FORCE, "also stop the holders that have no standby"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
     {"join", OPT_FORCE,

@@ -123,6 +123,9 @@ static enum step take_step(struct once *o, int *result, struct ctl_error *e)
     if (record_says(answer, "other_clock")) {
         warn_of_clock(o, json_object_get(answer, "last"));
     }
+    if (record_says(answer, "drained") && isatty(STDERR_FILENO)) {
+        ctl_note(o->ctl, "raftctl: once: this member is drained, so the job is left to the others");
+    }
     json_decref(answer);
     if (is_due) {
         return is_held && o->recorded_by ? WAITS_FOR_LOCK : take_lock(o, result, e);

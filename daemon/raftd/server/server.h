@@ -46,12 +46,13 @@ struct server_shown {
     struct node_public public;    /* as `status` has it */
 };
 
-enum memo { MEMO_LEADERS, MEMO_LOCKS, MEMO_NAMES, MEMOS };
+enum memo { MEMO_LEADERS, MEMO_LOCKS, MEMO_NAMES, MEMO_DRAINED, MEMOS };
 
 struct server_memo {
     struct store_memo *file; /* may be NULL */
     uint64_t saved;          /* the edits of its content as of the last write */
     mono_ms save_at;         /* no write begins earlier */
+    bool is_awaited;         /* a request is answered when all edits are written */
 };
 
 struct server_lock_history { /* the node has the history itself */
@@ -183,6 +184,7 @@ struct server {
     struct leader_history leaders;
     struct server_lock_history lock_history;
     struct server_memo memos[MEMOS];
+    uint64_t drain_requests;               /* `drain` and `undrain`: the edits of their memo */
     struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
 };
 

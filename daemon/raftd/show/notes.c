@@ -15,12 +15,14 @@ static void remember(struct server *s)
     raft_view_get(node_raft(s->node), &s->seen_view);
 }
 
-static void update_status(struct server *s, const struct node_public *p)
+void show_notes_status(struct server *s)
 {
-    char text[NODE_REASON_SIZE + 64];
+    const struct node_public *p = &s->seen;
+    char text[NODE_REASON_SIZE + 80];
 
-    (void)snprintf(text, sizeof text, "%s, term %llu, leader %u%s%s", node_state_text(p->state),
-                   (unsigned long long)p->term, p->leader, p->reason[0] ? ": " : "", p->reason);
+    (void)snprintf(text, sizeof text, "%s, term %llu, leader %u%s%s%s", node_state_text(p->state),
+                   (unsigned long long)p->term, p->leader, s->calls.is_drained ? ", drained" : "",
+                   p->reason[0] ? ": " : "", p->reason);
     systemd_status(s->systemd, text);
 }
 
@@ -28,7 +30,7 @@ void show_notes_begin(struct server *s)
 {
     remember(s);
     node_public_get(s->node, s->now, &s->seen);
-    update_status(s, &s->seen);
+    show_notes_status(s);
 }
 
 static void note_public(struct server *s, const struct node_out *out)
@@ -56,7 +58,7 @@ static void note_public(struct server *s, const struct node_out *out)
         s->known_term = p.term;
     }
     s->seen = p;
-    update_status(s, &p);
+    show_notes_status(s);
 }
 
 static void note_handover(struct server *s, const struct node_out *out)

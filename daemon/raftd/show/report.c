@@ -115,6 +115,7 @@ static void put_identity(struct jw *j, const struct report_status *s)
     jw_str_or_null(j, "address", s->address);
     jw_str_or_null(j, "listen", s->listen);
     jw_bool(j, "only_local", s->only_local);
+    jw_bool(j, "drained", s->drained);
     jw_str_or_null(j, "uri", s->uri);
     put_addresses(j, "http", s->http);
     put_addresses(j, "api", s->api);

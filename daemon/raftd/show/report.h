@@ -83,6 +83,7 @@ struct report_status {
     const char *name, *address, *uri;
     const char *listen; /* the address on which it listens, in numbers */
     bool only_local;    /* this is a loopback address, and other hosts have to reach it */
+    bool drained;
     /* the addresses of the three ports; NULL after the last */
     const char *http[REPORT_LISTEN_MAX], *api[REPORT_LISTEN_MAX], *dns[REPORT_LISTEN_MAX];
     char api_url[PEER_URL_SIZE]; /* for clients; "": the port is off */

@@ -35,6 +35,7 @@ void show_lock_notes(struct server *s);
 
 /* notes.c: once at the start, and after each turn. */
 void show_notes_begin(struct server *s);
+void show_notes_status(struct server *s); /* gives systemd the status line */
 void show_notes_turn(struct server *s, const struct node_out *out);
 
 /* holder_location.c: the answer of `lock-state`. `doubt` is that of shared_read.h. */

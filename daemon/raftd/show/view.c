@@ -395,6 +395,7 @@ void show_status(struct server *s, struct report_status *out)
                                   .uri = s->config->uri,
                                   .listen = s->bound,
                                   .only_local = s->only_local,
+                                  .drained = s->calls.is_drained,
                                   .store = s->info.store,
                                   .disk_format = s->info.format,
                                   .rss_bytes = process->rss_bytes,

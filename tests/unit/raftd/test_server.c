@@ -234,10 +234,11 @@ static void test_each_command_checks_its_request(void **state)
          "bootstrap, add-server, invite, promote, demote, "
          "remove-server, replace-server, set-address, step-down, transfer, put, put-leased, "
          "put-locked, del-locked, get, del, list, leases, add-lease, renew-lease, remove-lease, "
-         "holder, evict, move-lock, enter-lock, hold-lock, note-lock, last-run, begin-run, "
+         "holder, evict, move-lock, drain-lock, enter-lock, hold-lock, note-lock, last-run, "
+         "begin-run, "
          "end-run, "
          "forget-run, watch-key, watch-holder, backup, "
-         "log-level, reload, overview, locks, history"},
+         "log-level, reload, overview, locks, history, lock-history, drain, undrain"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
@@ -317,7 +318,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 48);
+    assert_int_equal(count, 52);
 }
 
 static void test_a_member_is_named(void **state)

@@ -1,0 +1,254 @@
+/* Each look reads all locks, and asks the holders on this member to step down. Until the member is
+ * drained, raftd only checks those requests. A look waits for no program, so all stop in parallel. */
+#include "raftctl/drain.h"
+
+#include <poll.h>
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/holders.h"
+#include "raftctl/client/output.h"
+#include "raftctl/top/top.h"
+
+enum { LOOK_MS = 100, STUCK = 1, UNDER_WAY = 5 }; /* the last two are exit statuses */
+enum state { MOVED, LEFT, LOST, HELD, WAITING, STOPPING, STARTING, JOB };
+
+static const struct {
+    const char *name, *text;
+    int status;
+} states[] = {
+    [MOVED] = {"moved", "moved to ", 0},
+    [LEFT] = {"left", "has left this member", 0},
+    [LOST] = {"lost", "is free, although it had a standby: see raftctl history --lock", STUCK},
+    [HELD] = {"held", "cannot move: ", STUCK},
+    [WAITING] = {"waiting",
+                 "a contestant still waits here. Stop it if it is no raftctl lock of this version",
+                 STUCK},
+    [STOPPING] = {"stopping", "its holder is stopping", UNDER_WAY},
+    [STARTING] = {"starting", "its next holder is starting on ", UNDER_WAY},
+    [JOB] = {"job", "its job still runs, and is not stopped", UNDER_WAY},
+};
+
+struct drain {
+    struct ctl *ctl;
+    const struct invocation *inv;
+    uint64_t self;
+    bool is_set;  /* the member is drained */
+    json_t *seen; /* the rows of all looks, by the name of the lock as people see it */
+    json_t *rows; /* those of the last look */
+    int status;   /* the highest of them */
+};
+
+/* Takes the key of the request. */
+static json_t *ask(struct drain *d, struct admin_request req, struct ctl_error *e)
+{
+    req.timeout_ms = command_timeout(d->ctl, d->inv);
+    json_t *answer = command_ask_json(d->ctl, d->inv->command, &req, e);
+
+    admin_request_done(&req);
+    return answer;
+}
+
+static int order(struct drain *d, struct admin_request req, struct ctl_error *e)
+{
+    json_t *answer = ask(d, req, e);
+    const int code = answer ? 0 : e->code;
+
+    json_decref(answer);
+    return code;
+}
+
+/* Before the member is drained, only the locks that prevent it count. */
+static void report(struct drain *d, const char *name, enum state state, const char *detail)
+{
+    json_t *row = json_object_get(d->seen, name);
+    json_t *message = json_sprintf("%s%s", states[state].text, detail);
+
+    if (d->is_set && states[state].status &&
+        !json_equal(message, json_object_get(row, "message"))) {
+        ctl_note(d->ctl, "%s: %s ...", name, json_string_value(message));
+    }
+    if (d->is_set || state == HELD) {
+        (void)json_object_set_new(row, "state", json_string(states[state].name));
+        (void)json_object_set(row, "message", message);
+        (void)json_object_set(d->rows, name, row);
+        d->status = states[state].status > d->status ? states[state].status : d->status;
+    }
+    json_decref(message);
+}
+
+/* A holder that has left by itself meanwhile counts as stopping. The next look finds its successor. */
+static enum state move(struct drain *d, const json_t *lock, struct buf *name, json_t *row,
+                       struct ctl_error *e)
+{
+    struct admin_request req = {.command = "drain-lock",
+                                .key = blob_copy(name->data, name->size),
+                                .fence_set = true,
+                                .fence = answer_number(lock, "fence", 0)};
+    int code = order(d, req, e);
+
+    if (!json_is_true(json_object_get(row, "had_standby"))) {
+        (void)json_object_set(row, "had_standby", json_boolean(code == 0));
+    }
+    if (code == -RD_ENO_TARGET && d->is_set && d->inv->set[OPT_FORCE]) {
+        req.key = blob_copy(name->data, name->size);
+        req.force = true;
+        code = order(d, req, e);
+    }
+    const bool has_left =
+        code == -RD_ENOT_FOUND || code == -RD_ESTALE_FENCE || code == -RD_ETRANSFER;
+    return code == -RD_ECONFLICT ? JOB : code == 0 || has_left ? STOPPING : HELD;
+}
+
+static bool waits_here(const struct drain *d, const json_t *lock)
+{
+    const json_t *members = json_object_get(lock, "waiting_members");
+    size_t i = 0;
+
+    while (i < json_array_size(members) &&
+           (uint64_t)json_integer_value(json_array_get(members, i)) != d->self) {
+        i++;
+    }
+    return i < json_array_size(members);
+}
+
+static void examine(struct drain *d, json_t *lock)
+{
+    const bool holds = answer_number(lock, "member", 0) == d->self, waits = waits_here(d, lock);
+    struct buf name = BUF_INIT, shown = BUF_INIT, place = BUF_INIT;
+    struct ctl_error e = {0};
+
+    if (json_object_get(lock, "name_base64")) {
+        (void)json_object_del(lock, "name"); /* it is not exact */
+    }
+    (void)answer_bytes(lock, "name", &name);
+    terminal_escaped(&shown, name.data, name.size);
+    buf_put_str(&place, holder_put_member(lock, &place) ? "" : "another client");
+    const char *key = buf_str(&shown);
+    if ((holds || waits) && !json_object_get(d->seen, key)) {
+        (void)json_object_set_new(d->seen, key, json_object());
+    }
+    json_t *row = json_object_get(d->seen, key);
+    const bool was_held = json_object_get(row, "had_standby");
+    if (holds && !(was_held && json_object_get(lock, "stopping"))) {
+        const enum state state = move(d, lock, &name, row, &e);
+
+        report(d, key, state, state == HELD ? e.message : "");
+    } else if (holds || waits) {
+        report(d, key, holds ? STOPPING : WAITING, "");
+    } else if (was_held) {
+        report(d, key, json_object_get(lock, "starting") ? STARTING : MOVED, buf_str(&place));
+    }
+    buf_done(&name);
+    buf_done(&shown);
+    buf_done(&place);
+}
+
+/* The read before the list makes sure that this member's state is not outdated. */
+static int look(struct drain *d, struct ctl_error *e)
+{
+    struct buf text = BUF_INIT;
+    int code =
+        order(d, (struct admin_request){.command = "list", .limit = 1, .keys_only = true}, e);
+
+    code = code ? code : locks_list(d->ctl, d->inv, &text, e);
+    json_t *all = answer_parse(&text), *locks = json_object_get(all, "locks"), *row;
+    const char *name;
+    d->status = 0;
+    (void)json_object_clear(d->rows);
+    for (size_t i = 0; i < json_array_size(locks); i++) {
+        examine(d, json_array_get(locks, i));
+    }
+    json_object_foreach(d->seen, name, row)
+    {
+        if (code == 0 && !json_object_get(d->rows, name)) {
+            report(d, name, json_is_true(json_object_get(row, "had_standby")) ? LOST : LEFT, "");
+        }
+    }
+    json_decref(all);
+    buf_done(&text);
+    return code;
+}
+
+/* Without --timeout, a program may take as long as it needs to stop or to start. */
+static int await_empty(struct drain *d, struct ctl_error *e)
+{
+    const uint64_t limit_ms = command_timeout(d->ctl, d->inv);
+    uint64_t deadline = ctl_deadline(limit_ms);
+    int code;
+
+    while ((code = look(d, e)) ? ctl_may_pass(code) : d->status != 0) {
+        if (d->status == UNDER_WAY && !d->inv->set[OPT_TIMEOUT]) {
+            deadline = ctl_deadline(limit_ms + LOOK_MS);
+        } else if (mono_now_ms() >= deadline) {
+            break;
+        }
+        (void)poll(NULL, 0, LOOK_MS);
+    }
+    return code;
+}
+
+static int empty(struct drain *d, struct ctl_error *e)
+{
+    const bool insists = d->inv->set[OPT_FORCE] || d->is_set;
+    int code = look(d, e);
+
+    if (!insists && (code || d->status)) {
+        return code;
+    }
+    code = order(d, (struct admin_request){.command = "drain", .force = insists}, e);
+    d->is_set = d->is_set || code == 0;
+    return code ? code : await_empty(d, e);
+}
+
+int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                 struct ctl_error *e)
+{
+    struct drain d = {.ctl = ctl, .inv = inv, .seen = json_object(), .rows = json_object()};
+    json_t *status = ask(&d, (struct admin_request){.command = "status"}, e);
+    const json_t *node = json_object_get(status, "node");
+
+    d.self = answer_number(node, "id", 0);
+    d.is_set = json_is_true(json_object_get(node, "drained"));
+    const int code = status ? empty(&d, e) : e->code;
+    if (code && d.is_set) {
+        const struct ctl_error cause = *e;
+
+        (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s",
+                       cause.message);
+    }
+    ctl_put_new_json(
+        json_pack("{s:b,s:i,s:o}", "drained", d.is_set, "status", d.status, "locks", d.rows),
+        answer);
+    json_decref(d.seen);
+    json_decref(status);
+    return code;
+}
+
+int judge_drain(const json_t *answer, struct ctl_error *e)
+{
+    (void)e;
+    return (int)answer_number(answer, "status", 0);
+}
+
+void render_drain(const struct result *r, struct buf *out)
+{
+    const char *name;
+    json_t *row;
+
+    json_object_foreach(json_object_get(r->answer, "locks"), name, row)
+    {
+        buf_printf(out, "%s: %s\n", name, answer_or_dash(row, "message"));
+    }
+    buf_put_str(out, json_is_false(json_object_get(r->answer, "drained"))
+                         ? "nothing was changed. With --force, holders without a standby stop\n"
+                     : answer_number(r->answer, "status", 0)
+                         ? "this member is drained, but not all of its locks have moved\n"
+                         : "this member is drained until raftctl undrain\n");
+}
+
+void render_undrain(const struct result *r, struct buf *out)
+{
+    (void)r;
+    buf_put_str(out, "this member is not drained: its contestants enter their lines again\n");
+}

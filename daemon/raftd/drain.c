@@ -1,0 +1,63 @@
+/* Whether this member is drained. A change takes effect at once, so a member with a bad disk can be
+ * emptied, too. It is answered when its memo is durable. */
+#include "base/err.h"
+#include "base/log.h"
+#include "raftd/internal.h"
+
+static void answer_saved(struct server *s, struct slot *slot, const struct node_answer *answer)
+{
+    (void)answer;
+    if (store_memo_has_failed(s->memos[MEMO_DRAINED].file)) {
+        commands_reply_error(
+            s, slot, -RD_ENO_SPACE,
+            "the change is in force, but a restart may undo it: log/drained cannot "
+            "be written. See raftd's log, and repeat the command");
+    } else {
+        commands_text_reset(&s->json);
+        buf_printf(&s->json, "{\"drained\":%s}", s->calls.is_drained ? "true" : "false");
+        commands_reply(s, slot, &s->json);
+    }
+}
+
+void raftd_drain_saved(struct server *s)
+{
+    for (struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
+        if (slot->answer == answer_saved) {
+            answer_saved(s, slot, NULL);
+        }
+    }
+}
+
+void raftd_drain_set(struct server *s, bool is_drained)
+{
+    if (is_drained != s->calls.is_drained) {
+        calls_set_drained(&s->calls, is_drained);
+        log_notice("raftd", is_drained ? "this member is drained until raftctl undrain"
+                                       : "this member is no longer drained");
+    }
+}
+
+static void run(void *server, struct admin_call *call, struct admin_request *r)
+{
+    struct server *s = server;
+    const bool drains = strcmp(r->command, "drain") == 0;
+
+    if (drains && !r->force && !node_hides_own_keys(s->node)) {
+        admin_answer(call, -RD_EINVALID, 0,
+                     "a member runs raftd 0.2.0 or earlier, so the locks of this member are not "
+                     "known. Finish the upgrade, or use --force",
+                     NULL, 0);
+        return;
+    }
+    raftd_drain_set(s, drains);
+    show_notes_status(s);
+    s->drain_requests++;
+    s->memos[MEMO_DRAINED].is_awaited = true;
+    (void)commands_slot_open(s, answer_saved, call);
+}
+
+const struct admin_command raftd_drain_commands[] = {
+    {"drain", ADMIN_CHANGE, ADMIN_ONCE, NULL, run, NULL},
+    {"undrain", ADMIN_CHANGE, ADMIN_ONCE, NULL, run, NULL},
+    {0},
+};
