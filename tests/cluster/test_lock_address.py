@@ -91,6 +91,10 @@ class Lan:
         return self.stack.enter_context(Exec(self.node, *command, options=("--address", address, *(options or LONG)),
                                              lock=name, prefix=[*prefix, *host.inside]))
 
+    def in_lines(self):
+        """The number of contestants in any line. One that is outside has a lease without a key."""
+        return sum(bool(lease["keys"]) for lease in self.node.ok("leases")["leases"])
+
     def pair(self, address, *options, prefix=()):
         first = holding(self.lock(self.a, address, *options, prefix=prefix))
         return first, waiting(self.lock(self.b, address, *options))
@@ -208,7 +212,7 @@ def test_it_outlasts_raftd_and_comes_back_but_needs_a_carrier(lan):
     second.said("waiting outside the line: the interface eth2 has no carrier", 30)
     lan.a.ip("link set eth1 down")
     assert first.wait(30) == LOST and "eth1 is down" in first.err
-    assert not lan.node.ok("leases")["leases"]
+    assert not lan.in_lines()
     ip("link set port2 up")
     holding(second)
     assert lan.stays(V4) == [lan.a, lan.a, lan.b]
@@ -277,7 +281,7 @@ def test_an_address_of_another_host(lan):
     holding(lan.lock(lan.a, "10.9.0.9", "--force", name="forced"))
     for job in refused:
         assert job.wait(30) == FAILED and f"outside the line: another host (MAC {lan.b.mac})" in job.err
-    assert "10.9.0.2/" not in lan.read_log() and len(lan.node.ok("leases")["leases"]) == 3
+    assert "10.9.0.2/" not in lan.read_log() and lan.in_lines() == 3
     shared.said(f"(MAC {lan.b.mac}) has {V4}, too", 30)
     assert lan.a.has(V4) and ", too" not in patient.err
 
@@ -287,7 +291,7 @@ def test_it_waits_outside_the_line_while_another_host_has_the_address(lan, addre
     lan.b.ip(f"address add {address}{settings} dev eth2")
     job = lan.lock(lan.a, address)
     job.said(f"waiting outside the line: another host (MAC {lan.b.mac})", 30)
-    wait_until(lambda: not lan.node.ok("leases")["leases"], 30, "it has left the line")
+    wait_until(lambda: not lan.in_lines(), 30, "it has left the line")
     assert "another host answered for the address" in lan.node.run("history", "--lock", "m").stdout.decode()
     lan.b.ip(f"address del {address}{settings.split()[0]} dev eth2")
     holding(job)
@@ -299,7 +303,7 @@ def test_it_waits_outside_the_line_while_another_host_has_the_address(lan, addre
 def test_it_waits_for_an_interface_that_comes_later(lan, options, says):
     job = lan.lock(lan.a, "10.5.0.100/24", *LONG, *options)
     job.said("waiting outside the line", 30)
-    assert says in job.err and not lan.node.ok("leases")["leases"]
+    assert says in job.err and not lan.in_lines()
     lan.a.ip("link add late0 up type veth peer name late1")
     lan.a.ip("link set late1 up")
     lan.a.ip("address add 10.5.0.1/24 dev late0")
