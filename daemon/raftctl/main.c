@@ -14,7 +14,7 @@
 #include "raftctl/client/error.h"
 #include "raftctl/client/output.h"
 #include "raftctl/commands.h"
-#include "raftctl/data/backup.h"
+#include "raftctl/data/commands.h"
 #include "raftctl/help.h"
 
 static const char *socket_path(const struct invocation *inv)

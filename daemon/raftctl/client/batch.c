@@ -1,4 +1,4 @@
-#include "raftctl/client/batch.h"
+#include "raftctl/client/commands.h"
 
 #include <ctype.h>
 #include <string.h>

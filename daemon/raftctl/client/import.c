@@ -1,6 +1,6 @@
 /* A put without a lease would take the lease from a key. So each key is read first, and written only
  * if its revision is still the same. Every release of raftd can do that. */
-#include "raftctl/client/import.h"
+#include "raftctl/client/commands.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "raftctl/client/new_user.h"
+#include "raftctl/client/commands.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>

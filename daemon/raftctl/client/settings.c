@@ -1,4 +1,4 @@
-#include "raftctl/client/settings.h"
+#include "raftctl/client/commands.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "raftctl/client/version.h"
+#include "raftctl/client/commands.h"
 
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"

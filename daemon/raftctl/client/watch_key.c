@@ -1,6 +1,6 @@
 /* A watch resumes after a whole revision. So the events of a revision are printed only when all of
  * them have arrived, and none is printed twice after a restart of raftd. */
-#include "raftctl/client/watch_key.h"
+#include "raftctl/client/commands.h"
 
 #include <inttypes.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "raftctl/data/backup.h"
+#include "raftctl/data/commands.h"
 
 #include <inttypes.h>
 #include <stdio.h>

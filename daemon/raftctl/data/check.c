@@ -1,4 +1,4 @@
-#include "raftctl/data/check.h"
+#include "raftctl/data/commands.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "raftctl/data/details.h"
+#include "raftctl/data/commands.h"
 
 #define NEW_NUMBERS                                                                                \
     "The revision and the term continue with numbers from the clock. If the clock is correct, "    \

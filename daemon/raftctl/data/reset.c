@@ -1,4 +1,4 @@
-#include "raftctl/data/reset.h"
+#include "raftctl/data/commands.h"
 
 #include <inttypes.h>
 #include <string.h>

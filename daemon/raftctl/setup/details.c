@@ -1,4 +1,4 @@
-#include "raftctl/setup/details.h"
+#include "raftctl/setup/commands.h"
 
 const char init_details[] =
     "Run this on the first host, while raftd is stopped. It makes an authority and this node's "

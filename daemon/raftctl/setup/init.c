@@ -1,4 +1,4 @@
-#include "raftctl/setup/init.h"
+#include "raftctl/setup/commands.h"
 #include "raftctl/setup/pem.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* All checks pass and the line is complete before the cluster changes. */
-#include "raftctl/setup/invite.h"
+#include "raftctl/setup/commands.h"
 #include "raftctl/setup/pem.h"
 
 #include <ctype.h>

@@ -1,4 +1,4 @@
-#include "raftctl/setup/join.h"
+#include "raftctl/setup/commands.h"
 
 #include <inttypes.h>
 #include <string.h>

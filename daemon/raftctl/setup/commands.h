@@ -1,0 +1,15 @@
+/* commands.h - the commands that set up a cluster. Threads: one. */
+#ifndef RAFTD_RAFTCTL_SETUP_COMMANDS_H
+#define RAFTD_RAFTCTL_SETUP_COMMANDS_H
+
+#include "raftctl/client/command.h"
+
+run_fn init_run;   /* makes this host the only member of a new cluster with TLS */
+run_fn invite_run; /* prints the line for a new host, or for a member's new certificate */
+run_fn join_run;   /* prepares this host with that line */
+
+/* What `raftctl help` says about them. */
+extern const char init_details[], invite_details[], join_details[];
+extern const char init_examples[], invite_examples[], join_examples[];
+
+#endif
