@@ -28,9 +28,8 @@ struct messages {
  * -RD_ETOO_LARGE, or -RD_EINVALID with a sentence appended to `why`. Free `out->pool` in each case. */
 int transcode_in(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
                  struct messages *out, struct buf *why);
-void transcode_out(const ProtobufCMessage *message, struct buf *out); /* appends */
-size_t transcode_size(const ProtobufCMessage *message);               /* of what that appends */
-size_t transcode_size_of(const ProtobufCFieldDescriptor *f);          /* of one value in memory */
+size_t transcode_size(const ProtobufCMessage *message);      /* as JSON */
+size_t transcode_size_of(const ProtobufCFieldDescriptor *f); /* of one value in memory */
 
 struct transcoder { /* writes a message in pieces */
     struct transcoder_place {

@@ -222,14 +222,6 @@ bool transcoder_write(struct transcoder *t, struct buf *out, size_t room)
     return t->depth == 0;
 }
 
-void transcode_out(const ProtobufCMessage *message, struct buf *out)
-{
-    struct transcoder t;
-
-    transcoder_begin(&t, message);
-    (void)transcoder_write(&t, out, SIZE_MAX);
-}
-
 size_t transcode_size(const ProtobufCMessage *message)
 {
     struct buf piece = BUF_INIT;

@@ -44,8 +44,3 @@ uint64_t prng_range(struct prng *p, uint64_t low, uint64_t high)
     rd_assert(low < high);
     return low + prng_next(p) % (high - low);
 }
-
-bool prng_chance(struct prng *p, uint32_t per_million)
-{
-    return prng_next(p) % 1000000U < per_million;
-}

@@ -13,6 +13,5 @@ struct prng {
 void prng_seed(struct prng *p, uint64_t seed);
 uint64_t prng_next(struct prng *p);
 uint64_t prng_range(struct prng *p, uint64_t low, uint64_t high); /* low <= result < high */
-bool prng_chance(struct prng *p, uint32_t per_million);
 
 #endif

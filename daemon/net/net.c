@@ -320,12 +320,6 @@ const char *net_trouble(const struct net *n, raft_id id)
     return n->trouble;
 }
 
-void net_stats_get(const struct net *n, struct net_stats *out)
-{
-    *out = n->stats;
-    out->inbound = n->accepted_count;
-}
-
 void net_bound(const struct net *n, char *text, size_t size)
 {
     listener_address(n->listener, text, size);

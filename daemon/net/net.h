@@ -124,12 +124,11 @@ void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HO
 /* Why there is no link, for `status`; "" if there is one. Borrowed until the next call. */
 const char *net_trouble(const struct net *n, raft_id id);
 
-struct net_stats {
+struct net_stats { /* only the tests read them */
     uint64_t frames_in, frames_out, bytes_in, bytes_out;
     uint64_t refused_hellos, bad_frames, dropped;
     uint32_t inbound, outbound;
 };
-void net_stats_get(const struct net *n, struct net_stats *out);
 void net_bound(const struct net *n, char *text, size_t size); /* as listener_address() */
 bool net_is_local(const struct net *n);                       /* as listener_is_local() */
 

@@ -454,6 +454,5 @@ bool node_is_unwritable(const struct node *n, mono_ms now);
 extern const char node_unwritable_text[];
 
 /* For the simulator, which checks that no request is left behind. */
-uint32_t node_requests_open(const struct node *n); /* writes and reads */
 
 #endif

@@ -308,8 +308,3 @@ void node_claims_released(struct node *n)
 {
     core_step(n, &(struct raft_event){.type = RAFT_EV_CLAIMS_RELEASED});
 }
-
-uint32_t node_requests_open(const struct node *n)
-{
-    return n->writes.open + n->reads.count;
-}

@@ -9,6 +9,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "../lib/transcode.h"
 #include "api/gateway.h"
 #include "api/grpc_decode.h"
 #include "api/json.h"

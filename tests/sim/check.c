@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "node/internal.h"
 #include "raft/membership.h"
 
 typedef unsigned long long ull;
@@ -260,7 +261,7 @@ static void check_public(struct sim *s, struct sim_host *h, const struct raft_vi
         sim_violation(s, h, "says that node %u leads with fence %llu in term %llu of node %u",
                       p.leader, (ull)p.fence, (ull)v->term, v->leader);
     }
-    uint32_t open = node_requests_open(h->node);
+    uint32_t open = h->node->writes.open + h->node->reads.count;
     if (open > SIM_OPEN_MAX * s->knobs.hosts) {
         sim_breaks(s, h, 17, "%u writes and reads open, %u were asked for", open, s->open_count);
     }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../lib/chance.h"
 #include "base/crc.h"
 
 static const struct sim *current; /* for the line a failed assertion prints */

@@ -1,6 +1,7 @@
 /* The gRPC transport, frame by frame: what it sends decides what clients repeat. */
 #include <endian.h>
 
+#include "../../lib/transcode.h"
 #include "api/grpc.h"
 #include "fixture.h"
 #include "frames.h"

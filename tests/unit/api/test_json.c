@@ -1,3 +1,4 @@
+#include "../../lib/transcode.h"
 #include "fixture.h"
 
 /* `expected`: the messages as they are written again, or a part of the reason. */

@@ -1,5 +1,6 @@
 #include "fixture.h"
 
+#include "../../lib/chance.h"
 #include "base/err.h"
 #include "base/prng.h"
 

@@ -2,6 +2,7 @@
 #ifndef RAFTD_TESTS_ETCD_ASK_H
 #define RAFTD_TESTS_ETCD_ASK_H
 
+#include "../../lib/transcode.h"
 #include "../api/fixture.h"
 #include "../call/desk.h"
 #include "etcd/etcd.h"

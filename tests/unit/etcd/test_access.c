@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "../../lib/transcode.h"
 #include "../api/fixture.h"
 #include "../call/desk.h"
 

@@ -1,4 +1,5 @@
 /* A sink may take the scratch pool, and encode the answer after the state has changed. */
+#include "../../lib/transcode.h"
 #include "ask.h"
 
 #define A "'key':'YQ=='"

@@ -299,9 +299,10 @@ uint16_t port_of(const struct listener *l)
 
 struct net_stats world_stats(const struct world *w, raft_id id)
 {
-    struct net_stats stats;
+    const struct net *n = w->members[id - 1].net;
+    struct net_stats stats = n->stats;
 
-    net_stats_get(w->members[id - 1].net, &stats);
+    stats.inbound = n->accepted_count;
     return stats;
 }
 

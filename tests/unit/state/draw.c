@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "../../lib/chance.h"
 #include "base/check.h"
 
 struct request_id draw_id(struct prng *p, struct origin *origins)

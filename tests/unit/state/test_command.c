@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/chance.h"
 #include "base/prng.h"
 #include "build.h"
 

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/chance.h"
 #include "base/prng.h"
 #include "build.h"
 #include "state/kv.h"

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/chance.h"
 #include "base/prng.h"
 #include "build.h"
 #include "draw.h"

@@ -21,6 +21,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/chance.h"
 #include "base/log.h"
 #include "raft/raft.h"
 #include "store/shape.h"

@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../../lib/chance.h"
 #include "fixture.h"
 
 /* ---- Starts ---- */

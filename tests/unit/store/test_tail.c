@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/chance.h"
 #include "fixture.h"
 #include "store/tail.h"
 

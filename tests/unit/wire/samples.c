@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../../lib/chance.h"
 #include "base/err.h"
 #include "samples.h"
 #include "wire/field.h"

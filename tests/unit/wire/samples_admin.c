@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "../../lib/chance.h"
 #include "samples.h"
 
 void sample_request(struct prng *p, struct admin_request *out)

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/chance.h"
 #include "samples.h"
 
 struct peer_leases *sample_leases(struct prng *p)
