@@ -14,9 +14,8 @@ static const struct uuid *bound_store(const struct peer_hello *hello, raft_id id
 bool admission_is_member(const struct node *n, const struct peer_hello *hello)
 {
     const struct uuid *own = bound_store(hello, hello->id);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return own && uuid_equal(own, &hello->store) && uuid_is_set(&view.cluster) &&
            uuid_equal(&view.cluster, &hello->cluster);
 }
@@ -76,7 +75,6 @@ static int check_cluster(const struct node *n, const struct peer_hello *hello,
                          struct peer_refusal *refusal)
 {
     const char *name = n->config.cluster_name;
-    struct raft_view view;
     char ours[UUID_TEXT_SIZE];
     char theirs[UUID_TEXT_SIZE];
 
@@ -86,7 +84,7 @@ static int check_cluster(const struct node *n, const struct peer_hello *hello,
                        n->config.raft.id, name, hello->id, hello->cluster_name);
         return -RD_EWRONG_CLUSTER;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     bool both = uuid_is_set(&view.cluster) && uuid_is_set(&hello->cluster);
     bool bound = view.last > 0 || view.term > 0; /* a node that voted in a cluster stays in it */
     if (both && !uuid_equal(&view.cluster, &hello->cluster) && bound && !hello->empty) {
@@ -169,12 +167,11 @@ static int check_removed(const struct node *n, const struct peer_hello *hello,
                          struct peer_refusal *refusal)
 {
     const struct raft_tombstone *gone = admission_removal(n, hello);
-    struct raft_view view;
 
     if (!gone) {
         return 0;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     refusal->index = gone->index;
     if (uuid_equal(&hello->cluster, &view.cluster)) {
         refusal->cluster = view.cluster;
@@ -204,9 +201,8 @@ int node_hello_check(const struct node *n, const struct peer_hello *hello,
 enum node_standing node_hello_standing(const struct node *n, const struct peer_hello *hello)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (uuid_is_set(&view.cluster) && uuid_equal(&view.cluster, &hello->cluster) &&
         !admission_removal(n, hello)) {
         return NODE_MEMBER;

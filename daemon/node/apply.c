@@ -81,9 +81,8 @@ static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
 /* Nothing is applied while a snapshot replaces the state. */
 bool apply_is_behind(const struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return state_index(n->state) < view.commit && !incoming_is_written(n);
 }
 
@@ -91,12 +90,11 @@ void apply_turn(struct node *n)
 {
     enum { APPLY_ENTRIES = 64, APPLY_BYTES = 8 * 1024 * 1024 }; /* limits of one read */
     struct raft_entry entries[APPLY_ENTRIES];
-    struct raft_view view;
     uint32_t left = n->config.apply_max;
     uint32_t keys = 0; /* few entries with many keys are enough for a turn, too */
 
     lock_history_catch_up(n->locks, n->state, n->wall_ms);
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {
         raft_index behind = view.commit - state_index(n->state);
         uint32_t count = behind < APPLY_ENTRIES ? (uint32_t)behind : APPLY_ENTRIES;

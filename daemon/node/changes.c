@@ -399,9 +399,8 @@ static void turn_slot(struct node *n, struct node_change_slot *s, const struct r
 
 void changes_turn(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     /* from the end, because closing a slot moves the last one */
     for (uint32_t i = n->changes.count; i > 0; i--) {
         if (i <= n->changes.count) {
@@ -433,9 +432,8 @@ bool changes_cancel(struct node *n, uint64_t token)
 mono_ms changes_deadline(const struct node *n)
 {
     mono_ms deadline = UINT64_MAX;
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     for (uint32_t i = 0; i < n->changes.count; i++) {
         const struct node_change_slot *s = &n->changes.slots[i];
         bool waits = s->retry_at > n->now || (self_reaches_leader(n, &view) && may_ask(s, &view));

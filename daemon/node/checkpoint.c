@@ -33,9 +33,8 @@ void node_restore_anew(struct node *n)
 
 static struct saved_owner owner_of(const struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return (struct saved_owner){.cluster = view.cluster, .store = n->config.raft.store};
 }
 
@@ -94,10 +93,9 @@ static void swap_rows(struct state_rows *a, struct state_rows *b)
 
 bool node_checkpoint_wanted(const struct node *n)
 {
-    struct raft_view view;
     raft_index applied = state_index(n->state);
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (!n->config.keeps_rows || n->checkpoint.under_way) {
         return false;
     }

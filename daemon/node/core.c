@@ -49,9 +49,8 @@ void core_step(struct node *n, const struct raft_event *event)
 
 bool core_may_change(const struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return view.state == RAFT_LEADER && view.leader_committed && !view.change_pending &&
            !view.transfer;
 }

@@ -193,9 +193,8 @@ static bool adopt(struct node *n, const struct raft_view *view)
 
 void formation_turn(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.last > 0 || adopt(n, &view) || uuid_is_set(&view.cluster) ||
         n->config.founders_count == 0 || n->config.founders[0].id != n->config.raft.id ||
         refusals_witness(n)) {
@@ -250,9 +249,8 @@ void node_bootstrap(struct node *n, uint64_t token, mono_ms deadline)
 {
     struct raft_member self = {
         .id = n->config.raft.id, .role = RAFT_VOTER, .store = n->config.raft.store, .session = 1};
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (may_bootstrap(n, token, &view)) {
         memcpy(self.address, n->config.address, sizeof self.address);
         found_with(n, &self, 1);
@@ -263,12 +261,10 @@ void node_bootstrap(struct node *n, uint64_t token, mono_ms deadline)
 
 void bootstrap_turn(struct node *n)
 {
-    struct raft_view view;
-
     if (!n->formation.token) {
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER && view.leader_committed) {
         output_answer(n, n->formation.token, 0);
         n->formation.token = 0;

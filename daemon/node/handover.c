@@ -13,9 +13,8 @@ enum { SPACE_TIMEOUTS = 10 };
 static mono_ms patience(const struct node *n)
 {
     mono_ms timeout = n->config.raft.election_timeout_ms;
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return timeout + (view.takeover_ms > timeout ? view.takeover_ms : timeout);
 }
 
@@ -29,9 +28,8 @@ static void follow(struct node *n, raft_term term, raft_id target)
 
 int handover_begin(struct node *n, raft_id *target, char *why, size_t why_size)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     core_step(n, &(struct raft_event){.type = RAFT_EV_TRANSFER, .transfer = {.target = *target}});
     if (n->fx.request_code) {
         core_reason_text(n, &n->fx.refusal, why, why_size);
@@ -44,9 +42,8 @@ int handover_begin(struct node *n, raft_id *target, char *why, size_t why_size)
 
 void handover_notice(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.transfer) {
         follow(n, view.term, view.transfer);
     }
@@ -64,9 +61,8 @@ static void tell(struct node *n, int code, raft_id to, raft_term term, const cha
 static void end(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     struct handover *h = &n->handover;
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     h->end = (struct handover_end){
         .code = code,
         .to = to,
@@ -136,9 +132,8 @@ static void removed_meanwhile(struct node *n, raft_term term)
 static void turn_given(struct node *n)
 {
     char why[PEER_WHY_SIZE];
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     raft_id leader = successor(n, &view);
     if (leader) {
         bool again = leader == n->config.raft.id;
@@ -168,10 +163,7 @@ void node_retire(struct node *n, mono_ms deadline)
 /* Does this node lead, and is there another voter? */
 static bool leads_voters(const struct node *n)
 {
-    struct raft_view view;
-
-    raft_view_get(n->raft, &view);
-    return view.state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) > 1;
+    return view_of(n).state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) > 1;
 }
 
 bool handover_is_idle(const struct node *n)
@@ -183,9 +175,8 @@ bool handover_is_idle(const struct node *n)
  * attempt could succeed. */
 static void refusal_explain(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (n->handover.refused && view.leader != 0 && view.leader != n->config.raft.id) {
         n->handover.refused = 0; /* another node leads */
     }
@@ -248,12 +239,10 @@ static raft_id voter_with_space(const struct node *n, bool young)
 
 bool handover_finds_space(const struct node *n)
 {
-    struct raft_view view;
-
     if (n->handover.current.phase != NODE_HANDOVER_NONE) {
         return true;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     bool soon = n->now + n->config.raft.heartbeat_ms >= n->handover.space_retry_at;
     return soon && !n->handover.retiring && voter_with_space(n, !view.leader_committed) &&
            !node_is_unwritable(n, n->now);
@@ -282,11 +271,8 @@ void handover_space_turn(struct node *n)
 
 void handover_turn(struct node *n)
 {
-    struct raft_view view;
-
     if (n->handover.current.phase == NODE_HANDOVER_UNDER_WAY) {
-        raft_view_get(n->raft, &view);
-        bool begins = view.transfer_holds && n->handover.current.held_since == 0;
+        bool begins = view_of(n).transfer_holds && n->handover.current.held_since == 0;
         n->handover.current.held_since = begins ? n->now : n->handover.current.held_since;
     } else if (n->handover.current.phase == NODE_HANDOVER_GIVEN) {
         turn_given(n);

@@ -72,9 +72,8 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const struct peer_progress *told = report_told(n, now);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     bool leads = view.state == RAFT_LEADER;
     *out = (struct node_health){.by = leads  ? n->config.raft.id
                                       : told ? n->report.told_by

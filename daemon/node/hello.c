@@ -8,9 +8,8 @@
 void node_hello_get(const struct node *n, struct peer_hello *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     *out = (struct peer_hello){
         .cluster = view.cluster,
         .id = n->config.raft.id,
@@ -55,11 +54,10 @@ void node_hello_get(const struct node *n, struct peer_hello *out)
 uint64_t hello_mark(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    struct raft_view view;
     const char *address;
     raft_id id;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     uint64_t mark = hash64(0, view.cluster.bytes, sizeof view.cluster.bytes);
     mark = hash64_mix(mark, view.last == 0);
     mark = hash64_mix(mark, view.last == 0 && refusals_witness(n));

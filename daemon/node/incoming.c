@@ -205,12 +205,11 @@ bool incoming_is_written(const struct node *n)
 void incoming_turn(struct node *n)
 {
     struct incoming *in = &n->incoming;
-    struct raft_view view;
 
     if (in->phase != NODE_INCOMING_RECEIVING && in->phase != NODE_INCOMING_WHOLE) {
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     if (view.term != in->last.term || view.commit >= in->last.index) {
         incoming_drop(n);
     }

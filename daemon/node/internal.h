@@ -130,4 +130,13 @@ struct node {
     struct raft_view found;            /* what the data directory held when this process began */
 };
 
+/* A copy, which the next step of the core outdates. */
+static inline struct raft_view view_of(const struct node *n)
+{
+    struct raft_view view;
+
+    raft_view_get(n->raft, &view);
+    return view;
+}
+
 #endif

@@ -8,9 +8,8 @@
 /* A node with our cluster id has taken it up before, in an entry that this log lacks. */
 bool invitations_fit(const struct node *n, const struct peer_hello *hello)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (membership_tombstone(raft_membership(n->raft), hello->id, &hello->store)) {
         return false;
     }

@@ -133,12 +133,11 @@ static void ask_all(struct node *n, bool again)
 void keepalives_turn(struct node *n)
 {
     struct keepalives *k = &n->keepalives;
-    struct raft_view view;
 
     if (k->count == 0) {
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     raft_id leader = self_reaches_leader(n, &view) && !n->lag.is_long ? view.leader : 0;
     bool moved = leader != k->leader || view.term != k->term;
     k->leader = leader;

@@ -12,12 +12,11 @@ static raft_index higher(raft_index a, raft_index b)
 void lag_note(struct node *n, const struct raft_msg *m)
 {
     struct lag *l = &n->lag;
-    struct raft_view view;
 
     if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) {
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     if (m->from != view.leader || m->term != view.term) {
         return;
     }
@@ -41,9 +40,8 @@ void lag_turn(struct node *n)
 {
     struct lag *l = &n->lag;
     mono_ms due = l->since + raft_lag_limit(n->config.raft.election_timeout_ms);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.state == RAFT_LEADER) {
         *l = (struct lag){0};
     } else if (has_reached(n, &view, l->awaited)) {
@@ -57,11 +55,9 @@ void lag_turn(struct node *n)
 
 bool node_is_behind(const struct node *n, mono_ms now)
 {
-    struct raft_view view;
-
     if (!n->lag.is_long) {
         return false;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     return view.leader && now < view.leader_contact + n->config.raft.election_timeout_ms;
 }

@@ -65,12 +65,11 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
 void report_on_ask(struct node *n, raft_id from, const struct peer_progress_ask *ask)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    struct raft_view view;
 
     if (!membership_find(m, from)) {
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     struct peer_progress *p = mem_zalloc(sizeof *p);
     p->seq = ask->seq;
     p->term = view.term;
@@ -102,10 +101,9 @@ static raft_id leader_now(const struct node *n, const struct raft_view *view)
 
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p)
 {
-    struct raft_view view;
     uint32_t kept = 0;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
         return; /* from an earlier leader */
     }
@@ -189,9 +187,8 @@ static void ask(struct node *n, raft_id leader, raft_term term)
 
 void report_turn(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     raft_id leader = leader_now(n, &view);
     if (leader == 0 || leader == n->config.raft.id) {
         answer_all(n, leader ? 0 : -RD_ENO_LEADER);
@@ -218,9 +215,8 @@ void report_lost(struct node *n, raft_id peer)
 
 static mono_ms refresh_deadline(const struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     raft_id leader = leader_now(n, &view);
     const struct node_peer *peer = leader == n->config.raft.id ? NULL : known_find(n, leader);
     return peer && peer->up ? n->report.refresh_at : UINT64_MAX;
@@ -247,9 +243,8 @@ mono_ms report_deadline(const struct node *n)
 const struct peer_progress *report_told(const struct node *n, mono_ms now)
 {
     mono_ms age_max = TOLD_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     bool good = n->report.told_by && n->report.told.term == view.term &&
                 now < n->report.told_at + age_max && view.state != RAFT_LEADER &&
                 n->report.told_by == self_known_leader(n, now);
@@ -258,9 +253,8 @@ const struct peer_progress *report_told(const struct node *n, mono_ms now)
 
 bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_view *out)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.state == RAFT_LEADER) {
         if (id == n->config.raft.id) {
             *out = (struct raft_peer_view){.match = view.saved, .contact = n->now};
@@ -284,9 +278,8 @@ bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_vie
 
 raft_index node_progress_last(const struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.state == RAFT_LEADER) {
         return view.last;
     }

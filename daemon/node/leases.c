@@ -74,9 +74,8 @@ void leases_free(struct node *n)
 static bool follow_term(struct node *n)
 {
     struct leases *l = &n->leases;
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     raft_term term = view.state == RAFT_LEADER ? view.term : 0;
     if (term != l->term) {
         leases_free(n);
@@ -414,7 +413,6 @@ void leases_serve(struct node *n)
 {
     struct leases *l = &n->leases;
     raft_index applied = state_index(n->state);
-    struct raft_view view;
     uint32_t kept = 0;
 
     (void)follow_term(n);
@@ -428,8 +426,7 @@ void leases_serve(struct node *n)
         }
         ask.items = answer(n, &ask);
         if (ask.items && kept < ASKS_MAX / 2) {
-            raft_view_get(n->raft, &view);
-            l->has_to_log = l->logged <= applied && !view.transfer_holds;
+            l->has_to_log = l->logged <= applied && !view_of(n).transfer_holds;
             ask.index = l->logged > applied ? l->logged : applied;
             l->asks[kept++] = ask;
         } else {

@@ -4,10 +4,7 @@
 
 static bool log_has(const struct node *n, raft_index index, raft_term term)
 {
-    struct raft_view view;
-
-    raft_view_get(n->raft, &view);
-    return index <= view.last && raft_term_at(n->raft, index) == term;
+    return index <= view_of(n).last && raft_term_at(n->raft, index) == term;
 }
 
 static bool has_version_2(const struct node *n)

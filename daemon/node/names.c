@@ -116,7 +116,6 @@ void names_turn(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     uint64_t mark = hash64_mix(hash64_mix(1, n->known.mark), m->index);
-    struct raft_view view;
 
     mark = hash64_mix(mark, raft_term_at(n->raft, m->index));
     mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
@@ -125,7 +124,7 @@ void names_turn(struct node *n)
     }
     n->names.reviewed = mark;
     forget_former_members(n);
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (m->members[i].id != n->config.raft.id) {
             learn(n, &m->members[i], &view.cluster);
@@ -262,9 +261,8 @@ _Static_assert(1 + NAMES_MAX * ROW_BYTES_MAX + 4 <= NODE_NAMES_BYTES_MAX, "all r
 
 static uint32_t sum(const struct node *n, const void *data, size_t size)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return crc32c(crc32c(FORMAT, &view.cluster, sizeof view.cluster), data, size);
 }
 

@@ -83,7 +83,7 @@ void node_start(struct node *n, mono_ms now, const struct uuid *fresh_cluster)
     state_set_history_bytes(n->state, n->config.history_bytes);
     formation_init(n, fresh_cluster);
     trim_forget_after(n, n->checkpoint.index);
-    raft_view_get(n->raft, &n->found);
+    n->found = view_of(n);
     stopwatches_resume(n);
     raft_start(n->raft, now);
     n->hello_mark = hello_mark(n);
@@ -323,9 +323,8 @@ static bool leads(const struct node_public *p)
 
 static void note_own_offer(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.transfer_sent) {
         n->offer = (struct leader_history_offer){.term = view.term, .to = view.transfer};
     }
@@ -431,15 +430,13 @@ struct node_out *node_end(struct node *n)
  * counts as silent. */
 static mono_ms public_deadline(const struct node *n)
 {
-    struct raft_view view;
-
     if (n->seen.is_leader) {
         return n->now + n->seen.lease_remaining_ms;
     }
     if (raft_claim_remaining(n->raft, n->now)) { /* the last millisecond, which no client gets */
         return n->now + 1;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER && view.claims_after > n->now) {
         return view.claims_after;
     }

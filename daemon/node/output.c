@@ -70,9 +70,8 @@ void output_message(struct node *n, struct raft_out *o)
  * dropped, because the entries they acknowledge may have been replaced before they were written. */
 void output_release(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     for (uint32_t i = 0; i < n->output.parked.count; i++) {
         struct node_send *s = &n->output.parked.items[i];
         if (s->msg.type == PEER_RAFT && s->msg.raft.term < view.term) {

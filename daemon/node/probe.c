@@ -22,9 +22,8 @@ void probe_turn(struct node *n)
  * storage, no successor could be elected, and this leader can still renew leases. */
 void probe_tell_stall(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     bool is_harmless =
         view.state == RAFT_LEADER && n->saving.is_probe && !raft_save_promises(n->raft);
     bool stalled = n->disk.is_stalled && !is_harmless;

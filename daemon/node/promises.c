@@ -58,9 +58,8 @@ void promises_note(struct node *n, const struct raft_msg *m)
 {
     struct node_peer *peer = known_find(n, m->from);
     raft_index index = durable_index(m);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (!peer || !tells_its_term(m) || m->term < peer->seen.term || !uuid_is_set(&view.cluster) ||
         !uuid_equal(&m->cluster, &view.cluster) || m->to != n->config.raft.id) {
         return;
@@ -121,9 +120,8 @@ static bool is_absurd(const struct raft_view *found, const struct peer_memory *s
 /* Is the sender in our cluster, or in one that this node would join now? */
 static bool is_of_ours(const struct node *n, const struct peer_hello *hello)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     bool is_free = !uuid_is_set(&view.cluster) || view.term == 0;
     return uuid_is_set(&hello->cluster) && (is_free || uuid_equal(&view.cluster, &hello->cluster));
 }

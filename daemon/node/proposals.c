@@ -150,7 +150,6 @@ static bool recall(const struct node *n, const struct peer_forward *f, struct st
 
 void proposals_on_forward(struct node *n, raft_id from, struct peer_forward *f)
 {
-    struct raft_view view;
     struct state_result result = {0};
     struct peer_lacking lacking = {0};
 
@@ -158,7 +157,7 @@ void proposals_on_forward(struct node *n, raft_id from, struct peer_forward *f)
     if (f->request.node != from || (origin && origin->session != f->session)) {
         return; /* from an earlier member with this id (trap 12) */
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     if (view.state != RAFT_LEADER) {
         result.code = -RD_ENOT_LEADER;
     } else if (!origin) {
@@ -186,7 +185,6 @@ void proposals_applied(struct node *n, const struct raft_entry *e, const struct 
                        const struct state_result *result)
 {
     struct proposals *p = &n->proposals;
-    struct raft_view view;
 
     /* For entries of earlier terms, the origins ask again when they see the new leader. */
     if (e->term != p->open_term) {
@@ -198,7 +196,7 @@ void proposals_applied(struct node *n, const struct raft_entry *e, const struct 
     if (c->request.node == 0 || c->request.node == n->config.raft.id) {
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER && e->term == view.term) {
         (void)reply_to(n, c->request.node, &c->request, result);
     }

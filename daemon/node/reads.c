@@ -27,9 +27,8 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
 void reads_ask(struct node *n)
 {
     bool wanted = false;
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     bool moved = view.leader != n->reads.leader || view.term != n->reads.term;
     n->reads.leader = view.leader;
     n->reads.term = view.term;

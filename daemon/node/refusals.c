@@ -18,9 +18,8 @@ static struct node_refusal *find(const struct node *n, raft_id peer)
 /* Only a member knows our cluster id, and members are trusted. */
 static bool proves_removal(const struct node *n, const struct peer_refusal *refusal)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return refusal->code == -RD_EREMOVED && uuid_is_set(&view.cluster) &&
            uuid_equal(&refusal->cluster, &view.cluster);
 }
@@ -30,9 +29,8 @@ static bool proves_removal(const struct node *n, const struct peer_refusal *refu
  * were applied. If the leader is silent, the next refusal counts. */
 static bool is_told_by_leader(const struct node *n, raft_id refuser)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     return view.leader != 0 && view.leader != refuser &&
            n->now < view.leader_contact + n->config.raft.election_timeout_ms;
 }

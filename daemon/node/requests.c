@@ -9,9 +9,8 @@ const char requests_not_read[] =
 
 bool requests_are_taken(struct node *n, uint64_t token)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (!uuid_is_set(&view.cluster)) {
         struct node_answer *a = output_answer(n, token, -RD_EUNCONFIGURED);
         formation_reason(n, a->message, sizeof a->message);

@@ -17,17 +17,13 @@ bool self_is_removed_in(const struct node *n, const struct raft_membership *m)
 
 bool node_is_removed(const struct node *n)
 {
-    struct raft_view view;
-
-    raft_view_get(n->raft, &view);
-    return view.removed || self_is_removed_in(n, raft_membership_committed(n->raft));
+    return view_of(n).removed || self_is_removed_in(n, raft_membership_committed(n->raft));
 }
 
 raft_id self_known_leader(const struct node *n, mono_ms now)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (!view.leader_committed || node_is_removed(n)) {
         return 0;
     }

@@ -85,9 +85,8 @@ bool slowness_of_votes(const struct node *n, mono_ms now, char *text, size_t siz
 {
     uint32_t timeout_ms = n->config.raft.election_timeout_ms;
     uint64_t ms = majority_ms(n, true, now);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (!view.votes_are_slow || ms == UINT64_MAX) {
         return false;
     }

@@ -12,12 +12,11 @@ static const uint64_t READING = STATE_LEASE_ID_MAX + 1; /* set in each word of r
 void stopwatches_begin(struct node *n, mono_ms gap)
 {
     mono_ms timeout = n->config.raft.election_timeout_ms;
-    struct raft_view view;
 
     if (gap == 0 || gap > timeout) {
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     bool is_heard = view.state == RAFT_LEADER || n->now + gap < view.leader_contact + timeout;
     if (view.leader && is_heard && state_term(n->state) == view.term) {
         n->stopwatches.clock += gap;

@@ -222,10 +222,7 @@ static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_k
 static bool done_when_committed(struct node *n, struct node_task *t, raft_index index,
                                 enum raft_role role)
 {
-    struct raft_view view;
-
-    raft_view_get(n->raft, &view);
-    if (view.change_pending) {
+    if (view_of(n).change_pending) {
         return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
     return done(n, t, index, role);
@@ -247,13 +244,12 @@ static bool add_dialled(struct node *n, struct node_task *t, const struct peer_h
     const struct raft_tombstone *gone =
         membership_tombstone(raft_membership(n->raft), hello->id, &hello->store);
     char why[PEER_WHY_SIZE];
-    struct raft_view view;
     struct raft_change c = {.kind = RAFT_CHANGE_ADD,
                             .id = t->change.id,
                             .auto_promote = !t->change.learner,
                             .store = hello->store};
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (gone) { /* its link may still be up, because it is being informed */
         (void)snprintf(why, sizeof why, "it was removed at index %" PRIu64, gone->index);
         return refuse_removed(n, t, why);
@@ -285,9 +281,8 @@ static bool refuse_taken_address(struct node *n, struct node_task *t,
 static bool add_dial(struct node *n, struct node_task *t)
 {
     const struct node_peer *peer = known_find(n, t->change.id);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.change_pending && may_pass(n, t, -RD_ECHANGE_PENDING)) {
         task_retry_soon(n, t);
         return true;
@@ -366,9 +361,8 @@ bool tasks_candidate(const struct node *n, uint32_t number, raft_id *id, const c
 static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
 {
     struct raft_peer_view peer = {0};
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (view.change_pending) {
         return progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
@@ -394,9 +388,8 @@ static const char *other_role(const struct peer_change *want, const struct raft_
 static bool add_member(struct node *n, struct node_task *t, const struct raft_member *member)
 {
     const char *other = other_role(&t->change, member);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (!units_same_address(member->address, t->change.address)) {
         return refuse(n, t, -RD_EALREADY_MEMBER,
                       "node %" PRIu32 " is a member already, at %s: use another id, or set-address "
@@ -543,9 +536,8 @@ static bool turn_transfer(struct node *n, struct node_task *t)
 {
     struct peer_change_reply reply;
     char why[PEER_WHY_SIZE];
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (t->state == NODE_TASK_BEGUN) {
         return true; /* tasks_handed_over() ends it */
     }
@@ -753,13 +745,12 @@ void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change
     struct node_task *t = task_find(n, from, change);
     mono_ms alive_until = n->now + ALIVE_TIMEOUTS * question_interval(n, from);
     struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED};
-    struct raft_view view;
 
     if (t) {
         ask_again(n, t, alive_until);
         return;
     }
-    raft_view_get(n->raft, &view);
+    const struct raft_view view = view_of(n);
     struct node_task task = {.origin = from,
                              .change = *change,
                              .asked_at = n->now,
@@ -778,9 +769,8 @@ void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change
 
 void tasks_turn(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     /* from the end, because closing a task moves the last one */
     for (uint32_t i = n->tasks.count; i > 0; i--) {
         if (i <= n->tasks.count) {

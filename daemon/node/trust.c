@@ -26,9 +26,8 @@ static bool has_left(const struct node *n, raft_id id)
 static bool is_adrift(const struct node *n)
 {
     mono_ms patience = ADRIFT_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     mono_ms last = mono_later(n->started, mono_later(view.leader_contact, n->led_at));
     return view.state != RAFT_LEADER &&
            (n->now >= last + patience || (!view.leader_contact && is_joining(n)));
@@ -56,10 +55,7 @@ static bool counts_by_itself(const struct node *n, raft_id id)
 /* The entry that added our leader may be a long snapshot away. */
 static bool is_followed(const struct node *n, const struct node_peer *peer)
 {
-    struct raft_view view;
-
-    raft_view_get(n->raft, &view);
-    return view.leader == peer->hello.id && peer->heard != 0;
+    return view_of(n).leader == peer->hello.id && peer->heard != 0;
 }
 
 static bool is_vouched_for(const struct node *n, const struct peer_hello *hello)
@@ -97,9 +93,8 @@ bool trust_peer(const struct node *n, raft_id id)
  * before it takes part. A false memory only stops the process. */
 bool trust_memory(const struct node *n, raft_id id)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     bool is_alone = (!view.leader_contact && !n->led_at) ||
                     (view.state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) == 1);
     return is_alone || trust_peer(n, id);

@@ -212,9 +212,8 @@ static void reason_text(const struct node *n, const struct raft_view *view,
 void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
 {
     const struct raft_member *self = self_member(n);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     enum node_state_name state = state_name(n, &view);
     *out = (struct node_public){
         .state = state,
@@ -259,9 +258,8 @@ void node_witness(const struct node *n, struct leader_history *c)
 {
     raft_id subject = leader_history_subject(c, n->now, n->seen.leader);
     const struct node_peer *peer = known_find(n, subject);
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     const struct leader_history_facts facts = {
         .now = n->now,
         .wall_ms = n->wall_ms,

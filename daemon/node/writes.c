@@ -252,9 +252,8 @@ static struct node_write_slot *admit(struct node *n, uint64_t token, struct blob
 
 static void send_now(struct node *n, struct node_write_slot *w)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     if (!n->writes.forwards_wait && self_reaches_leader(n, &view)) {
         hand_over(n, w, &view);
     }
@@ -525,9 +524,8 @@ static void turn_revocations(struct node *n, const struct raft_view *view, bool 
 
 void writes_turn(struct node *n)
 {
-    struct raft_view view;
+    const struct raft_view view = view_of(n);
 
-    raft_view_get(n->raft, &view);
     raft_index session = self_member(n) ? self_member(n)->session : 0;
     bool moved = view.leader != n->writes.last.leader || view.term != n->writes.last.term ||
                  session != n->writes.last.session;
