@@ -16,11 +16,11 @@ enum { UNSENT_BYTES = 64 << 10 }; /* unread by the client: above it, no more eve
 
 /* ---- The sink ---- */
 
-static void cluster_text(const struct admin *a, char text[UUID_TEXT_SIZE])
+static const char *cluster_text(const struct admin *a, char text[UUID_TEXT_SIZE])
 {
     const struct uuid cluster = calls_cluster(a->ops.entrance->calls);
 
-    uuid_text(&cluster, text);
+    return uuid_text(&cluster, text);
 }
 
 static void message(void *client, const void *message)
@@ -32,8 +32,7 @@ static void message(void *client, const void *message)
     char cluster[UUID_TEXT_SIZE];
 
     if (news->topic == NATIVE_NEWS_BEGUN) {
-        cluster_text(call->conn->admin, cluster);
-        native_report_watching(&json, cluster, news->revision);
+        native_report_watching(&json, cluster_text(call->conn->admin, cluster), news->revision);
     } else if (news->topic != NATIVE_NEWS_HOLDER) {
         native_report_events(&json, news->events, news->events_count, news->revision);
     }
@@ -91,11 +90,8 @@ static bool is_of_another_cluster(const struct admin_call *call, const struct ad
 {
     char cluster[UUID_TEXT_SIZE];
 
-    if (call->kind != ADMIN_STREAM || !r->text[0]) {
-        return false;
-    }
-    cluster_text(call->conn->admin, cluster);
-    return strcmp(r->text, cluster) != 0;
+    return call->kind == ADMIN_STREAM && r->text[0] &&
+           strcmp(r->text, cluster_text(call->conn->admin, cluster)) != 0;
 }
 
 /* If a write cannot go to the node at once, later requests of its connection wait for its answer. */

@@ -15,7 +15,7 @@ bool uuid_equal(const struct uuid *a, const struct uuid *b)
     return memcmp(a->bytes, b->bytes, sizeof a->bytes) == 0;
 }
 
-void uuid_text(const struct uuid *u, char text[UUID_TEXT_SIZE])
+const char *uuid_text(const struct uuid *u, char text[UUID_TEXT_SIZE])
 {
     static const char digits[] = "0123456789abcdef";
 
@@ -24,4 +24,5 @@ void uuid_text(const struct uuid *u, char text[UUID_TEXT_SIZE])
         text[2 * i + 1] = digits[u->bytes[i] & 15];
     }
     text[32] = 0;
+    return text;
 }

@@ -14,6 +14,7 @@ struct uuid {
 
 bool uuid_is_set(const struct uuid *u);
 bool uuid_equal(const struct uuid *a, const struct uuid *b);
-void uuid_text(const struct uuid *u, char text[UUID_TEXT_SIZE]);
+const char *uuid_text(const struct uuid *u, char text[UUID_TEXT_SIZE]); /* returns `text` */
+#define UUID_TEXT(u) uuid_text((u), (char[UUID_TEXT_SIZE]){0}) /* valid until the block ends */
 
 #endif

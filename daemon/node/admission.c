@@ -36,8 +36,6 @@ static int check_stores(const struct node *n, const struct peer_hello *hello,
 {
     const struct raft_member *member = membership_find(raft_membership(n->raft), hello->id);
     const struct uuid *ours = bound_store(hello, n->config.raft.id);
-    char known[UUID_TEXT_SIZE];
-    char shown[UUID_TEXT_SIZE];
 
     if (member && membership_is_invitation(&member->store)) {
         if (!invitations_fit(n, hello)) {
@@ -49,22 +47,19 @@ static int check_stores(const struct node *n, const struct peer_hello *hello,
         }
     } else if (member && !uuid_equal(&member->store, &hello->store) &&
                !is_later_life(n, hello, member)) {
-        uuid_text(&member->store, known);
-        uuid_text(&hello->store, shown);
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
                        "node %" PRIu32 "'s data directory was replaced; "
                        "run raftctl remove-server %" PRIu32 ", then add-server (store %s, was %s)",
-                       hello->id, hello->id, shown, known);
+                       hello->id, hello->id, UUID_TEXT(&hello->store), UUID_TEXT(&member->store));
         return -RD_EINVALID;
     }
     if (ours && !uuid_equal(ours, &n->config.raft.store) && !self_member(n) &&
         !membership_is_invitation(ours)) {
-        uuid_text(ours, known);
-        uuid_text(&n->config.raft.store, shown);
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
                        "node %" PRIu32 " lacks its data; put it back or "
                        "run raftctl remove-server %" PRIu32 ", then add-server (store %s, was %s)",
-                       n->config.raft.id, n->config.raft.id, shown, known);
+                       n->config.raft.id, n->config.raft.id, UUID_TEXT(&n->config.raft.store),
+                       UUID_TEXT(ours));
         refusal->lacks_data = true;
         return -RD_EINVALID;
     }
@@ -75,8 +70,6 @@ static int check_cluster(const struct node *n, const struct peer_hello *hello,
                          struct peer_refusal *refusal)
 {
     const char *name = n->config.cluster_name;
-    char ours[UUID_TEXT_SIZE];
-    char theirs[UUID_TEXT_SIZE];
 
     if (name[0] && hello->cluster_name[0] && !typed_same(name, hello->cluster_name)) {
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
@@ -88,13 +81,12 @@ static int check_cluster(const struct node *n, const struct peer_hello *hello,
     bool both = uuid_is_set(&view.cluster) && uuid_is_set(&hello->cluster);
     bool bound = view.last > 0 || view.term > 0; /* a node that voted in a cluster stays in it */
     if (both && !uuid_equal(&view.cluster, &hello->cluster) && bound && !hello->empty) {
-        uuid_text(&view.cluster, ours);
-        uuid_text(&hello->cluster, theirs);
         /* The sender may be a stranger. It gets enough of the cluster id to compare, but not the
          * whole id, which would let it in. */
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
                        "node %" PRIu32 " is in cluster %.8s..., node %" PRIu32 " in %.8s...",
-                       n->config.raft.id, ours, hello->id, theirs);
+                       n->config.raft.id, UUID_TEXT(&view.cluster), hello->id,
+                       UUID_TEXT(&hello->cluster));
         refusal->is_survivor = bound_store(hello, n->config.raft.id) && !known_names_us(n, hello) &&
                                !membership_find(raft_membership(n->raft), hello->id);
         return -RD_EWRONG_CLUSTER;

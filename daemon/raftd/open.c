@@ -387,23 +387,20 @@ static void open_events(struct server *s)
 
 static void log_started(const struct server *s)
 {
-    char store[UUID_TEXT_SIZE];
-    char cluster[UUID_TEXT_SIZE];
     char api[PEER_URL_SIZE];
     const char *tls = !s->certs ? "off" : s->config->tls_optional ? "optional" : "on";
 
-    uuid_text(&s->info.store, store);
-    uuid_text(&s->info.cluster, cluster);
     config_api_url(s->config, api, sizeof api);
-    log_notice("raftd", "ready", LOG_STR("version", RAFTD_VERSION),
-               LOG_U64("id", s->config->node_id), LOG_STR("name", s->config->node_name),
-               LOG_STR("data_dir", s->config->data_dir), LOG_STR("store_id", store),
-               LOG_STR("cluster_id", uuid_is_set(&s->info.cluster) ? cluster : "none"),
-               LOG_STR("address", s->config->advertise), LOG_STR("listen", s->bound),
-               LOG_STR("tls", tls), LOG_STR("https", s->config->http_https ? "yes" : "no"),
-               LOG_STR("socket", s->config->admin_socket), LOG_U64("term", s->info.term),
-               LOG_U64("last_index", s->info.last), LOG_U64("applied_index", s->mark.at.index),
-               LOG_STR("api", api));
+    log_notice(
+        "raftd", "ready", LOG_STR("version", RAFTD_VERSION), LOG_U64("id", s->config->node_id),
+        LOG_STR("name", s->config->node_name), LOG_STR("data_dir", s->config->data_dir),
+        LOG_STR("store_id", UUID_TEXT(&s->info.store)),
+        LOG_STR("cluster_id", uuid_is_set(&s->info.cluster) ? UUID_TEXT(&s->info.cluster) : "none"),
+        LOG_STR("address", s->config->advertise), LOG_STR("listen", s->bound), LOG_STR("tls", tls),
+        LOG_STR("https", s->config->http_https ? "yes" : "no"),
+        LOG_STR("socket", s->config->admin_socket), LOG_U64("term", s->info.term),
+        LOG_U64("last_index", s->info.last), LOG_U64("applied_index", s->mark.at.index),
+        LOG_STR("api", api));
 }
 
 static int open_parts(struct server *s)

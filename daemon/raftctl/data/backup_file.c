@@ -298,24 +298,18 @@ void backup_done(struct backup *b)
 
 void backup_put_text(const struct backup *b, struct buf *out)
 {
-    char cluster[UUID_TEXT_SIZE];
-
-    uuid_text(&b->origin.cluster, cluster);
     buf_printf(out,
                "%" PRIu64 " bytes, %" PRIu64 " key%s, as of entry %" PRIu64 ", revision %" PRIu64
                ", of cluster %s",
                b->bytes, state_keys(b->state), state_keys(b->state) == 1 ? "" : "s", b->head.index,
-               b->head.revision, cluster);
+               b->head.revision, UUID_TEXT(&b->origin.cluster));
 }
 
 json_t *backup_json(const struct backup *b)
 {
-    char cluster[UUID_TEXT_SIZE];
-
-    uuid_text(&b->origin.cluster, cluster);
     return json_pack("{s:I, s:I, s:I, s:I, s:s}", "index", (json_int_t)b->head.index, "revision",
                      (json_int_t)b->head.revision, "bytes", (json_int_t)b->bytes, "node_id",
-                     (json_int_t)b->origin.node, "cluster_id", cluster);
+                     (json_int_t)b->origin.node, "cluster_id", UUID_TEXT(&b->origin.cluster));
 }
 
 /* ---- Writing ---- */

@@ -19,10 +19,7 @@
 
 static json_t *uuid_json(const struct uuid *u)
 {
-    char text[UUID_TEXT_SIZE];
-
-    uuid_text(u, text);
-    return uuid_is_set(u) ? json_string(text) : json_null();
+    return uuid_is_set(u) ? json_string(UUID_TEXT(u)) : json_null();
 }
 
 static json_t *number(uint64_t v)
@@ -131,15 +128,12 @@ static void put_members(const struct look *l, struct buf *out)
 static void put_text(const struct look *l, struct buf *out)
 {
     const struct store_found *f = &l->found;
-    char store[UUID_TEXT_SIZE];
-    char cluster[UUID_TEXT_SIZE];
 
-    uuid_text(&f->store, store);
-    uuid_text(&f->cluster, cluster);
     buf_printf(out, "sound\nformat    %" PRIu32 ", last used by raftd %s\n", f->format,
                f->used_by[0] ? f->used_by : "(not recorded)");
     buf_printf(out, "node      %" PRIu32 ", store %s, %" PRIu64 " starts\ncluster   %s\n", f->id,
-               store, f->incarnation, uuid_is_set(&f->cluster) ? cluster : "none yet");
+               UUID_TEXT(&f->store), f->incarnation,
+               uuid_is_set(&f->cluster) ? UUID_TEXT(&f->cluster) : "none yet");
     buf_printf(out, "promises  term %" PRIu64 ", ", f->term);
     if (f->vote) {
         buf_printf(out, "vote for %" PRIu32 "\n", f->vote);

@@ -79,13 +79,12 @@ int series_open(struct series *s, const char *path, struct ctl_error *e)
 const char *series_name(struct series *s, const struct uuid *cluster)
 {
     const time_t now = (time_t)(mono_wall_ms() / 1000);
-    char id[UUID_TEXT_SIZE], name[64];
+    char name[64];
     struct tm utc;
 
-    uuid_text(cluster, id);
     (void)strftime(name, sizeof name, "raftd-%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
     buf_put(&s->file, s->stem.data, s->stem.size - strlen(STEM));
-    buf_printf(&s->file, "%s-%.8s.backup", name, id);
+    buf_printf(&s->file, "%s-%.8s.backup", name, UUID_TEXT(cluster));
     return buf_str(&s->file);
 }
 
