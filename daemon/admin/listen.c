@@ -69,11 +69,10 @@ static void retry_cb(evutil_socket_t fd, short what, void *arg)
 static void accept_error_cb(struct evconnlistener *listener, void *arg)
 {
     struct admin *a = arg;
-    const struct timeval later = {.tv_usec = (suseconds_t)SHORTAGE_REST_MS * 1000};
 
     shortage_note(&a->shortage, "admin", errno);
     (void)evconnlistener_disable(listener);
-    (void)event_add(a->listener_retry, &later);
+    (void)event_add(a->listener_retry, MONO_TIMEVAL(SHORTAGE_REST_MS));
 }
 
 static int open_listener(struct admin *a, const struct admin_config *config)

@@ -201,9 +201,7 @@ static void conn_wait_writable(struct admin_conn *c)
         return;
     }
     uint64_t left = c->ending ? c->ends_at - now : ADMIN_CROWDED_MS;
-    const struct timeval wait = {.tv_sec = (time_t)(left / 1000),
-                                 .tv_usec = (suseconds_t)(left % 1000 * 1000)};
-    (void)event_add(c->write_event, &wait);
+    (void)event_add(c->write_event, MONO_TIMEVAL(left));
 }
 
 void admin_conn_end(struct admin_conn *c, int code, const char *why)

@@ -36,5 +36,8 @@ uint64_t mono_wall_ms(void); /* milliseconds since 1970; for information, never 
 /* The time in `ms` milliseconds by CLOCK_MONOTONIC, for waits of pthreads, which do not support
  * the clock above. It is never set back either, but stops while the machine is suspended. */
 struct timespec mono_wait_until(uint32_t ms);
+/* A duration for libevent. `ms` is evaluated twice. */
+#define MONO_TIMEVAL(ms)                                                                           \
+    (&(const struct timeval){(time_t)((ms) / 1000), (long)((ms) % 1000) * 1000})
 
 #endif

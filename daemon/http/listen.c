@@ -37,13 +37,11 @@ static void retry_cb(evutil_socket_t fd, short what, void *listener)
  * listener. */
 static void accept_error_cb(struct evconnlistener *listener, void *arg)
 {
-    const struct timeval rest = {.tv_usec = (suseconds_t)SHORTAGE_REST_MS * 1000};
-
     (void)arg;
     shortage_note(&shortage, "http", errno);
     (void)evconnlistener_disable(listener);
     (void)event_base_once(evconnlistener_get_base(listener), -1, EV_TIMEOUT, retry_cb, listener,
-                          &rest);
+                          MONO_TIMEVAL(SHORTAGE_REST_MS));
 }
 
 /* libevent accepts as long as connections wait, which would prolong the turn. */

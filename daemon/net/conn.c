@@ -155,12 +155,11 @@ static int conn_write_plain(struct conn *c, size_t bulk_max)
 static void conn_wait(struct conn *c)
 {
     bool is_short = conn_has_unsent(c) && !c->is_full;
-    const struct timeval wait = {.tv_usec = (suseconds_t)c->pace.wait_ms * 1000};
 
     conn_set_blocked(c, c->is_full);
     pace_is_short(&c->pace, is_short);
     if (is_short) {
-        (void)event_add(&c->paced, &wait);
+        (void)event_add(&c->paced, MONO_TIMEVAL(c->pace.wait_ms));
     }
 }
 
@@ -394,14 +393,11 @@ static void conn_deadline_passed(evutil_socket_t fd, short what, void *arg)
 
 void conn_set_deadline(struct conn *c, uint32_t ms, const char *why)
 {
-    const struct timeval wait = {.tv_sec = (time_t)(ms / 1000),
-                                 .tv_usec = (suseconds_t)(ms % 1000) * 1000};
-
     c->deadline_why = why;
     c->has_deadline = ms > 0;
     c->is_begun = false;
     if (ms) {
-        (void)event_add(&c->deadline, &wait);
+        (void)event_add(&c->deadline, MONO_TIMEVAL(ms));
     } else {
         (void)event_del(&c->deadline);
     }

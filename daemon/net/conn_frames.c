@@ -50,8 +50,6 @@ static bool conn_is_amid(const struct conn *c)
 void conn_watch_frame(struct conn *c, bool ended)
 {
     uint32_t ms = c->tls ? c->env->tls_frame_ms : c->env->frame_ms;
-    const struct timeval wait = {.tv_sec = (time_t)(ms / 1000),
-                                 .tv_usec = (suseconds_t)(ms % 1000) * 1000};
     bool was_begun = c->is_begun && !ended;
 
     if (c->has_deadline || c->state != CONN_OPEN) {
@@ -60,7 +58,7 @@ void conn_watch_frame(struct conn *c, bool ended)
     bool is_begun = conn_is_amid(c);
     if (is_begun && !was_begun) {
         c->deadline_why = "a frame was not completed in time";
-        (void)event_add(&c->deadline, &wait);
+        (void)event_add(&c->deadline, MONO_TIMEVAL(ms));
     } else if (!is_begun && c->is_begun) {
         (void)event_del(&c->deadline);
     }

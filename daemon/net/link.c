@@ -23,10 +23,7 @@ static void link_set_state(struct link *l, enum link_state state)
 
 static void link_arm(struct link *l, uint32_t ms)
 {
-    const struct timeval wait = {.tv_sec = (time_t)(ms / 1000),
-                                 .tv_usec = (suseconds_t)(ms % 1000) * 1000};
-
-    (void)event_add(&l->timer, &wait);
+    (void)event_add(&l->timer, MONO_TIMEVAL(ms));
 }
 
 /* Ends whatever is under way: the connection, or the request for an address. */

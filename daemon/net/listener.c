@@ -55,10 +55,8 @@ static void listener_settle(struct listener *l)
  * without end. */
 static void listener_rest(struct listener *l, int error)
 {
-    const struct timeval rest = {.tv_usec = (suseconds_t)SHORTAGE_REST_MS * 1000};
-
     shortage_note(&l->shortage, "net", error);
-    (void)event_add(&l->rested, &rest);
+    (void)event_add(&l->rested, MONO_TIMEVAL(SHORTAGE_REST_MS));
     l->is_resting = true;
     listener_settle(l);
 }

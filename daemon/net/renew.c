@@ -13,13 +13,6 @@
 #include "base/log.h"
 #include "net/internal.h"
 
-static void renew_later(struct net *n)
-{
-    const struct timeval wait = {.tv_usec = (suseconds_t)NET_RENEW_MS * 1000};
-
-    (void)event_add(&n->renewal, &wait);
-}
-
 /* Is a link that was replaced not up again, with time left? */
 static bool is_waited_for(struct link *l)
 {
@@ -137,7 +130,7 @@ void net_renew(evutil_socket_t fd, short what, void *arg)
     (void)what;
     review_peers(n);
     if (waits(n) || renew_link(n) || renew_inbound(&n->accepted) || renew_inbound(&n->strangers)) {
-        renew_later(n);
+        (void)event_add(&n->renewal, MONO_TIMEVAL(NET_RENEW_MS));
     } else {
         log_notice("net", "all connections use the certificates in force");
     }
@@ -147,5 +140,5 @@ void net_set_tls(struct net *n, struct tls_context *tls)
 {
     tls_context_unref(n->conns.tls);
     n->conns.tls = tls_context_ref(tls);
-    renew_later(n);
+    (void)event_add(&n->renewal, MONO_TIMEVAL(NET_RENEW_MS));
 }

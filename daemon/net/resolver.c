@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/mono.h"
 
 enum {
     RESOLVER_SERVERS_MAX = 8,
@@ -252,14 +253,13 @@ static struct resolver_request *resolver_request_new(struct resolver *r, resolve
         resolver_read_files(r);
     }
     int ms = r->servers->is_slow ? RESOLVER_LONG_PATIENCE_MS : RESOLVER_PATIENCE_MS;
-    const struct timeval wait = {.tv_sec = ms / 1000, .tv_usec = (suseconds_t)(ms % 1000) * 1000};
     *request =
         (struct resolver_request){.servers = r->servers,
                                   .patience = evtimer_new(r->base, resolver_overdue, request),
                                   .references = 1,
                                   .cb = cb,
                                   .arg = arg};
-    rd_assert(request->patience && evtimer_add(request->patience, &wait) == 0);
+    rd_assert(request->patience && evtimer_add(request->patience, MONO_TIMEVAL(ms)) == 0);
     r->servers->references++;
     LIST_INSERT_HEAD(&r->requests, request, entry);
     return request;

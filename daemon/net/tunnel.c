@@ -54,14 +54,6 @@ struct tunnels {
 
 /* ---- Events ---- */
 
-static void set_deadline(struct tunnel *t, uint32_t ms)
-{
-    const struct timeval wait = {.tv_sec = (time_t)(ms / 1000),
-                                 .tv_usec = (suseconds_t)(ms % 1000) * 1000};
-
-    (void)event_add(&t->deadline, &wait);
-}
-
 static void wait_for(struct tunnel *t, short what, event_callback_fn callback)
 {
     rd_assert(!event_assign(&t->ready, t->all->base, t->fd, what, callback, t));
@@ -175,7 +167,7 @@ void tunnel_let_go(struct tunnel *t)
     TAILQ_INSERT_TAIL(&ts->leaving, t, link);
     ts->leaving_count++;
     wait_for(t, EV_READ | EV_PERSIST, discard_cb);
-    set_deadline(t, TUNNEL_LINGER_MS);
+    (void)event_add(&t->deadline, MONO_TIMEVAL(TUNNEL_LINGER_MS));
 }
 
 /* ---- Bytes ---- */
@@ -289,7 +281,7 @@ struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *a
     TAILQ_INSERT_TAIL(&ts->open, t, link);
     ts->open_count++;
     rd_assert(!event_assign(&t->deadline, ts->base, -1, 0, deadline_cb, t));
-    set_deadline(t, TUNNEL_SHAKE_MS);
+    (void)event_add(&t->deadline, MONO_TIMEVAL(TUNNEL_SHAKE_MS));
     wait_for(t, EV_READ, shake_cb);
     return t;
 }

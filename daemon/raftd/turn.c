@@ -240,10 +240,7 @@ static void arm_timer(struct server *s, mono_ms at)
     if (at == UINT64_MAX) {
         (void)evtimer_del(s->timer);
     } else {
-        uint64_t ms = at > s->now ? at - s->now : 0;
-        const struct timeval delay = {.tv_sec = (time_t)(ms / 1000),
-                                      .tv_usec = (suseconds_t)(ms % 1000 * 1000)};
-        (void)evtimer_add(s->timer, &delay);
+        (void)evtimer_add(s->timer, MONO_TIMEVAL(at > s->now ? at - s->now : 0));
     }
     s->timer_at = at;
 }

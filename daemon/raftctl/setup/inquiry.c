@@ -187,7 +187,7 @@ static void await(const struct ctl *ctl, struct event_base *base, struct net *ne
     struct event *tick = event_new(base, -1, EV_PERSIST, on_tick, NULL);
     bool has_told = false;
 
-    rd_assert(tick && event_add(tick, &(struct timeval){.tv_usec = TICK_MS * 1000L}) == 0);
+    rd_assert(tick && event_add(tick, MONO_TIMEVAL(TICK_MS)) == 0);
     for (mono_ms now = q->began; now < q->began + ctl->timeout_ms && !is_decided(q, now);
          now = mono_now_ms()) {
         if (!has_told && now >= q->began + PROGRESS_MS) {
