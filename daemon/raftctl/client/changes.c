@@ -151,9 +151,7 @@ void render_bootstrap(const struct result *r, struct buf *out)
 {
     const char *id = answer_text(r->answer, "cluster_id");
 
-    buf_put_str(out, "cluster ");
-    terminal_safe(out, id ? id : "-");
-    buf_put_str(out, " begins with this node as its only voter\n");
+    terminal_printf(out, "cluster %s begins with this node as its only voter\n", id ? id : "-");
 }
 
 void render_member(const struct result *r, struct buf *out)
@@ -161,8 +159,7 @@ void render_member(const struct result *r, struct buf *out)
     const char *role = answer_text(r->answer, "role");
 
     put_node(r->answer, "id", out);
-    buf_put_str(out, " is a ");
-    terminal_safe(out, role ? role : "member");
+    terminal_printf(out, " is a %s", role ? role : "member");
     put_index(r->answer, out);
     if (r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] && role &&
         strcmp(role, "learner") == 0) {
@@ -176,8 +173,7 @@ void render_address(const struct result *r, struct buf *out)
     const char *address = answer_text(r->answer, "address");
 
     put_node(r->answer, "id", out);
-    buf_put_str(out, " has the address ");
-    terminal_safe(out, address ? address : "-");
+    terminal_printf(out, " has the address %s", address ? address : "-");
     put_index(r->answer, out);
     buf_put_u8(out, '\n');
 }
@@ -215,8 +211,7 @@ static void put_handed_over(const json_t *answer, struct buf *out)
         buf_printf(out, ", term %" PRIu64, term);
     }
     if (gap_ms != NONE) {
-        buf_put_str(out, ", writes waited ");
-        human_duration(out, gap_ms);
+        buf_printf(out, ", writes waited %s", human_duration_text(gap_ms).text);
     }
     buf_put_u8(out, '\n');
 }
@@ -301,8 +296,7 @@ static size_t put_locks_of(const json_t *locks, uint64_t member, struct buf *out
     for (size_t i = 0; i < json_array_size(locks); i++) {
         const json_t *lock = json_array_get(locks, i);
         if (answer_number(lock, "member", 0) == member && count++ < LOCKS_NAMED) {
-            buf_put_str(out, count > 1 ? ", " : "");
-            terminal_safe(out, answer_or_dash(lock, "name"));
+            terminal_printf(out, "%s%s", count > 1 ? ", " : "", answer_or_dash(lock, "name"));
         }
     }
     if (count > LOCKS_NAMED) {

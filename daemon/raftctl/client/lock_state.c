@@ -72,13 +72,10 @@ void lock_state_put(const json_t *answer, struct buf *out)
         buf_printf(out, ", through node %" PRIu64, answer_number(answer, "member", 0));
     }
     if (name) {
-        buf_put_str(out, " (");
-        terminal_safe(out, name);
-        buf_put_u8(out, ')');
+        terminal_printf(out, " (%s)", name);
     }
     if (!has_state(answer, "held")) {
-        buf_put_str(out, ", ");
-        terminal_safe(out, answer_or_dash(answer, "state"));
+        terminal_printf(out, ", %s", answer_or_dash(answer, "state"));
     }
 }
 

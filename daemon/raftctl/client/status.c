@@ -62,8 +62,7 @@ static void put_cluster(const json_t *status, struct buf *out)
     }
     buf_put_str(out, "cluster   ");
     if (name && name[0]) {
-        terminal_safe(out, name);
-        buf_put_str(out, "  ");
+        terminal_printf(out, "%s  ", name);
     }
     buf_printf(out, "%s\n", id);
 }
@@ -74,9 +73,8 @@ static void put_bound(const json_t *node, struct buf *out)
     bool only_local = json_is_true(json_object_get(node, "only_local"));
 
     if (bound && (only_local || strcmp(bound, answer_or_dash(node, "address")) != 0)) {
-        buf_put_str(out, "; listens on ");
-        terminal_safe(out, bound);
-        buf_put_str(out, only_local ? ": no other host reaches it" : "");
+        terminal_printf(out, "; listens on %s%s", bound,
+                        only_local ? ": no other host reaches it" : "");
     }
 }
 
@@ -86,11 +84,8 @@ void status_put_node(const json_t *status, struct buf *out)
     const char *role = answer_text(status, "role");
     const char *state = answer_or_dash(status, "state");
 
-    buf_printf(out, "node      %" PRIu64 " ", answer_number(node, "id", 0));
-    terminal_safe(out, answer_or_dash(node, "name"));
-    buf_put_str(out, "  ");
-    terminal_safe(out, answer_or_dash(node, "address"));
-    buf_put_str(out, "  ");
+    terminal_printf(out, "node      %" PRIu64 " %s  %s  ", answer_number(node, "id", 0),
+                    answer_or_dash(node, "name"), answer_or_dash(node, "address"));
     put_words(out, state);
     if (role && strcmp(role, state) != 0) {
         buf_put_str(out, ", ");
@@ -98,8 +93,7 @@ void status_put_node(const json_t *status, struct buf *out)
     }
     uint64_t uptime = answer_number(json_object_get(status, "process"), "uptime_ms", NONE);
     if (uptime != NONE) {
-        buf_put_str(out, ", up ");
-        human_duration(out, uptime);
+        buf_printf(out, ", up %s", human_duration_text(uptime).text);
     }
     put_bound(node, out);
     buf_put_u8(out, '\n');
@@ -113,17 +107,14 @@ void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
         buf_printf(out, "leader    none  term %" PRIu64 "\n", answer_number(status, "term", 0));
         return;
     }
-    buf_printf(out, "leader    %" PRIu64 "  ", answer_number(leader, "id", 0));
-    terminal_safe(out, answer_or_dash(leader, "address"));
-    buf_printf(out, "  term %" PRIu64, answer_number(status, "term", 0));
+    terminal_printf(out, "leader    %" PRIu64 "  %s  term %" PRIu64, answer_number(leader, "id", 0),
+                    answer_or_dash(leader, "address"), answer_number(status, "term", 0));
     if (lease_ms) {
-        buf_put_str(out, ", lease ");
-        human_duration(out, lease_ms);
+        buf_printf(out, ", lease %s", human_duration_text(lease_ms).text);
     } else if (!leads_itself(status, leader) &&
                answer_number(status, "leader_contact_ms", NONE) != NONE) {
-        buf_put_str(out, ", heard ");
-        human_duration(out, answer_number(status, "leader_contact_ms", 0));
-        buf_put_str(out, " ago");
+        buf_printf(out, ", heard %s ago",
+                   human_duration_text(answer_number(status, "leader_contact_ms", 0)).text);
     }
     buf_put_u8(out, '\n');
 }
@@ -184,8 +175,7 @@ static void put_keys(const json_t *status, struct buf *out)
 
 void status_put_disk(const json_t *disk, struct buf *out)
 {
-    buf_put_str(out, "disk      ");
-    terminal_safe(out, answer_or_dash(disk, "state"));
+    terminal_printf(out, "disk      %s", answer_or_dash(disk, "state"));
     put_latency(disk, "log_commit_p50_us", ", commit p50 ", out);
     put_latency(disk, "log_commit_p99_us", ", p99 ", out);
     put_bytes(disk, "free_bytes", ", free ", out);
@@ -272,14 +262,12 @@ static void put_port(const json_t *status, const char *name, const char *tls_fie
         const char *address = json_string_value(json_array_get(list, i));
 
         address = address ? address : "?";
-        buf_put_str(out, i ? ", " : "");
-        buf_put_str(out, https && strncmp(address, "unix:", 5) != 0 ? "https://" : "");
-        terminal_safe(out, address);
+        terminal_printf(out, "%s%s%s", i ? ", " : "",
+                        https && strncmp(address, "unix:", 5) != 0 ? "https://" : "", address);
         url = url && strcmp(url_host, address) != 0 ? url : NULL;
     }
     if (url) { /* it is none of the addresses */
-        buf_put_str(out, "  for clients ");
-        terminal_safe(out, url);
+        terminal_printf(out, "  for clients %s", url);
     }
     buf_put_u8(out, '\n');
 }
@@ -300,12 +288,10 @@ static void put_groups(const json_t *status, struct buf *out)
         const json_t *group = json_array_get(groups, i);
         const char *trouble = answer_text(group, "trouble");
 
-        buf_put_str(out, "cgroup    ");
-        terminal_safe(out, answer_or_dash(group, "path"));
-        buf_printf(out, ", leases %" PRIu64, answer_number(group, "leases", 0));
+        terminal_printf(out, "cgroup    %s, leases %" PRIu64, answer_or_dash(group, "path"),
+                        answer_number(group, "leases", 0));
         if (trouble) {
-            buf_put_str(out, "; no effect: ");
-            terminal_safe(out, trouble);
+            terminal_printf(out, "; no effect: %s", trouble);
         }
         buf_put_u8(out, '\n');
     }
@@ -382,18 +368,15 @@ void status_put_troubles(const json_t *members, struct buf *out)
         const char *trouble = answer_text(m, "trouble");
         uint64_t id = answer_number(m, "id", 0);
         if (json_is_true(json_object_get(m, "invited"))) {
-            buf_printf(out,
-                       "node %" PRIu64 " has not joined: run raftctl join there, start raftd, and "
-                       "let the firewall pass ",
-                       id);
-            terminal_safe(out, answer_or_dash(m, "address"));
-            buf_printf(out, "; or withdraw the invitation with raftctl remove-server %" PRIu64 "\n",
-                       id);
+            terminal_printf(out,
+                            "node %" PRIu64
+                            " has not joined: run raftctl join there, start raftd, and "
+                            "let the firewall pass %s; or withdraw the invitation with raftctl "
+                            "remove-server %" PRIu64 "\n",
+                            id, answer_or_dash(m, "address"), id);
         }
         if (trouble) {
-            buf_printf(out, "node %" PRIu64 ": ", id);
-            terminal_safe(out, trouble);
-            buf_put_u8(out, '\n');
+            terminal_printf(out, "node %" PRIu64 ": %s\n", id, trouble);
         }
     }
 }
@@ -495,11 +478,10 @@ static void put_leader_words(const json_t *answer, struct buf *out)
         buf_put_str(out, "no leader");
         return;
     }
-    buf_printf(out, "leader %" PRIu64 "  ", answer_number(leader, "id", 0));
-    terminal_safe(out, answer_or_dash(leader, "address"));
+    terminal_printf(out, "leader %" PRIu64 "  %s", answer_number(leader, "id", 0),
+                    answer_or_dash(leader, "address"));
     if (uri && uri[0]) {
-        buf_put_str(out, "  ");
-        terminal_safe(out, uri);
+        terminal_printf(out, "  %s", uri);
     }
 }
 
@@ -517,15 +499,14 @@ void render_leader(const struct result *r, struct buf *out)
 void render_is_leader(const struct result *r, struct buf *out)
 {
     if (!json_is_true(json_object_get(r->answer, "is_leader"))) {
-        buf_put_str(out, lock_state_is(r->answer) ? "no, " : "no");
-        terminal_safe(out, lock_state_is(r->answer) ? answer_or_dash(r->answer, "reason") : "");
-        buf_put_u8(out, '\n');
+        terminal_printf(out, "%s%s\n", lock_state_is(r->answer) ? "no, " : "no",
+                        lock_state_is(r->answer) ? answer_or_dash(r->answer, "reason") : "");
         return;
     }
     buf_printf(out, "yes, fence %" PRIu64, answer_number(r->answer, "fence", 0));
     if (!lock_state_is(r->answer)) {
-        buf_put_str(out, ", for another ");
-        human_duration(out, answer_number(r->answer, "lease_remaining_ms", 0));
+        buf_printf(out, ", for another %s",
+                   human_duration_text(answer_number(r->answer, "lease_remaining_ms", 0)).text);
     }
     buf_put_str(out, "\n");
 }
@@ -544,8 +525,7 @@ void render_watch(const json_t *answer, struct buf *out)
     buf_put_str(out, "  this node: ");
     put_words(out, answer_or_dash(answer, "state"));
     if (lease) {
-        buf_put_str(out, ", lease ");
-        human_duration(out, lease);
+        buf_printf(out, ", lease %s", human_duration_text(lease).text);
     }
     buf_put_u8(out, '\n');
 }
@@ -569,8 +549,7 @@ void render_where(const json_t *answer, struct buf *out)
         buf_put_str(out, "no leader is known");
         /* Other reasons contain times, which are out of date here. */
         if (reason && reason[0] && is_outside(answer_or_dash(answer, "state"))) {
-            buf_put_str(out, ": ");
-            terminal_safe(out, reason);
+            terminal_printf(out, ": %s", reason);
         }
     }
 }

@@ -97,6 +97,21 @@ void terminal_safe(struct buf *out, const char *text)
     }
 }
 
+void terminal_printf(struct buf *out, const char *format, ...)
+{
+    const bool is_line = format[strlen(format) - 1] == '\n';
+    struct buf text = BUF_INIT;
+    va_list args;
+
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    text.size -= is_line;
+    terminal_safe(out, buf_str(&text));
+    buf_put_str(out, is_line ? "\n" : "");
+    buf_done(&text);
+}
+
 /* Scripts get all characters beyond ASCII as they are. */
 void terminal_escaped(struct buf *out, const void *data, size_t size)
 {

@@ -11,6 +11,9 @@
 
 /* Append a text that may hold anything. Control characters become '?'. */
 void terminal_safe(struct buf *out, const char *text);
+/* The same for a formatted text. A newline at the end of the format stays. */
+void terminal_printf(struct buf *out, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 /* Append any bytes on one line, so that they can be read back: \n, \t, \\ and \xHH. */
 void terminal_escaped(struct buf *out, const void *data, size_t size);

@@ -186,8 +186,7 @@ static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, 
         put_own_json(name, why->message, 0, &out);
     } else {
         put_coloured(red, name, &out);
-        buf_put_str(&out, ": ");
-        terminal_safe(&out, why->message);
+        terminal_printf(&out, ": %s", why->message);
     }
     int code = write_wrapped(ctl, &out, e);
     return code ? code : 1;
