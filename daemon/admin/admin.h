@@ -54,7 +54,8 @@ struct admin_command {
      * replies with admin_answer_more(). May take blobs out of the request. Its timeout_ms is
      * never 0. */
     void (*run)(void *server, struct admin_call *call, struct admin_request *request);
-    const struct method *method; /* instead of `run`: the engine answers the call */
+    /* What `run` gets from admin_call_detail(). Without `run`, a struct method: the engine answers. */
+    const void *detail;
 };
 extern const struct admin_command admin_native_commands[]; /* keys, leases and locks */
 
@@ -117,6 +118,7 @@ bool admin_call_is_holders(const struct admin_call *call); /* was that called fo
 /* The server's own number for a call, to find it again in cancel(). */
 void admin_call_set(struct admin_call *call, uint64_t token);
 uint64_t admin_call_get(const struct admin_call *call);
+const void *admin_call_detail(const struct admin_call *call); /* of its command */
 
 /* Once per turn, after calls_begin(): takes requests that were read, and runs their commands. */
 void admin_take(struct admin *a);

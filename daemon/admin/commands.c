@@ -126,9 +126,10 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
     }
     request->timeout_ms = timeout_of(request);
     struct admin_call *call = admin_call_open(c, request->id, command->kind);
-    if (command->method) {
-        admin_native_run(call, command->method, request);
-    } else {
+    call->detail = command->detail;
+    if (command->run) {
         command->run(c->admin->ops.server, call, request);
+    } else {
+        admin_native_run(call, command->detail, request);
     }
 }

@@ -77,6 +77,7 @@ struct admin_call {
     uint64_t id;         /* as the client numbered it */
     uint64_t token;      /* as the server numbered it */
     struct call *native; /* NULL: the server answers it */
+    const void *detail;
     enum admin_kind kind;
 };
 

@@ -84,6 +84,11 @@ uint64_t admin_call_get(const struct admin_call *call)
     return call->token;
 }
 
+const void *admin_call_detail(const struct admin_call *call)
+{
+    return call->detail;
+}
+
 /* ---- Replies ---- */
 
 bool admin_may_log(struct admin *a, uint64_t *dropped)

@@ -77,9 +77,12 @@ void commands_answer(struct server *s, struct node_answer *answers, uint32_t ans
 
 /* ---- Queries ---- */
 
-void commands_query(struct server *s, struct admin_call *call, commands_answer_fn *answer)
+void commands_query(void *server, struct admin_call *call, struct admin_request *r)
 {
-    commands_queue(&s->queries, commands_slot_open(s, answer, call));
+    struct server *s = server;
+
+    (void)r;
+    commands_queue(&s->queries, commands_slot_open(s, ANSWER_OF(call), call));
 }
 
 void commands_queries_run(struct server *s)

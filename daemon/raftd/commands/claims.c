@@ -38,24 +38,12 @@ static void answer_leader(struct server *s, struct slot *slot, const struct node
     commands_reply(s, slot, &s->json);
 }
 
-static void run_leader(void *server, struct admin_call *call, struct admin_request *r)
-{
-    (void)r;
-    commands_query(server, call, answer_leader);
-}
-
 static void answer_is_leader(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     (void)answer;
     tell_claim(s, slot->call, &s->view);
     report_is_leader(&s->json, &s->view);
     commands_reply(s, slot, &s->json);
-}
-
-static void run_is_leader(void *server, struct admin_call *call, struct admin_request *r)
-{
-    (void)r;
-    commands_query(server, call, answer_is_leader);
 }
 
 /* ---- Holders ---- */
@@ -79,9 +67,8 @@ static void answer_hold(struct server *s, struct slot *slot, const struct node_a
 
 static void run_hold(void *server, struct admin_call *call, struct admin_request *r)
 {
-    (void)r;
     admin_call_hold(call);
-    commands_query(server, call, answer_hold);
+    commands_query(server, call, r);
 }
 
 static void run_release(void *server, struct admin_call *call, struct admin_request *r)
@@ -148,12 +135,6 @@ static void answer_watch(struct server *s, struct slot *slot, const struct node_
     s->watches++;
 }
 
-static void run_watch(void *server, struct admin_call *call, struct admin_request *r)
-{
-    (void)r;
-    commands_query(server, call, answer_watch);
-}
-
 void commands_watchers_run(struct server *s)
 {
     if (s->watches == 0) {
@@ -172,10 +153,10 @@ void commands_watchers_run(struct server *s)
 }
 
 const struct admin_command commands_claim_table[] = {
-    {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_leader, NULL},
-    {"is-leader", ADMIN_ASK, ADMIN_ONCE, NULL, run_is_leader, NULL},
-    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, NULL},
+    {"leader", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_leader)},
+    {"is-leader", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_is_leader)},
+    {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, ANSWERED_BY(answer_hold)},
     {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run_release, NULL},
-    {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, run_watch, NULL},
+    {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, commands_query, ANSWERED_BY(answer_watch)},
     {0},
 };

@@ -28,6 +28,9 @@ struct slot_lock {     /* a request for the state of a lock */
  * replies. `answer` is the node's; NULL if the node was not asked. `s->json` is empty. */
 typedef void commands_answer_fn(struct server *s, struct slot *slot,
                                 const struct node_answer *answer);
+/* Such a function as the detail of a command, and that of a call's command. */
+#define ANSWERED_BY(answer) (&(commands_answer_fn *const){answer})
+#define ANSWER_OF(call) (*(commands_answer_fn *const *)admin_call_detail(call))
 
 struct slot {                   /* an open request that is not a call of the engine */
     commands_answer_fn *answer; /* NULL: the slot is free */
@@ -67,7 +70,7 @@ void commands_text_reset(struct buf *text); /* empties it */
 /* Answers the requests that the node has finished. */
 void commands_answer(struct server *s, struct node_answer *answers, uint32_t answers_count);
 /* The request needs only the state of this node: it is answered at the end of the turn, */
-void commands_query(struct server *s, struct admin_call *call, commands_answer_fn *answer);
+void commands_query(void *server, struct admin_call *call, struct admin_request *r);
 void commands_queries_run(struct server *s); /* here */
 void commands_stop(struct server *s);        /* the process stops: refuses all open requests */
 void commands_free(struct server *s);

@@ -90,9 +90,10 @@ void commands_lock_states_turn(struct server *s)
     }
 }
 
-static void begin(struct server *s, struct admin_call *call, struct admin_request *r,
-                  commands_answer_fn *answer)
+static void begin(void *server, struct admin_call *call, struct admin_request *r)
 {
+    struct server *s = server;
+
     if (!s->config->http_show_locks && !admin_call_may(call, ADMIN_CHANGE)) {
         admin_answer(call, -RD_EPERMISSION, 0,
                      "[http] show_locks is off, so a lock is shown only to root, raftd's own user "
@@ -100,26 +101,17 @@ static void begin(struct server *s, struct admin_call *call, struct admin_reques
                      NULL, 0);
         return;
     }
-    struct slot *slot = commands_slot_find(s, commands_slot_open(s, answer, call));
+    struct slot *slot = commands_slot_find(s, commands_slot_open(s, ANSWER_OF(call), call));
     slot->lock = (struct slot_lock){.name = blob_take(&r->key), .read = s->lock_states.reads + 1};
     s->lock_states.count++;
     s->lock_states.read_at = 0;
 }
 
-static void run_state(void *server, struct admin_call *call, struct admin_request *r)
-{
-    begin(server, call, r, answer_once);
-}
-
-static void run_watch(void *server, struct admin_call *call, struct admin_request *r)
-{
-    begin(server, call, r, answer_more);
-}
-
 /* They have names of their own, because an earlier raftd would ignore a field with the lock, and
  * answer for its leader. */
 const struct admin_command commands_lock_state_table[] = {
-    {"lock-state", ADMIN_ASK, ADMIN_ONCE, native_check_name, run_state, NULL},
-    {"watch-lock-state", ADMIN_ASK, ADMIN_WATCH, native_check_name, run_watch, NULL},
+    {"lock-state", ADMIN_ASK, ADMIN_ONCE, native_check_name, begin, ANSWERED_BY(answer_once)},
+    {"watch-lock-state", ADMIN_ASK, ADMIN_WATCH, native_check_name, begin,
+     ANSWERED_BY(answer_more)},
     {0},
 };

@@ -75,87 +75,52 @@ static void ask_named(struct server *s, struct admin_call *call, const struct ad
     }
 }
 
-static void change_member(struct server *s, struct admin_call *call, const struct admin_request *r,
-                          enum peer_change_kind kind, unsigned uses)
+struct change_form {
+    enum peer_change_kind kind;
+    unsigned uses; /* REQUEST_* */
+};
+
+static void run_change(void *server, struct admin_call *call, struct admin_request *r)
 {
+    const struct change_form *form = admin_call_detail(call);
     struct peer_change change;
 
-    request_change(r, kind, REQUEST_MEMBER | uses, &change);
-    ask_named(s, call, r, &change, &change.id);
+    request_change(r, form->kind, form->uses, &change);
+    if (form->kind == PEER_CHANGE_INVITE) {
+        memcpy(change.name, r->text, strnlen(r->text, sizeof change.name - 1));
+    }
+    if (form->uses & REQUEST_MEMBER) {
+        ask_named(server, call, r, &change,
+                  form->uses & REQUEST_REPLACES ? &change.replaces : &change.id);
+    } else {
+        ask(server, call, r, &change); /* a step-down: the leader chooses the best voter */
+    }
 }
 
-static void run_add(void *server, struct admin_call *call, struct admin_request *r)
-{
-    struct peer_change change;
-
-    request_change(r, PEER_CHANGE_ADD,
-                   REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER | REQUEST_NO_WAIT, &change);
-    ask(server, call, r, &change);
-}
-
-static void run_invite(void *server, struct admin_call *call, struct admin_request *r)
-{
-    struct peer_change change;
-
-    request_change(r, PEER_CHANGE_INVITE, REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER,
-                   &change);
-    memcpy(change.name, r->text, strnlen(r->text, sizeof change.name - 1));
-    ask(server, call, r, &change);
-}
-
-static void run_promote(void *server, struct admin_call *call, struct admin_request *r)
-{
-    change_member(server, call, r, PEER_CHANGE_PROMOTE, REQUEST_FORCE);
-}
-
-static void run_demote(void *server, struct admin_call *call, struct admin_request *r)
-{
-    change_member(server, call, r, PEER_CHANGE_DEMOTE, REQUEST_FORCE);
-}
-
-static void run_remove(void *server, struct admin_call *call, struct admin_request *r)
-{
-    change_member(server, call, r, PEER_CHANGE_REMOVE, REQUEST_FORCE);
-}
-
-static void run_replace(void *server, struct admin_call *call, struct admin_request *r)
-{
-    struct peer_change change;
-
-    request_change(r, PEER_CHANGE_ADD, REQUEST_MEMBER | REQUEST_REPLACES | REQUEST_ADDRESS,
-                   &change);
-    ask_named(server, call, r, &change, &change.replaces);
-}
-
-static void run_address(void *server, struct admin_call *call, struct admin_request *r)
-{
-    change_member(server, call, r, PEER_CHANGE_ADDRESS, REQUEST_ADDRESS);
-}
-
-/* The leader chooses the best voter. */
-static void run_step_down(void *server, struct admin_call *call, struct admin_request *r)
-{
-    struct peer_change change;
-
-    request_change(r, PEER_CHANGE_TRANSFER, REQUEST_NO_WAIT, &change);
-    ask(server, call, r, &change);
-}
-
-static void run_transfer(void *server, struct admin_call *call, struct admin_request *r)
-{
-    change_member(server, call, r, PEER_CHANGE_TRANSFER, REQUEST_NO_WAIT);
-}
+#define CHANGE(name, check, kind, uses)                                                            \
+    {                                                                                              \
+        name, ADMIN_CHANGE, ADMIN_ONCE, check, run_change, &(const struct change_form)             \
+        {                                                                                          \
+            kind, uses                                                                             \
+        }                                                                                          \
+    }
 
 const struct admin_command commands_membership_table[] = {
     {"bootstrap", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_bootstrap, NULL},
-    {"add-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_add, run_add, NULL},
-    {"invite", ADMIN_CHANGE, ADMIN_ONCE, request_check_add, run_invite, NULL},
-    {"promote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_promote, NULL},
-    {"demote", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_demote, NULL},
-    {"remove-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_remove, NULL},
-    {"replace-server", ADMIN_CHANGE, ADMIN_ONCE, request_check_replace, run_replace, NULL},
-    {"set-address", ADMIN_CHANGE, ADMIN_ONCE, request_check_moved, run_address, NULL},
-    {"step-down", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_step_down, NULL},
-    {"transfer", ADMIN_CHANGE, ADMIN_ONCE, request_check_member, run_transfer, NULL},
+    CHANGE("add-server", request_check_add, PEER_CHANGE_ADD,
+           REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER | REQUEST_NO_WAIT),
+    CHANGE("invite", request_check_add, PEER_CHANGE_INVITE,
+           REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER),
+    CHANGE("promote", request_check_member, PEER_CHANGE_PROMOTE, REQUEST_MEMBER | REQUEST_FORCE),
+    CHANGE("demote", request_check_member, PEER_CHANGE_DEMOTE, REQUEST_MEMBER | REQUEST_FORCE),
+    CHANGE("remove-server", request_check_member, PEER_CHANGE_REMOVE,
+           REQUEST_MEMBER | REQUEST_FORCE),
+    CHANGE("replace-server", request_check_replace, PEER_CHANGE_ADD,
+           REQUEST_MEMBER | REQUEST_REPLACES | REQUEST_ADDRESS),
+    CHANGE("set-address", request_check_moved, PEER_CHANGE_ADDRESS,
+           REQUEST_MEMBER | REQUEST_ADDRESS),
+    CHANGE("step-down", NULL, PEER_CHANGE_TRANSFER, REQUEST_NO_WAIT),
+    CHANGE("transfer", request_check_member, PEER_CHANGE_TRANSFER,
+           REQUEST_MEMBER | REQUEST_NO_WAIT),
     {0},
 };

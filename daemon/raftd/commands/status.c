@@ -44,29 +44,19 @@ void commands_status_forget(struct server *s)
 
 /* ---- Admin socket ---- */
 
-static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
-                commands_answer_fn *answer)
+static void ask(void *server, struct admin_call *call, struct admin_request *r)
 {
-    uint64_t token = commands_slot_open(s, answer, call);
+    struct server *s = server;
+    uint64_t token = commands_slot_open(s, ANSWER_OF(call), call);
     uint32_t wait = r->timeout_ms < PROGRESS_MS ? r->timeout_ms : PROGRESS_MS;
 
     commands_slot_find(s, token)->is_view = true;
     node_ask_progress(s->node, token, s->now + wait);
 }
 
-static void run_status(void *server, struct admin_call *call, struct admin_request *r)
-{
-    ask(server, call, r, answer_status);
-}
-
-static void run_members(void *server, struct admin_call *call, struct admin_request *r)
-{
-    ask(server, call, r, answer_members);
-}
-
 const struct admin_command commands_status_table[] = {
-    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, run_status, NULL},
-    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, run_members, NULL},
+    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, ask, ANSWERED_BY(answer_status)},
+    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, ask, ANSWERED_BY(answer_members)},
     {0},
 };
 
@@ -134,12 +124,6 @@ static void answer_history(struct server *s, struct slot *slot, const struct nod
     answer_shared(s, slot, &s->shown.history, show_history);
 }
 
-static void run_overview(void *server, struct admin_call *call, struct admin_request *r)
-{
-    (void)r;
-    commands_query(server, call, answer_overview);
-}
-
 /* At once, so that a client that does not read its pages cannot ask for more. */
 static void run_locks(void *server, struct admin_call *call, struct admin_request *r)
 {
@@ -148,12 +132,6 @@ static void run_locks(void *server, struct admin_call *call, struct admin_reques
     show_locks(server, admin_call_may(call, ADMIN_CHANGE), r->from, &json);
     admin_answer(call, 0, 0, NULL, json.data, json.size);
     buf_done(&json);
-}
-
-static void run_history(void *server, struct admin_call *call, struct admin_request *r)
-{
-    (void)r;
-    commands_query(server, call, answer_history);
 }
 
 static void run_lock_history(void *server, struct admin_call *call, struct admin_request *r)
@@ -173,9 +151,9 @@ static void run_lock_history(void *server, struct admin_call *call, struct admin
 }
 
 const struct admin_command commands_overview_table[] = {
-    {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, run_overview, NULL},
+    {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_overview)},
     {"locks", ADMIN_ASK, ADMIN_ONCE, NULL, run_locks, NULL},
-    {"history", ADMIN_ASK, ADMIN_ONCE, NULL, run_history, NULL},
+    {"history", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_history)},
     {"lock-history", ADMIN_ASK, ADMIN_ONCE, native_check_name, run_lock_history, NULL},
     {0},
 };

@@ -84,6 +84,10 @@ const char *native_check_name(const struct admin_request *r)
 {
     return NULL;
 }
+const void *admin_call_detail(const struct admin_call *call)
+{
+    return commands_lock_state_table[1].detail;
+}
 bool admin_call_may(const struct admin_call *call, enum admin_permission permission)
 {
     return false;
