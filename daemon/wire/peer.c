@@ -19,18 +19,15 @@ static bool forward_is_valid(const Raftd__Peer__Forward *m, size_t payload_size)
 
 static void forward_encode(const struct peer_forward *f, struct buf *out)
 {
-    Raftd__Peer__Forward m;
+    Raftd__Peer__Forward m = RAFTD__PEER__FORWARD__INIT;
 
-    raftd__peer__forward__init(&m);
     m.node = f->request.node;
     m.incarnation = f->request.incarnation;
     m.seq = f->request.seq;
     m.floor = f->request.floor;
     m.session = f->session;
     rd_assert(f->txn && forward_is_valid(&m, f->txn->size));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_FORWARD);
-    e.forward = &m;
-    size_t at = field_pack(&e.base, f->txn->size, out);
+    size_t at = peer_begin(RAFTD__PEER__ENVELOPE__BODY_FORWARD, &m.base, f->txn->size, out);
     buf_put(out, f->txn->data, f->txn->size);
     peer_end(out, at);
 }
@@ -64,11 +61,10 @@ static bool forward_reply_is_valid(const Raftd__Peer__ForwardReply *m)
 
 static void forward_reply_encode(const struct peer_forward_reply *r, struct buf *out)
 {
-    Raftd__Peer__ForwardReply m;
+    Raftd__Peer__ForwardReply m = RAFTD__PEER__FORWARD_REPLY__INIT;
     struct peer_lacking lacking = r->lacking;
 
     rd_assert(r->result.code <= 0);
-    raftd__peer__forward_reply__init(&m);
     m.incarnation = r->incarnation;
     m.seq = r->seq;
     m.code = (uint32_t)-r->result.code;
@@ -85,9 +81,7 @@ static void forward_reply_encode(const struct peer_forward_reply *r, struct buf 
     m.n_lacking = lacking.count;
     m.lacking = lacking.ids;
     rd_assert(forward_reply_is_valid(&m));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_FORWARD_REPLY);
-    e.forward_reply = &m;
-    peer_end(out, field_pack(&e.base, 0, out));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_FORWARD_REPLY, &m.base, 0, out));
 }
 
 static int forward_reply_decode(const Raftd__Peer__ForwardReply *m, const struct frame *frame,
@@ -129,11 +123,10 @@ static bool refusal_is_valid(const Raftd__Peer__Refusal *m)
 
 static void refusal_encode(const struct peer_refusal *r, struct buf *out)
 {
-    Raftd__Peer__Refusal m;
+    Raftd__Peer__Refusal m = RAFTD__PEER__REFUSAL__INIT;
     struct peer_refusal copy = *r;
 
     rd_assert(r->code < 0 && field_is_code((uint32_t)-r->code));
-    raftd__peer__refusal__init(&m);
     m.code = (uint32_t)-r->code;
     m.why = field_mended(copy.why, sizeof copy.why);
     if (r->code == -RD_EREMOVED) {
@@ -141,9 +134,7 @@ static void refusal_encode(const struct peer_refusal *r, struct buf *out)
         m.index = r->index;
     }
     rd_assert(refusal_is_valid(&m));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_REFUSAL);
-    e.refusal = &m;
-    peer_end(out, field_pack(&e.base, 0, out));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_REFUSAL, &m.base, 0, out));
 }
 
 static int refusal_decode(const Raftd__Peer__Refusal *m, const struct frame *frame,
@@ -168,14 +159,11 @@ static int refusal_decode(const Raftd__Peer__Refusal *m, const struct frame *fra
 
 static void progress_ask_encode(const struct peer_progress_ask *a, struct buf *out)
 {
-    Raftd__Peer__ProgressAsk m;
+    Raftd__Peer__ProgressAsk m = RAFTD__PEER__PROGRESS_ASK__INIT;
 
     rd_assert(a->seq > 0 && field_is_number(a->seq));
-    raftd__peer__progress_ask__init(&m);
     m.seq = a->seq;
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK);
-    e.progress_ask = &m;
-    peer_end(out, field_pack(&e.base, 0, out));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS_ASK, &m.base, 0, out));
 }
 
 static int progress_ask_decode(const Raftd__Peer__ProgressAsk *m, const struct frame *frame,
@@ -220,7 +208,7 @@ static bool progress_is_valid(const Raftd__Peer__Progress *m)
 
 static void progress_encode(const struct peer_progress *p, struct buf *out)
 {
-    Raftd__Peer__Progress m;
+    Raftd__Peer__Progress m = RAFTD__PEER__PROGRESS__INIT;
     Raftd__Peer__MemberProgress members[RAFT_MEMBERS_MAX];
     Raftd__Peer__MemberProgress *pointers[RAFT_MEMBERS_MAX];
 
@@ -236,16 +224,13 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].ability = (Raftd__Peer__Ability)p->members[i].ability;
         pointers[i] = &members[i];
     }
-    raftd__peer__progress__init(&m);
     m.seq = p->seq;
     m.term = p->term;
     m.last = p->last;
     m.n_members = p->members_count;
     m.members = pointers;
     rd_assert(progress_is_valid(&m));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_PROGRESS);
-    e.progress = &m;
-    peer_end(out, field_pack(&e.base, 0, out));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_PROGRESS, &m.base, 0, out));
 }
 
 static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *frame,
@@ -276,13 +261,10 @@ static int progress_decode(const Raftd__Peer__Progress *m, const struct frame *f
 
 void peer_encode_part(const uint8_t *piece, size_t size, struct buf *out)
 {
-    Raftd__Peer__Part m;
+    Raftd__Peer__Part m = RAFTD__PEER__PART__INIT;
 
     rd_assert(size > 0);
-    raftd__peer__part__init(&m);
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_PART);
-    e.part = &m;
-    size_t at = field_pack(&e.base, size, out);
+    size_t at = peer_begin(RAFTD__PEER__ENVELOPE__BODY_PART, &m.base, size, out);
     buf_put(out, piece, size);
     peer_end(out, at);
 }

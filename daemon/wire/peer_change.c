@@ -38,10 +38,9 @@ static bool change_is_valid(const Raftd__Peer__Change *m)
 
 void peer_change_encode(const struct peer_change *c, struct buf *out)
 {
-    Raftd__Peer__Change m;
+    Raftd__Peer__Change m = RAFTD__PEER__CHANGE__INIT;
     struct peer_change copy = *c;
 
-    raftd__peer__change__init(&m);
     m.incarnation = c->incarnation;
     m.seq = c->seq;
     m.kind = (Raftd__Peer__ChangeKind)c->kind;
@@ -54,9 +53,7 @@ void peer_change_encode(const struct peer_change *c, struct buf *out)
     m.address = field_mended(copy.address, sizeof copy.address);
     m.name = field_mended(copy.name, sizeof copy.name);
     rd_assert(change_is_valid(&m));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_CHANGE);
-    e.change = &m;
-    peer_end(out, field_pack(&e.base, 0, out));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE, &m.base, 0, out));
 }
 
 int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
@@ -98,11 +95,10 @@ static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
 
 void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out)
 {
-    Raftd__Peer__ChangeReply m;
+    Raftd__Peer__ChangeReply m = RAFTD__PEER__CHANGE_REPLY__INIT;
     struct peer_change_reply copy = *r;
 
     rd_assert(r->code <= 0 && field_is_code((uint32_t)-r->code));
-    raftd__peer__change_reply__init(&m);
     m.incarnation = r->incarnation;
     m.seq = r->seq;
     m.step = (Raftd__Peer__ChangeStep)r->step;
@@ -117,9 +113,7 @@ void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out
     m.gap_ms = r->gap_ms;
     m.why = field_mended(copy.why, sizeof copy.why);
     rd_assert(reply_is_valid(&m));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY);
-    e.change_reply = &m;
-    peer_end(out, field_pack(&e.base, 0, out));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY, &m.base, 0, out));
 }
 
 int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct frame *frame,

@@ -118,7 +118,7 @@ static void found_pack(struct peer_found *from, Raftd__Peer__Found *to)
 
 static void hello_pack(struct peer_hello *h, struct buf *out)
 {
-    Raftd__Peer__Hello m;
+    Raftd__Peer__Hello m = RAFTD__PEER__HELLO__INIT;
     Raftd__Peer__Binding bindings[RAFT_MEMBERS_MAX];
     Raftd__Peer__Binding *pointers[RAFT_MEMBERS_MAX];
 
@@ -134,7 +134,6 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
         found_pack(&h->found[i], &found[i]);
         found_pointers[i] = &found[i];
     }
-    raftd__peer__hello__init(&m);
     m.cluster = field_uuid(&h->cluster);
     m.id = h->id;
     m.store = field_uuid(&h->store);
@@ -160,9 +159,7 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     m.n_found = h->found_count;
     m.found = found_pointers;
     rd_assert(hello_is_valid(&m));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_HELLO);
-    e.hello = &m;
-    peer_end(out, field_pack(&e.base, 0, out));
+    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_HELLO, &m.base, 0, out));
 }
 
 static bool omit_text(char *text)

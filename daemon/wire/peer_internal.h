@@ -9,15 +9,16 @@
 /* This value of an enum is sent as it is. */
 #define SAME(ours, theirs) _Static_assert((int)(ours) == (int)(theirs), #ours)
 
-/* An envelope for the caller's body. peer_end() sets its checksum. */
-static inline Raftd__Peer__Envelope peer_envelope(Raftd__Peer__Envelope__BodyCase body)
+/* Begins a frame with this body in its envelope, as field_pack() does. peer_end() ends it. */
+static inline size_t peer_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCMessage *body,
+                                size_t payload_size, struct buf *out)
 {
-    Raftd__Peer__Envelope e;
+    Raftd__Peer__Envelope e = RAFTD__PEER__ENVELOPE__INIT;
 
-    raftd__peer__envelope__init(&e);
-    e.body_case = body;
+    e.body_case = kind;
+    e.hello = (void *)body; /* all bodies are pointers in one union */
     e.sum_presence_case = RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM;
-    return e;
+    return field_pack(&e.base, payload_size, out);
 }
 
 /* The numbers are the same on both sides. A number from a newer raftd may be unknown here. */

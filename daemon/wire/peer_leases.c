@@ -13,15 +13,13 @@ static bool item_is_valid(const struct peer_leases *l, const struct peer_lease *
 
 void peer_leases_encode(const struct peer_leases *l, struct buf *out)
 {
-    Raftd__Peer__Leases m;
+    Raftd__Peer__Leases m = RAFTD__PEER__LEASES__INIT;
 
     rd_assert(l->count > 0 && l->count <= PEER_LEASES_MAX);
-    raftd__peer__leases__init(&m);
     m.process = l->process;
     m.reply = l->is_reply;
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_LEASES);
-    e.leases = &m;
-    size_t at = field_pack(&e.base, (size_t)l->count * ITEM_SIZE, out);
+    size_t at =
+        peer_begin(RAFTD__PEER__ENVELOPE__BODY_LEASES, &m.base, (size_t)l->count * ITEM_SIZE, out);
     for (const struct peer_lease *item = l->items; item < l->items + l->count; item++) {
         rd_assert(item_is_valid(l, item));
         buf_put_u64(out, item->seq);

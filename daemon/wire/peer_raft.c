@@ -143,12 +143,11 @@ static size_t entries_describe(const struct raft_msg *msg, Raftd__Peer__Raft *m,
 
 void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
 {
-    Raftd__Peer__Raft m;
+    Raftd__Peer__Raft m = RAFTD__PEER__RAFT__INIT;
     void *memory = NULL;
     size_t payload = msg->data ? msg->data->size : 0;
 
     rd_assert(msg->entries_count <= PEER_ENTRIES_MAX);
-    raftd__peer__raft__init(&m);
     m.type = (Raftd__Peer__RaftType)msg->type;
     m.cluster = field_uuid(&msg->cluster);
     m.from = msg->from;
@@ -172,9 +171,7 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
         payload = entries_describe(msg, &m, &memory);
     }
     rd_assert(message_is_valid(&m, payload));
-    Raftd__Peer__Envelope e = peer_envelope(RAFTD__PEER__ENVELOPE__BODY_RAFT);
-    e.raft = &m;
-    size_t at = field_pack(&e.base, payload, out);
+    size_t at = peer_begin(RAFTD__PEER__ENVELOPE__BODY_RAFT, &m.base, payload, out);
     if (msg->data) {
         buf_put(out, msg->data->data, msg->data->size);
     }
