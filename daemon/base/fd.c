@@ -28,3 +28,10 @@ int fd_sync_dir(int at, const char *path)
     (void)close(fd);
     return code;
 }
+
+void fd_close(int fd)
+{
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+}

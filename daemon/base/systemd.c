@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/units.h"
 
 /* A path, or '@' and the name of an abstract socket. */
@@ -85,10 +86,8 @@ uint32_t systemd_sockets(const char *name, int *fds, uint32_t max)
 
 void systemd_done(struct systemd *s)
 {
-    if (s->fd >= 0) {
-        (void)close(s->fd);
-        s->fd = -1;
-    }
+    fd_close(s->fd);
+    s->fd = -1;
 }
 
 /* -1: the queue is full, or the socket is closed. The loop does not wait. */

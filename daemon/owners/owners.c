@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/log.h"
 #include "call/revocations.h"
 #include "owners/cgroup.h"
@@ -78,9 +79,7 @@ static bool watch(struct group *g, int fd, uint32_t events)
 
 static void unwatch(int *fd)
 {
-    if (*fd >= 0) {
-        (void)close(*fd);
-    }
+    fd_close(*fd);
     *fd = -1;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 
 static bool has_journal(const struct store_committer *r)
@@ -311,10 +312,6 @@ void store_committer_done(struct store_committer *r)
     store_tail_done(&r->writing.tail);
     store_tail_done(&r->gathering.tail);
     store_journal_done(&r->journal);
-    if (r->timer_fd >= 0) {
-        (void)close(r->timer_fd);
-    }
-    if (r->event_fd >= 0) {
-        (void)close(r->event_fd);
-    }
+    fd_close(r->timer_fd);
+    fd_close(r->event_fd);
 }

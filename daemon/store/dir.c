@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/units.h"
@@ -106,9 +107,7 @@ int store_dir_each_name(const struct store_dir *dir, store_name_cb *cb)
 
     if (!stream) {
         int error = errno;
-        if (fd >= 0) {
-            (void)close(fd);
-        }
+        fd_close(fd);
         return store_fault_report("the data directory cannot be read", dir->path, error);
     }
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread uses the stream */
@@ -351,12 +350,8 @@ int store_dir_open(const char *path, struct store_dir *out)
 
 void store_dir_close(struct store_dir *dir)
 {
-    if (dir->lock_fd >= 0) {
-        (void)close(dir->lock_fd);
-    }
-    if (dir->fd >= 0) {
-        (void)close(dir->fd);
-    }
+    fd_close(dir->lock_fd);
+    fd_close(dir->fd);
     mem_free(dir->path);
     *dir = (struct store_dir){NULL, -1, -1};
 }

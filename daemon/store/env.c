@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "store/fault.h"
@@ -76,9 +77,7 @@ static int rewrite_lock_file(const struct store_env *env)
         fd < 0 || pread(fd, bytes, sizeof bytes, 0) < 0 ? -1 : pwrite(fd, bytes, sizeof bytes, 0);
     int rc = size < 0 ? errno : size < LOCK_FILE_USED ? ENOSPC : 0;
 
-    if (fd >= 0) {
-        (void)close(fd);
-    }
+    fd_close(fd);
     buf_done(&path);
     return rc;
 }

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/log.h"
 #include "store/blocks.h"
 #include "store/fault.h"
@@ -58,10 +59,8 @@ void store_journal_init(struct store_journal *j, const struct store_dir *dir,
 
 static void close_file(struct store_journal *j)
 {
-    if (j->fd >= 0) {
-        (void)close(j->fd);
-        j->fd = -1;
-    }
+    fd_close(j->fd);
+    j->fd = -1;
 }
 
 void store_journal_done(struct store_journal *j)

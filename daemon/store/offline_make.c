@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "store/fault.h"
@@ -255,9 +256,7 @@ bool store_offline_is_half_reset(const char *data_dir)
     const struct store_dir dir = {NULL, open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
     bool half = dir.fd >= 0 && store_unfinished_node(&dir, RESET) != 0;
 
-    if (dir.fd >= 0) {
-        (void)close(dir.fd);
-    }
+    fd_close(dir.fd);
     return half;
 }
 
@@ -268,9 +267,7 @@ static bool is_locked(const struct store_dir *dir)
     int fd = openat(dir->fd, STORE_LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     bool locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 
-    if (fd >= 0) {
-        (void)close(fd);
-    }
+    fd_close(fd);
     return locked;
 }
 

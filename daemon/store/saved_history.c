@@ -177,9 +177,7 @@ bool store_saved_history_read(const char *data_dir, size_t size_max, struct buf 
         log_warning("store", "the saved history of keys cannot be read; raftd starts without it",
                     LOG_STR("path", buf_str(&p.file)), LOG_ERR(-errno));
     }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
+    fd_close(fd);
     paths_done(&p);
     return fd >= 0;
 }

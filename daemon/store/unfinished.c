@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/units.h"
 #include "store/fault.h"
 
@@ -81,9 +82,7 @@ static int remove_all(const struct store_dir *dir, const char *name)
 
     if (!stream) {
         int error = errno;
-        if (fd >= 0) {
-            (void)close(fd);
-        }
+        fd_close(fd);
         return error == ENOENT ? 0 : error;
     }
     int error = remove_files(stream);

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/mem.h"
 #include "base/mono.h"
 #include "base/prng.h"
@@ -123,15 +124,11 @@ int load_open(const struct load_config *config, struct load **out, struct ctl_er
 void load_close(struct load *l)
 {
     for (uint32_t i = 0; i < l->config.connections; i++) {
-        if (l->conns[i].fd >= 0) {
-            (void)close(l->conns[i].fd);
-        }
+        fd_close(l->conns[i].fd);
         buf_done(&l->conns[i].in);
         buf_done(&l->conns[i].out);
     }
-    if (l->epoll >= 0) {
-        (void)close(l->epoll);
-    }
+    fd_close(l->epoll);
     for (uint32_t i = 0; i < l->config.keys; i++) {
         blob_unref(l->keys[i]);
     }

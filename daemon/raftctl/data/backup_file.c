@@ -531,8 +531,6 @@ void backup_close(struct backup_writer *w)
         mem_free(w->temporary);
         w->temporary = NULL;
     }
-    if (w->fd >= 0) {
-        (void)close(w->fd);
-        w->fd = -1;
-    }
+    fd_close(w->fd);
+    w->fd = -1;
 }

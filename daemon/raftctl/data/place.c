@@ -167,9 +167,7 @@ int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_e
 
 void place_close(struct place *p)
 {
-    if (p->dir >= 0) {
-        (void)close(p->dir);
-    }
+    fd_close(p->dir);
     p->dir = -1;
 }
 

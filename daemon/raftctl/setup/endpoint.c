@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/fd.h"
 
 static bool is_ipv6(const struct host_port *a)
 {
@@ -118,9 +119,7 @@ static bool may_be_ipv6(const struct host_port *a)
         return false;
     }
     const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0) {
-        (void)close(fd);
-    }
+    fd_close(fd);
     return fd >= 0 || is_only_ipv6(a);
 }
 

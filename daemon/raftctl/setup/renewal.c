@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/jw.h"
 #include "base/mem.h"
 #include "base/typed.h"
@@ -226,9 +227,7 @@ int renewal_take(struct ctl *ctl, const struct invocation *inv, const struct inv
     int code = load(ctl, inv, r, e);
     const int lock = code ? code : site_lock(r->config.tls_key, e);
     code = lock < 0 ? lock : renew(ctl, inv, r, e);
-    if (lock >= 0) {
-        (void)close(lock);
-    }
+    fd_close(lock);
     secret_done(&r->cert);
     secret_done(&r->key);
     secret_done(&r->ca);

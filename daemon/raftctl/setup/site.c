@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/mem.h"
 #include "base/typed.h"
 #include "net/tls_x509.h"
@@ -223,9 +224,7 @@ int site_lock(const char *file, struct ctl_error *e)
     if (!error) {
         return fd;
     }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
+    fd_close(fd);
     if (error == EWOULDBLOCK) {
         return ctl_fail(e, -RD_ENOT_READY,
                         "another raftctl init or join works in %s. Repeat the command when it has "
@@ -282,9 +281,7 @@ int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out, 
 
 void site_close(struct site *s)
 {
-    if (s->lock >= 0) {
-        (void)close(s->lock);
-    }
+    fd_close(s->lock);
     plan_done(&s->plan);
     mem_free(s);
 }
