@@ -19,8 +19,7 @@ int command_unanswered(struct ctl *ctl, const struct command *command, int code,
         client_close(&ctl->client);
     }
     if (command->unanswered) {
-        struct ctl_error cause = *e;
-        return ctl_fail(e, -RD_EUNKNOWN_OUTCOME, "%s. %s", cause.message, command->unanswered);
+        return ctl_fail(e, -RD_EUNKNOWN_OUTCOME, "%s. %s", e->message, command->unanswered);
     }
     return code;
 }
@@ -44,9 +43,7 @@ int command_refused(const struct command *command, const struct admin_reply *rep
                            : "");
     }
     if (reply->code == -RD_EPERMISSION && command->instead) {
-        const struct ctl_error cause = *e;
-
-        (void)ctl_fail(e, cause.code, "%s. Try %s", cause.message, command->instead);
+        (void)ctl_fail(e, e->code, "%s. Try %s", e->message, command->instead);
     }
     e->leader = reply->leader;
     return reply->code;

@@ -10,17 +10,14 @@
 
 int ctl_fail(struct ctl_error *e, int code, const char *format, ...)
 {
+    struct ctl_error made = {.code = code};
     va_list args;
 
-    e->code = code;
-    e->leader = 0;
-    e->status = 0;
-    e->line = 0;
-    e->is_routine = false;
     va_start(args, format);
-    (void)vsnprintf(e->message, sizeof e->message, format, args);
+    (void)vsnprintf(made.message, sizeof made.message, format, args);
     va_end(args);
-    utf8_make_printable(e->message, strlen(e->message));
+    utf8_make_printable(made.message, strlen(made.message));
+    *e = made;
     return code;
 }
 

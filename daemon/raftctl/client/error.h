@@ -21,7 +21,8 @@ struct ctl_error {
     uint64_t line;                  /* of a batch; 0: none */
 };
 
-/* Fill in the error. Returns `code`, so that a caller can return it at once. */
+/* Fill in the error. Returns `code`, so that a caller can return it at once. An argument may be
+ * the earlier e->message. */
 int ctl_fail(struct ctl_error *e, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -46,9 +46,8 @@ int target_find(const struct ctl *ctl, const struct invocation *inv, struct targ
     out->data_dir = inv->text[OPT_DATA_DIR];
     out->has_config = !is_given || inv->set[OPT_CONFIG];
     if (out->has_config && node_config_load(inv, &out->config, e)) {
-        const struct ctl_error cause = *e;
-        return ctl_fail(e, cause.code, "%s. With --data-dir D alone, no configuration is needed",
-                        cause.message);
+        return ctl_fail(e, e->code, "%s. With --data-dir D alone, no configuration is needed",
+                        e->message);
     }
     return is_given ? 0 : take_configured(ctl, inv, out, e);
 }

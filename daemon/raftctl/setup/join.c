@@ -244,9 +244,8 @@ static int ask_cluster(struct join *j, bool needs_answer, struct ctl_error *e)
         return 0;
     }
     if (j->is_unanswered) {
-        const struct ctl_error why = *e;
         return ctl_fail(e, code, "%s. With --force, it prepares this host without an answer",
-                        why.message);
+                        e->message);
     }
     return code;
 }

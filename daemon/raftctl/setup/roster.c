@@ -66,10 +66,9 @@ int roster_ask_current(struct ctl *ctl, struct roster *out, struct ctl_error *e)
     int code = command_ask(ctl, command_find(ctl->commands, "list"), &req, NULL, e);
 
     if (code) {
-        const struct ctl_error cause = *e;
         return ctl_fail(e, code,
                         "%s. An invitation needs a majority of the voters: see raftctl status",
-                        cause.message);
+                        e->message);
     }
     return roster_ask(ctl, out, e);
 }
