@@ -1,6 +1,7 @@
 /* check.c - checks that concern several options, and defaults that depend on others. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -36,18 +37,18 @@ struct remedy {
 };
 
 /* How to set an option, in the way in which the value at `place` was set. */
-static const char *remedy(struct remedy *out, struct place place, const char *section,
-                          const char *key, const char *value)
+static struct remedy remedy(struct place place, const char *section, const char *key,
+                            const char *value)
 {
     const struct config_option_info info = option_info(option_find(section, key));
+    struct remedy out;
 
     if (place.variable) {
-        (void)snprintf(out->text, sizeof out->text, "set %s=%s", info.variable, value);
+        (void)snprintf(out.text, sizeof out.text, "set %s=%s", info.variable, value);
     } else {
-        (void)snprintf(out->text, sizeof out->text, "write \"%s = %s\" in [%s]", key, value,
-                       section);
+        (void)snprintf(out.text, sizeof out.text, "write \"%s = %s\" in [%s]", key, value, section);
     }
-    return out->text;
+    return out;
 }
 
 static void check_id(struct load *l)
@@ -135,13 +136,12 @@ static void fill_advertise(struct load *l)
         const struct place place =
             is_given(l, "node", "listen") ? place_of(l, "node", "listen") : l->member_places[0];
         char listen[UNITS_ADDRESS_SIZE];
-        struct remedy r;
 
         address_text(&c->listen, listen);
         load_error(l, place,
                    "node.listen is %s, which the other members cannot dial; %s, the address of "
                    "this node in the member list",
-                   listen, remedy(&r, place, "node", "advertise", "HOST:PORT"));
+                   listen, remedy(place, "node", "advertise", "HOST:PORT").text);
     }
 }
 
@@ -249,16 +249,12 @@ static void check_self(struct load *l)
     }
 }
 
-static void sort_members(struct config *c)
+/* A member begins with its id. */
+static int by_id(const void *left, const void *right)
 {
-    for (uint32_t i = 1; i < c->members_count; i++) {
-        for (uint32_t j = i; j > 0 && c->members[j - 1].id > c->members[j].id; j--) {
-            char moved[sizeof c->members[0]];
-            memcpy(moved, &c->members[j], sizeof moved);
-            c->members[j] = c->members[j - 1];
-            memcpy(&c->members[j - 1], moved, sizeof moved);
-        }
-    }
+    const uint32_t *a = left, *b = right;
+
+    return (*a > *b) - (*a < *b);
 }
 
 /* Checks the members whose lines could be read. */
@@ -270,7 +266,7 @@ static void check_members(struct load *l)
         }
     }
     check_self(l);
-    sort_members(&l->config);
+    qsort(l->config.members, l->config.members_count, sizeof *l->config.members, by_id);
 }
 
 /* With only some of the three, there would be no TLS although the user expects it. */
@@ -278,7 +274,6 @@ static void check_tls(struct load *l)
 {
     static const char *const keys[] = {"cert", "key", "ca"};
     const struct config *c = &l->config;
-    struct remedy r;
     const char *values[] = {c->tls_cert, c->tls_key, c->tls_ca};
     const char *set = NULL;
     const char *missing = NULL;
@@ -298,7 +293,7 @@ static void check_tls(struct load *l)
         load_error(l, place_of(l, "tls", set),
                    "tls.%s is set and cluster.name is not, but certificates include that name; %s, "
                    "the same on every node",
-                   set, remedy(&r, place_of(l, "tls", set), "cluster", "name", "NAME"));
+                   set, remedy(place_of(l, "tls", set), "cluster", "name", "NAME").text);
     }
 }
 
@@ -423,11 +418,10 @@ static void check_api(struct load *l)
     }
     if (c->api_client_ca[0] && !c->api_https && !is_refused(l, "api", "https")) {
         const struct place place = place_of(l, "api", "client_ca");
-        struct remedy r;
 
         load_error(l, place,
                    "api.client_ca is set, but clients show certificates only over HTTPS; %s",
-                   remedy(&r, place, "api", "https", "yes"));
+                   remedy(place, "api", "https", "yes").text);
     }
     if (*address && !is_unix(address) && !units_is_loopback(address) &&
         !config_api_may_be_remote(c) && !is_unclear) {

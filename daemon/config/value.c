@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/err.h"
+#include "base/human.h"
 #include "base/utf8.h"
 #include "config/options.h"
 
@@ -259,55 +260,47 @@ static int set_text(const struct option *o, const char *value, struct config *c,
 }
 
 /* Writes a number the way users write it for this kind of option. */
-static void number_text(enum option_kind kind, uint64_t value, char *text, size_t size)
+static struct human_text number_text(enum option_kind kind, uint64_t value)
 {
+    struct human_text out;
+
     if (kind == OPTION_DURATION) {
-        units_duration_text(value, text, size);
+        units_duration_text(value, out.text, sizeof out.text);
     } else if (kind == OPTION_SIZE) {
-        units_size_text(value, text, size);
+        units_size_text(value, out.text, sizeof out.text);
     } else {
-        (void)snprintf(text, size, "%" PRIu64, value);
+        (void)snprintf(out.text, sizeof out.text, "%" PRIu64, value);
     }
+    return out;
 }
 
 static int parse_number(enum option_kind kind, const char *value, uint64_t *out, struct buf *why)
 {
-    if (kind == OPTION_DURATION) {
-        if (units_parse_duration(value, out) == 0) {
-            return 0;
-        }
-        buf_printf(why,
-                   "\"%.300s\" is not a duration; write a number and ms, s, m or h, such as 500ms",
-                   value);
-    } else if (kind == OPTION_SIZE) {
-        if (units_parse_size(value, out) == 0) {
-            return 0;
-        }
-        buf_printf(
-            why, "\"%.300s\" is not a size; write bytes, or a number and K, M, G or T, such as 64M",
-            value);
-    } else {
-        if (units_parse_number(value, 0, UINT64_MAX, out) == 0) {
-            return 0;
-        }
-        buf_printf(why, "\"%.300s\" is not a number; write decimal digits", value);
+    static const char *const expected[] = {
+        [OPTION_ID] = "number; write decimal digits",
+        [OPTION_COUNT] = "number; write decimal digits",
+        [OPTION_DURATION] = "duration; write a number and ms, s, m or h, such as 500ms",
+        [OPTION_SIZE] = "size; write bytes, or a number and K, M, G or T, such as 64M"};
+    const int code = kind == OPTION_DURATION ? units_parse_duration(value, out)
+                     : kind == OPTION_SIZE   ? units_parse_size(value, out)
+                                             : units_parse_number(value, 0, UINT64_MAX, out);
+
+    if (code) {
+        buf_printf(why, "\"%.300s\" is not a %s", value, expected[kind]);
     }
-    return -RD_EINVALID;
+    return code;
 }
 
 static int set_number(const struct option *o, const char *value, struct config *c, struct buf *why)
 {
     uint64_t number;
-    char low[32];
-    char high[32];
 
     if (parse_number(o->kind, value, &number, why)) {
         return -RD_EINVALID;
     }
     if (number < o->low || number > o->high) {
-        number_text(o->kind, o->low, low, sizeof low);
-        number_text(o->kind, o->high, high, sizeof high);
-        buf_printf(why, "%s is out of range; write a value from %s to %s", value, low, high);
+        buf_printf(why, "%s is out of range; write a value from %s to %s", value,
+                   number_text(o->kind, o->low).text, number_text(o->kind, o->high).text);
         return -RD_EINVALID;
     }
     if (o->kind == OPTION_ID) {
@@ -436,16 +429,6 @@ uint32_t option_lines(const struct option *o, const struct config *c)
     return o->flags & OPTION_REPEATABLE ? ((const struct config_list *)field_in(o, c))->count : 1;
 }
 
-static void print_number(const struct option *o, const struct config *c, struct buf *out)
-{
-    uint64_t number;
-    char text[32];
-
-    memcpy(&number, field_in(o, c), sizeof number);
-    number_text(o->kind, number, text, sizeof text);
-    buf_put_str(out, text);
-}
-
 void option_print(const struct option *o, const struct config *c, uint32_t nth, struct buf *out)
 {
     char address[UNITS_ADDRESS_SIZE];
@@ -457,7 +440,7 @@ void option_print(const struct option *o, const struct config *c, uint32_t nth, 
     case OPTION_COUNT:
     case OPTION_DURATION:
     case OPTION_SIZE:
-        print_number(o, c, out);
+        buf_put_str(out, number_text(o->kind, *(const uint64_t *)field_in(o, c)).text);
         break;
     case OPTION_MODE:
         buf_printf(out, "%04o", (unsigned)c->admin_mode);
