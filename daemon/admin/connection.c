@@ -68,8 +68,7 @@ static void refuse_connection(int fd, uint32_t limit)
                    limit);
     if (admin_reply_put(&reply, 0, -RD_ETOO_LARGE, false, 0, why, NULL, 0) == 0) {
         /* into an empty socket buffer; a lost reply does not matter */
-        ssize_t ignored = send(fd, reply.data, reply.size, MSG_NOSIGNAL);
-        (void)ignored;
+        (void)send(fd, reply.data, reply.size, MSG_NOSIGNAL);
     }
     buf_done(&reply);
     (void)close(fd);

@@ -60,20 +60,10 @@ void http_server_drain(struct http_server *h)
     listen_stop(h);
 }
 
-static struct tunnels_stats tunnels_of(const struct http_server *h)
-{
-    struct tunnels_stats stats = {0};
-
-    if (h->tunnels) {
-        tunnels_stats_get(h->tunnels, &stats);
-    }
-    return stats;
-}
-
 /* The exit would reset a tunnel that lingers, and destroy the end of its answer. */
 bool http_server_is_drained(const struct http_server *h)
 {
-    return h->conns_count == 0 && tunnels_of(h).leaving == 0;
+    return h->conns_count == 0 && tunnels_stats(h->tunnels).leaving == 0;
 }
 
 void http_server_turn(struct http_server *h, mono_ms now)
@@ -112,6 +102,6 @@ void http_server_stats(const struct http_server *h, struct http_stats *out)
     *out = (struct http_stats){.requests = h->requests,
                                .refused = h->refused,
                                .cut_off = h->cut_off,
-                               .refused_tls = tunnels_of(h).refused,
+                               .refused_tls = tunnels_stats(h->tunnels).refused,
                                .connections = h->conns_count};
 }

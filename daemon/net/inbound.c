@@ -20,13 +20,8 @@ static void inbound_list_take(struct inbound *in)
 {
     struct net *n = in->net;
 
-    if (in->inside) {
-        TAILQ_REMOVE(&n->accepted, in, entry);
-        n->accepted_count--;
-    } else {
-        TAILQ_REMOVE(&n->strangers, in, entry);
-        n->strangers_count--;
-    }
+    TAILQ_REMOVE(in->inside ? &n->accepted : &n->strangers, in, entry);
+    *(in->inside ? &n->accepted_count : &n->strangers_count) -= 1;
 }
 
 /* The connection is closed, or has no owner any more. */

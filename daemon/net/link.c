@@ -65,10 +65,8 @@ static void link_owe_failed(struct link *l, int code)
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
 
-static void link_set_why(struct link *l, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
-static void link_set_why(struct link *l, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void link_set_why(struct link *l, const char *format,
+                                                               ...)
 {
     va_list args;
 

@@ -121,9 +121,7 @@ void net_close(struct net *n)
     conn_env_done(&n->conns);
     tls_context_unref(n->conns.tls);
     resolver_free(n->resolver);
-    if (n->listener) {
-        listener_free(n->listener);
-    }
+    listener_free(n->listener);
     (void)event_del(&n->reports);
     (void)event_del(&n->renewal);
     for (int i = 0; i < NET_STANDINGS; i++) {

@@ -342,8 +342,8 @@ void tunnels_free(struct tunnels *ts)
     mem_free(ts);
 }
 
-void tunnels_stats_get(const struct tunnels *ts, struct tunnels_stats *out)
+struct tunnels_stats tunnels_stats(const struct tunnels *ts)
 {
-    *out = (struct tunnels_stats){
-        .refused = ts->refused, .open = ts->open_count, .leaving = ts->leaving_count};
+    return ts ? (struct tunnels_stats){ts->refused, ts->open_count, ts->leaving_count}
+              : (struct tunnels_stats){0};
 }

@@ -58,6 +58,6 @@ struct tunnels_stats {
     uint64_t refused; /* refused connections */
     uint32_t open, leaving;
 };
-void tunnels_stats_get(const struct tunnels *ts, struct tunnels_stats *out);
+struct tunnels_stats tunnels_stats(const struct tunnels *ts); /* zeros for NULL */
 
 #endif

@@ -74,10 +74,8 @@ static bool done(struct node *n, struct node_task *t, raft_index index, enum raf
     return finish(n, t, &reply);
 }
 
-static bool refuse(struct node *n, struct node_task *t, int code, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
-
-static bool refuse(struct node *n, struct node_task *t, int code, const char *format, ...)
+__attribute__((format(printf, 4, 5))) static bool refuse(struct node *n, struct node_task *t,
+                                                         int code, const char *format, ...)
 {
     /* Only these two codes leave open whether something was done. The asking node may not know
      * that the change was begun. */

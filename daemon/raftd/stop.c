@@ -20,12 +20,10 @@ int stop_signal(void)
 
 static void end_now(int number)
 {
-    struct sigaction standard = {.sa_handler = SIG_DFL};
     sigset_t mask;
 
     last_words_say("second signal: exiting at once");
-    (void)sigemptyset(&standard.sa_mask);
-    (void)sigaction(number, &standard, NULL);
+    (void)signal(number, SIG_DFL);
     (void)sigemptyset(&mask);
     (void)sigaddset(&mask, number);
     (void)raise(number);

@@ -78,10 +78,7 @@ static void turn(struct rig *r)
 
 static struct tunnels_stats stats(const struct rig *r)
 {
-    struct tunnels_stats out;
-
-    tunnels_stats_get(r->ts, &out);
-    return out;
+    return tunnels_stats(r->ts);
 }
 
 /* Turns until the condition is true. */
