@@ -1,7 +1,6 @@
 /* Open calls, and the replies to them. */
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

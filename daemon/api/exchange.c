@@ -5,7 +5,6 @@
 
 #include "api/json.h"
 #include "api/v1_errors.h"
-#include "base/err.h"
 #include "base/jw.h"
 #include "call/calls.h"
 

@@ -4,7 +4,6 @@
 
 #include "api/grpc_decode.h"
 #include "api/grpc_internal.h"
-#include "base/err.h"
 #include "call/calls.h"
 
 enum { REQUEST_MEMORY = 2 << 10 }; /* the least that a pool takes */

@@ -7,7 +7,6 @@
 #include "api/v1_query.h"
 #include "base/check.h"
 #include "base/err.h"
-#include "call/calls.h"
 #include "native/request.h"
 
 enum { BEAT_MS = 5000 };

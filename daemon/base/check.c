@@ -5,7 +5,6 @@
 
 #include "base/err.h"
 #include "base/last_words.h"
-#include "base/log.h"
 
 static check_context_cb *context_cb;
 static void *context_arg;

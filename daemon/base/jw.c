@@ -5,7 +5,6 @@
 
 #include "base/base64.h"
 #include "base/number.h"
-#include "base/units.h"
 #include "base/utf8.h"
 
 struct jw jw_begin(struct buf *out)

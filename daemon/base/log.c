@@ -1,6 +1,5 @@
 #include "base/log.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -20,7 +19,6 @@
 #include "base/jw.h"
 #include "base/last_words.h"
 #include "base/mono.h"
-#include "base/units.h"
 #include "base/utf8.h"
 
 /* A pipe that is ready for writing takes this many bytes at once (pipe(7)). The reserve is for

@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/last_words.h"
-#include "base/log.h"
 
 #ifndef MEM_CACHE_BLOCKS /* 0 with AddressSanitizer, which has to see each free() */
 #define MEM_CACHE_BLOCKS 1024

@@ -3,7 +3,6 @@
 #ifndef RAFTD_BASE_PRNG_H
 #define RAFTD_BASE_PRNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct prng {

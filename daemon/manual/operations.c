@@ -1,7 +1,5 @@
 #include "manual/operations.h"
 
-#include <string.h>
-
 #include "manual/roff.h"
 #include "openapi/port.h"
 

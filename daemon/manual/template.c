@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
-
 struct template
 {
     const char *path;

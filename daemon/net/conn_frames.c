@@ -1,5 +1,4 @@
 /* Reads frames from the buffer: checksums, parts of long frames, and the time limit for a frame. */
-#include <errno.h>
 
 #include "base/err.h"
 #include "net/conn_internal.h"

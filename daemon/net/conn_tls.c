@@ -5,7 +5,6 @@
 
 #include "base/err.h"
 #include "net/conn_internal.h"
-#include "wire/peer.h"
 
 /* Fills one record, so that small frames leave together. OpenSSL wants the same bytes again
  * until they are written. So they are taken out of the queue, where an urgent frame could

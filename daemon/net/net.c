@@ -6,12 +6,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/crc.h"
-#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/internal.h"
-#include "wire/peer.h"
 
 /* ---- Callbacks ---- */
 

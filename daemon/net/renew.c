@@ -8,7 +8,6 @@
  * certificates, each NET_RENEWED_MS costs one link, which leaves time to restore the old ones. A
  * peer whose authority is not accepted any more loses its connections without that wait, unless
  * that applies to most peers. */
-#include <inttypes.h>
 
 #include "base/log.h"
 #include "net/internal.h"

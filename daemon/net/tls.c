@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <openssl/err.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 
 #include "base/check.h"

@@ -1,7 +1,6 @@
 /* The changed rows of the state, until the caller has stored them. */
 #include "node/internal.h"
 
-#include "base/err.h"
 #include "state/saved.h"
 
 /* ---- Restart ---- */

@@ -2,7 +2,6 @@
  * output. */
 #include "node/node.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

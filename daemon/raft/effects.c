@@ -1,6 +1,5 @@
 /* The effects of a step, in growing arrays that the caller empties. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "raft/internal.h"
 

@@ -1,5 +1,4 @@
 /* Elections: pre-votes and votes (thesis 3.4, 4.2.3, 9.6). */
-#include <string.h>
 
 #include "raft/internal.h"
 

@@ -1,5 +1,4 @@
 /* The follower's side of replication (thesis 3.5). */
-#include "base/err.h"
 #include "raft/internal.h"
 
 static struct raft_msg *append_reply(struct raft *r, const struct raft_msg *m)

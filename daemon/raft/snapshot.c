@@ -1,6 +1,5 @@
 /* Snapshots for followers that need trimmed entries (thesis 5.3). The core decides which
  * follower needs one, and what a complete one means. The caller moves the bytes. */
-#include "base/err.h"
 #include "raft/internal.h"
 
 /* Entries are kept for a member for this many election timeouts after its last answer. Answers

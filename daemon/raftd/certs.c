@@ -1,7 +1,4 @@
 /* The certificates of [tls]: read at the start and at a reload, and checked for expiry. */
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/err.h"
 #include "base/log.h"

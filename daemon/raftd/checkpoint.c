@@ -2,7 +2,6 @@
  * more at a clean stop. What it lacks is in the log. */
 #include <poll.h>
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "raftd/internal.h"

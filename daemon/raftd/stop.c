@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/last_words.h"
-#include "base/log.h"
 #include "base/mono.h"
 
 static volatile sig_atomic_t first; /* the signal, 0: none yet */

@@ -1,9 +1,7 @@
 #include "state/rows.h"
 
 #include <endian.h>
-#include <string.h>
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/latest.h"
 #include "base/mem.h"

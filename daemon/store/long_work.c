@@ -1,7 +1,5 @@
 #include "store/long_work.h"
 
-#include <stddef.h>
-
 #include "store/store.h"
 
 static store_progress_cb *progress_cb;

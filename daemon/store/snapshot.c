@@ -1,7 +1,6 @@
 #include "store/snapshot.h"
 
 #include "base/err.h"
-#include "base/log.h"
 #include "store/fault.h"
 
 #define GROWTH_MIN_BYTES (UINT64_C(64) << 20) /* the file may always grow by this */

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/err.h"
 #include "base/log.h"
 #include "store/commit.h"
 #include "store/fault.h"

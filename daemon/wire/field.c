@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/units.h"
 #include "base/utf8.h"
 #include "wire/frame.h"
 

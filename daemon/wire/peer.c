@@ -1,8 +1,6 @@
 /* Messages between members, except those with files of their own (peer_*.c). */
 #include "wire/peer.h"
 
-#include <string.h>
-
 #include "base/check.h"
 #include "base/err.h"
 #include "wire/arena.h"

@@ -1,6 +1,5 @@
 /* Raft messages. One set of rules, message_is_valid(), serves both directions: what this node
  * refuses from others, it never sends (asserted). */
-#include <string.h>
 
 #include "base/check.h"
 #include "base/err.h"

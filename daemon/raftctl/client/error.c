@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/buf.h"
 #include "base/utf8.h"
 
 int ctl_fail(struct ctl_error *e, int code, const char *format, ...)

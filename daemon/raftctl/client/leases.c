@@ -1,7 +1,5 @@
 #include "raftctl/client/leases.h"
 
-#include <string.h>
-
 #include "base/human.h"
 #include "base/typed.h"
 #include "base/units.h"

@@ -1,11 +1,9 @@
 #include "raftctl/client/status.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <string.h>
 
 #include "base/human.h"
-#include "base/mem.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"

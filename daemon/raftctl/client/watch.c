@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/human.h"
-#include "base/mem.h"
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
 #include "base/mono.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"

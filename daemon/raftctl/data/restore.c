@@ -1,7 +1,6 @@
 #include "raftctl/data/commands.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>

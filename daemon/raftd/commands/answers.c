@@ -1,6 +1,5 @@
 /* Answers clients on the admin socket and over HTTP. The slot of a request has the function that
  * answers it. */
-#include "base/err.h"
 #include "call/refusal.h"
 #include "raftd/commands/commands.h"
 

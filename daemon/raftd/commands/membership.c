@@ -1,5 +1,4 @@
 /* The commands that change the membership or the leader. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/err.h"
