@@ -2,11 +2,7 @@
 
 #include <stddef.h>
 #include <string.h>
-
-static uint32_t least(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
+#include <sys/param.h>
 
 uint32_t similar_distance(const char *a, const char *b)
 {
@@ -21,10 +17,9 @@ uint32_t similar_distance(const char *a, const char *b)
                 continue;
             }
             uint32_t differ = a[i - 1] != b[j - 1];
-            cost[i][j] =
-                least(cost[i - 1][j - 1] + differ, least(cost[i - 1][j], cost[i][j - 1]) + 1);
+            cost[i][j] = MIN(cost[i - 1][j - 1] + differ, MIN(cost[i - 1][j], cost[i][j - 1]) + 1);
             if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
-                cost[i][j] = least(cost[i][j], cost[i - 2][j - 2] + 1);
+                cost[i][j] = MIN(cost[i][j], cost[i - 2][j - 2] + 1);
             }
         }
     }

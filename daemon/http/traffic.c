@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -14,11 +15,6 @@ enum {
     TURN_BYTES = 1 << 20, /* after so many in a turn, each connection reads only a little */
     READ_LITTLE = 4 << 10,
 };
-
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- Reading ---- */
 
@@ -35,8 +31,7 @@ static size_t appetite(const struct http_conn *c)
         return HTTP_READ_MAX;
     }
     uint64_t body = c->phase == CONN_ASKS && c->request ? c->request->message.left : 0;
-    return body > HTTP_READ_AHEAD_MAX ? smaller(body, HTTP_READ_MAX)
-                                      : HTTP_READ_AHEAD_MAX - c->in.size;
+    return body > HTTP_READ_AHEAD_MAX ? MIN(body, HTTP_READ_MAX) : HTTP_READ_AHEAD_MAX - c->in.size;
 }
 
 static void set_event(struct event *e, bool *is_added, bool is_wanted)
@@ -93,7 +88,7 @@ static void readable_cb(evutil_socket_t fd, short what, void *conn)
 {
     struct http_conn *c = conn;
     struct http_server *h = c->http;
-    size_t size = smaller(appetite(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
+    size_t size = MIN(appetite(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
 
     (void)fd;
     (void)what;

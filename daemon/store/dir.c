@@ -163,24 +163,12 @@ bool store_dir_has_data(const struct store_dir *dir, const char *name)
 
 /* ---- Durable names ---- */
 
-static int sync_at(int fd, const char *name)
-{
-    int target = openat(fd, name, DIR_FLAGS);
-
-    if (target < 0) {
-        return errno;
-    }
-    int error = fsync(target) == 0 ? 0 : errno;
-    (void)close(target);
-    return error;
-}
-
 int store_dir_make_env(const struct store_dir *dir, const char *name)
 {
     int error = mkdirat(dir->fd, name, 0700) == 0 || errno == EEXIST ? 0 : errno;
 
     if (!error) {
-        error = sync_at(dir->fd, ".");
+        error = -fd_sync_dir(dir->fd, ".");
     }
     return error ? store_fault_report("a directory cannot be made in the data directory", dir->path,
                                       error)
@@ -189,7 +177,7 @@ int store_dir_make_env(const struct store_dir *dir, const char *name)
 
 int store_dir_sync_env(const struct store_dir *dir, const char *name)
 {
-    int error = sync_at(dir->fd, name);
+    int error = -fd_sync_dir(dir->fd, name);
 
     return error ? store_fault_report("a directory in the data directory cannot be synced",
                                       dir->path, error)
@@ -213,7 +201,7 @@ static int open_or_make(struct store_dir *dir)
     }
     /* An earlier start may have made the directory and crashed before this sync. If another user
      * made it, raftd may have no permission to read the parent. That is no error. */
-    int error = sync_at(dir->fd, "..");
+    int error = -fd_sync_dir(dir->fd, "..");
     return made && error ? store_fault_report("the parent of the data directory cannot be synced",
                                               dir->path, error)
                          : 0;

@@ -8,22 +8,6 @@
 
 enum { LENGTH_SIZE = 4, VERSION_AT = 4, HEADER_AT = 6 };
 
-static uint32_t get_u32(const uint8_t *p)
-{
-    uint32_t v;
-
-    memcpy(&v, p, sizeof v);
-    return le32toh(v);
-}
-
-static uint16_t get_u16(const uint8_t *p)
-{
-    uint16_t v;
-
-    memcpy(&v, p, sizeof v);
-    return le16toh(v);
-}
-
 /* CRC-7 (x^7 + x^3 + 1, as in MMC) of the head without its flags. */
 static uint8_t head_crc(const uint8_t *head)
 {
@@ -57,11 +41,12 @@ static int check_flags(const uint8_t *data, size_t size)
 
 int frame_parse(const uint8_t *data, size_t size, size_t frame_max, struct frame *out, size_t *need)
 {
+    struct cursor head = cursor_over(data, size);
+    const uint64_t total = (uint64_t)cursor_u32(&head) + LENGTH_SIZE;
     size_t whole = 0;
     uint16_t header = 0;
 
     if (size >= LENGTH_SIZE) {
-        uint64_t total = (uint64_t)get_u32(data) + LENGTH_SIZE;
         if (total > frame_max) {
             return -RD_ETOO_LARGE;
         }
@@ -79,7 +64,8 @@ int frame_parse(const uint8_t *data, size_t size, size_t frame_max, struct frame
         return code;
     }
     if (size >= FRAME_HEAD) {
-        header = get_u16(data + HEADER_AT);
+        head = cursor_over(data + HEADER_AT, sizeof header);
+        header = cursor_u16(&head);
         if (header > whole - FRAME_HEAD) {
             return -RD_EPROTOCOL;
         }

@@ -456,13 +456,11 @@ int backup_add(struct backup_writer *w, const void *piece, size_t size, struct c
 static int sync_directory(const struct backup_writer *w, struct ctl_error *e)
 {
     const char *slash = strrchr(w->path, '/');
-    size_t size = slash ? (size_t)(slash - w->path) + 1 : 0;
-    char *directory = mem_alloc(size + 2);
+    struct buf directory = BUF_INIT;
 
-    memcpy(directory, w->path, size);
-    memcpy(directory + size, ".", 2);
-    int code = fd_sync_dir(AT_FDCWD, directory);
-    mem_free(directory);
+    buf_printf(&directory, "%.*s.", slash ? (int)(slash - w->path) + 1 : 0, w->path);
+    int code = fd_sync_dir(AT_FDCWD, buf_str(&directory));
+    buf_done(&directory);
     return code
                ? ctl_fail(e, -RD_EINVALID,
                           "%s is written and whole, but its directory cannot be synced: %s. It may "

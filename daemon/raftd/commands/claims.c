@@ -51,7 +51,7 @@ static void answer_is_leader(struct server *s, struct slot *slot, const struct n
 static void answer_hold(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     struct node_public now = s->view;
-    struct raft_view view;
+    const struct uuid cluster = calls_cluster(&s->calls);
 
     (void)answer;
     if (s->draining) { /* a new claim would have to be released before the process can stop */
@@ -59,9 +59,8 @@ static void answer_hold(struct server *s, struct slot *slot, const struct node_a
         now.lease_remaining_ms = 0;
         (void)snprintf(now.reason, sizeof now.reason, "this raftd is stopping");
     }
-    raft_view_get(node_raft(s->node), &view);
     tell_claim(s, slot->call, &now);
-    report_hold(&s->json, &now, s->config->node_id, &view.cluster);
+    report_hold(&s->json, &now, s->config->node_id, &cluster);
     commands_reply(s, slot, &s->json);
 }
 

@@ -17,11 +17,10 @@ static uint64_t open_change(struct server *s, commands_answer_fn *answer, struct
 
 static void answer_bootstrap(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
-    struct raft_view view;
+    const struct uuid cluster = calls_cluster(&s->calls);
 
     (void)answer;
-    raft_view_get(node_raft(s->node), &view);
-    report_bootstrap(&s->json, &view.cluster);
+    report_bootstrap(&s->json, &cluster);
     commands_reply(s, slot, &s->json);
 }
 
