@@ -168,15 +168,9 @@ static void conn_free(struct admin_conn *c)
         TAILQ_REMOVE(&a->dirty, c, dirty_link);
     }
     requests_dequeue(c);
-    if (c->paused) {
-        a->conns_paused--;
-    }
-    if (c->input_ended) {
-        a->conns_input_ended--;
-    }
-    if (c->doomed) {
-        a->conns_doomed--;
-    }
+    a->conns_paused -= c->paused;
+    a->conns_input_ended -= c->input_ended;
+    a->conns_doomed -= c->doomed;
     LIST_REMOVE(c, link);
     a->conns_count--;
     event_free(c->read_event);

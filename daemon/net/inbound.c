@@ -189,9 +189,7 @@ static int inbound_check(const struct inbound *in, const struct peer_hello *hell
     const struct net *n = in->net;
     int code = net_check_certificate(in->conn, hello->id, refusal);
 
-    if (code == 0) {
-        code = net_check(n, hello, refusal);
-    }
+    code = code ? code : net_check(n, hello, refusal);
     return code ? code : duplicate_check(link_find(n, hello->id), in->conn, hello, refusal);
 }
 

@@ -16,9 +16,7 @@ int node_restore_applied(struct node *n, const struct node_mark *mark)
     int code =
         state_load_done(n->state, mark->at.index, mark->at.term, mark->revision, mark->digest);
 
-    if (code == 0) {
-        code = raft_restore_applied(n->raft, &mark->at, mark->installed);
-    }
+    code = code ? code : raft_restore_applied(n->raft, &mark->at, mark->installed);
     n->checkpoint.index = code ? 0 : mark->at.index;
     return code;
 }

@@ -189,9 +189,7 @@ static int serve(struct config *config, const struct config_source *source, stru
     raise_descriptor_limit();
     systemd_init(&systemd);
     int code = raftd_open(config, source, &systemd, &server);
-    if (code == 0) {
-        code = raftd_run(server);
-    }
+    code = code ? code : raftd_run(server);
     code = code == -ECANCELED ? 0 : code;
     raftd_close(server);
     systemd_done(&systemd);

@@ -178,9 +178,7 @@ static int restore(struct server *s)
     if (code == 0 && s->info.base.index > 0) {
         code = node_restore_base(s->node, &s->info.base);
     }
-    if (code == 0) {
-        code = store_verify(s->store, made_good_by(s), entry_cb, s, &s->info);
-    }
+    code = code ? code : store_verify(s->store, made_good_by(s), entry_cb, s, &s->info);
     return code ? code : raftd_state_restore(s);
 }
 
@@ -237,15 +235,9 @@ static int open_data(struct server *s)
     warn_of_root(config.data_dir);
     store_set_progress(raftd_progress, s);
     int code = store_open(&config, &s->store, &s->info);
-    if (code == 0) {
-        code = restore_all(s);
-    }
-    if (code == 0) {
-        code = check_founder(s);
-    }
-    if (code == 0) {
-        code = store_start(s->store);
-    }
+    code = code ? code : restore_all(s);
+    code = code ? code : check_founder(s);
+    code = code ? code : store_start(s->store);
     store_set_progress(NULL, NULL);
     if (code) {
         return code;

@@ -385,9 +385,7 @@ static int turn(struct load *l, struct ctl_error *e)
     for (int i = 0; i < n; i++) {
         uint32_t conn = events[i].data.u32;
         int code = events[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR) ? conn_read(l, conn, e) : 0;
-        if (code == 0) {
-            code = conn_flush(l, conn, e);
-        }
+        code = code ? code : conn_flush(l, conn, e);
         if (code) {
             return code;
         }

@@ -244,9 +244,7 @@ static int ask_once(struct ctl *ctl, const struct invocation *inv, struct buf *o
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill ? inv->command->fill(inv, &req, e) : 0;
 
-    if (code == 0) {
-        code = command_ask(ctl, inv->command, &req, out, e);
-    }
+    code = code ? code : command_ask(ctl, inv->command, &req, out, e);
     admin_request_done(&req);
     return code;
 }

@@ -104,9 +104,7 @@ int fill_replace_server(const struct invocation *inv, struct admin_request *req,
 {
     int code = fill_id_or_name("OLD", inv->args[0], &req->replaces, req, e);
 
-    if (code == 0) {
-        code = fill_id("NEW", inv->args[1], &req->member_id, e);
-    }
+    code = code ? code : fill_id("NEW", inv->args[1], &req->member_id, e);
     if (code == 0 && req->replaces == req->member_id) {
         code = ctl_fail(e, -RD_EUSAGE,
                         "node %" PRIu32 " cannot replace itself: give the new node another id, or "

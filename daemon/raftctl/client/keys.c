@@ -133,9 +133,7 @@ int fill_put(const struct invocation *inv, struct admin_request *req, struct ctl
     if (code == 0 && (inv->set[OPT_TTL] || inv->set[OPT_LEASE])) {
         code = fill_leased(inv, req, e);
     }
-    if (code == 0) {
-        code = fill_value(inv, inv->args[1], req, e);
-    }
+    code = code ? code : fill_value(inv, inv->args[1], req, e);
     return code ? code : fill_conditions(inv, req, e);
 }
 

@@ -274,9 +274,7 @@ static int job(const void *arg, void *answer)
         make_plan(a, p);
         code = p->refused.code;
     }
-    if (code == 0) {
-        code = carry_out(o, a, p);
-    }
+    code = code ? code : carry_out(o, a, p);
     store_offline_close(o);
     return code;
 }

@@ -177,9 +177,7 @@ static int restore(struct ctl *ctl, struct plan *p, const struct invocation *inv
     struct buf reason = BUF_INIT;
     int code = choose_self(p, inv, e);
 
-    if (code == 0) {
-        code = fill_beginning(p, numbers_choose(inv), e);
-    }
+    code = code ? code : fill_beginning(p, numbers_choose(inv), e);
     code = code ? code : make_for_raftd(p->data_dir, inv, e);
     if (code == 0) {
         code = child_run(p->data_dir, job, p, NULL, 0, &reason);

@@ -262,16 +262,12 @@ int authority_open(const struct authority_files *files, struct authority **out, 
     struct buf ca = BUF_INIT, key = BUF_INIT;
     int code = read_file(files->key, &key, e);
 
-    if (code == 0) {
-        code = read_file(files->ca, &ca, e);
-    }
+    code = code ? code : read_file(files->ca, &ca, e);
     if (code == 0 && files->cert) {
         buf_put_u8(&key, '\n');
         (void)secret_read_file(files->cert, &key); /* it may be the file that has to be renewed */
     }
-    if (code == 0) {
-        code = authority_from(&ca, files->ca, &key, files->key, out, e);
-    }
+    code = code ? code : authority_from(&ca, files->ca, &key, files->key, out, e);
     secret_done(&ca);
     secret_done(&key);
     return code;
@@ -441,9 +437,7 @@ int authority_issue(const struct authority *a, const struct authority_request *r
     GENERAL_NAMES *names = GENERAL_NAMES_new();
     int code = add_names(names, request, e);
 
-    if (code == 0) {
-        code = make_node(a, request, names, cert, key, e);
-    }
+    code = code ? code : make_node(a, request, names, cert, key, e);
     GENERAL_NAMES_free(names);
     return code ? code : check_accepted(&node, e);
 }
