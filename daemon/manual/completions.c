@@ -1,4 +1,4 @@
-#include "manual/completions.h"
+#include "manual/lists.h"
 
 #include <string.h>
 

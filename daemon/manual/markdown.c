@@ -1,4 +1,4 @@
-#include "manual/markdown.h"
+#include "manual/lists.h"
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "manual/operations.h"
+#include "manual/lists.h"
 
 #include "manual/roff.h"
 #include "openapi/port.h"

@@ -3,8 +3,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "manual/completions.h"
-#include "manual/markdown.h"
+#include "manual/lists.h"
 #include "manual/roff.h"
 #include "manual/template.h"
 #include "raftctl/commands.h"

@@ -3,7 +3,7 @@
 
 #include "api/api.h"
 #include "config/config.h"
-#include "manual/operations.h"
+#include "manual/lists.h"
 #include "manual/roff.h"
 #include "manual/template.h"
 #include "raftd/show/metrics.h"
