@@ -359,7 +359,8 @@ static mono_ms talk_at(const struct supervisor *s)
 
 static void talk(const struct step *x)
 {
-    if (x->now < talk_at(x->s)) {
+    if (x->now < talk_at(x->s) || (x->s->link == LINK_CLOSED && x->s->phase == PHASE_OUTSIDE &&
+                                   x->now >= wait_ends_at(x->s))) {
         return;
     }
     if (x->s->link == LINK_CLOSED) {
