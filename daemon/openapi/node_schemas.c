@@ -201,6 +201,7 @@ const struct schema node_schemas[] = {
         FIELD("ttl_ms", F_INTEGER, "The TTL of the holder's lease.")
         FIELD("waiting", F_INTEGER, "The number of contestants that wait.")
         FIELD("waiting_members", F_INTEGER | F_LIST | F_NULL_ITEMS, "The members of the first 8 of them.")
+        FIELD("standbys", F_INTEGER, "How many of them could take over: they are not evicted or unfit, and not known to fail their check.")
         ALL_OF("HolderDetails", 0))},
     {"FreeLock", "A lock that has lost its last contestant.", FIELDS(
         ALL_OF("ListedLock", 0)

@@ -48,6 +48,20 @@ static void put_waiting(struct jw *j, const struct state *state, const struct st
     jw_array_end(j);
 }
 
+static uint32_t count_standbys(const struct state *state, const struct state_line *line)
+{
+    struct state_kv at = line->first;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+         i++) {
+        const struct own_contestant c = own_contestant(state, at.lease);
+
+        count += !c.is_evicted && !c.is_unfit && !lock_fails_check(state, &line->first, &at);
+    }
+    return count;
+}
+
 /* `changes`: how many of them are shown. */
 static void put_lock(struct jw *j, const struct lock_view *v, const struct state_line *line,
                      uint32_t changes)
@@ -64,6 +78,7 @@ static void put_lock(struct jw *j, const struct lock_view *v, const struct state
     lock_put_marks(j, v->node, holder->lease);
     lock_put_since(j, node_lock_history(v->node), holder);
     put_waiting(j, node_state(v->node), line);
+    jw_u64(j, "standbys", count_standbys(node_state(v->node), line));
     lock_changes_put_recent(j, record, changes, v->now_ms);
     jw_object_end(j);
 }

@@ -90,7 +90,7 @@ static const char *lock_list(enum lock_list_access access)
 }
 
 #define MORE                                                                                       \
-    "'member':null,'since_ms':5,'waiting_members':[null],"                                         \
+    "'member':null,'since_ms':5,'waiting_members':[null],'standbys':1,"                            \
     "'changes':[{'at_ms':5,'held':true,'member':null,'cause':'acquired'}]"
 #define NO_JOBS ",'jobs':[],'jobs_count':0,'jobs_failed':0"
 #define NONE_FREE "'free_locks':[],'free_locks_count':0"
