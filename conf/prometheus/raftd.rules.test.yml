@@ -211,8 +211,76 @@ tests:
           - exp_labels: {severity: critical, lock: mail}
             exp_annotations:
               summary: "The lock mail has lost all its holders"
-              description: "raftctl history --lock NAME shows why. Start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
+              description: "raftctl locks shows the hosts that are out, and raftctl history --lock NAME how the last holder left. Repair a host, or start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
       - {eval_time: 10m, alertname: RaftdLockWithoutHolder}
+
+  - name: a service loses its standby, another one is handed over, and a holder is stuck
+    interval: 30s
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x40'
+      - series: 'raftd_has_leader{job="raftd",instance="c"}'
+        values: '0x40'
+      - series: 'raftd_lock_held{job="raftd",instance="a",lock="db"}'
+        values: '1x40'
+      - series: 'raftd_locks_no_standby{job="raftd",instance="a"}'
+        values: '0x1 1x28 0x10'
+      - series: 'raftd_lock_no_standby{job="raftd",instance="a",lock="db"}'
+        values: '0x1 1x28 0x10'
+      - series: 'raftd_lock_no_standby{job="raftd",instance="a",lock="web"}'
+        values: '0x17 1x8 0x14'
+      - series: 'raftd_lock_no_standby{job="raftd",instance="c",lock="mail"}'
+        values: '1x40'
+      - series: 'raftd_locks_stuck{job="raftd",instance="a"}'
+        values: '0x1 1x8 0x30'
+      - series: 'raftd_lock_stuck{job="raftd",instance="a",lock="db"}'
+        values: '0x1 1x8 0x30'
+      - series: 'raftd_lock_stuck{job="raftd",instance="a",lock="web"}'
+        values: '0x5 1 0x34'
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RaftdLockWithoutStandby}
+      - eval_time: 12m
+        alertname: RaftdLockWithoutStandby
+        exp_alerts:
+          - exp_labels: {severity: warning, lock: db}
+            exp_annotations:
+              summary: "The lock db has no standby"
+              description: "Its holder runs, but no other host could take over. raftctl locks shows the hosts that are out or unfit, and why. Repair one, or start the service on another host."
+      - {eval_time: 17m, alertname: RaftdLockWithoutStandby}
+      - {eval_time: 1m30s, alertname: RaftdLockStuck}
+      - eval_time: 3m
+        alertname: RaftdLockStuck
+        exp_alerts:
+          - exp_labels: {severity: critical, lock: db}
+            exp_annotations:
+              summary: "The holder of the lock db is stuck"
+              description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME moves the lock without that proof."
+      - {eval_time: 7m, alertname: RaftdLockStuck}
+
+  - name: a service without a standby and a stuck holder, whose names are hidden
+    interval: 30s
+    input_series:
+      - series: 'raftd_has_leader{job="raftd",instance="a"}'
+        values: '1x30'
+      - series: 'raftd_locks_no_standby{job="raftd",instance="a"}'
+        values: '1x30'
+      - series: 'raftd_locks_stuck{job="raftd",instance="a"}'
+        values: '1x30'
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: RaftdLockWithoutStandby
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "A lock has no standby"
+              description: "Its holder runs, but no other host could take over. raftctl locks shows the hosts that are out or unfit, and why. Repair one, or start the service on another host."
+      - eval_time: 12m
+        alertname: RaftdLockStuck
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "The holder of a lock is stuck"
+              description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME moves the lock without that proof."
 
   - name: locks that flap, a job in each minute, and a node that catches up
     interval: 30s
@@ -318,7 +386,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: "A lock has lost all its holders"
-              description: "raftctl history --lock NAME shows why. Start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
+              description: "raftctl locks shows the hosts that are out, and raftctl history --lock NAME how the last holder left. Repair a host, or start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
       - eval_time: 5m
         alertname: RaftdLockFlaps
         exp_alerts:

@@ -87,7 +87,7 @@ groups:
 
       # raftd tells a service's lock from a job's: see monitoring.md. A node that was cut off or absent may know
       # less than the others, so half of those with a leader have to agree. If [http] show_locks is no, there are
-      # no names, and the second part of each of these two rules applies.
+      # no names, and the second part of each of these four rules applies.
       - alert: RaftdLockWithoutHolder
         expr: avg by (lock) (raftd_lock_abandoned{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5 or (quantile(0.5, raftd_locks_abandoned{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_lock_held{job="raftd"})
         for: 1m
@@ -95,7 +95,26 @@ groups:
           severity: critical
         annotations:
           summary: "{{ with $labels.lock }}The lock {{ . }}{{ else }}A lock{{ end }} has lost all its holders"
-          description: "raftctl history --lock NAME shows why. Start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
+          description: "raftctl locks shows the hosts that are out, and raftctl history --lock NAME how the last holder left. Repair a host, or start the service again. If it was stopped for good, end this alert with: raftctl lock NAME -- true"
+
+      # The time outlasts a hand-over, and the reboot of a standby.
+      - alert: RaftdLockWithoutStandby
+        expr: avg by (lock) (raftd_lock_no_standby{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5 or (quantile(0.5, raftd_locks_no_standby{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_lock_held{job="raftd"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.lock }}The lock {{ . }}{{ else }}A lock{{ end }} has no standby"
+          description: "Its holder runs, but no other host could take over. raftctl locks shows the hosts that are out or unfit, and why. Repair one, or start the service on another host."
+
+      - alert: RaftdLockStuck
+        expr: avg by (lock) (raftd_lock_stuck{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) >= 0.5 or (quantile(0.5, raftd_locks_stuck{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_lock_held{job="raftd"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The holder of {{ with $labels.lock }}the lock {{ . }}{{ else }}a lock{{ end }} is stuck"
+          description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME moves the lock without that proof."
 
       # A lock that scripts take often on purpose needs an exception, as in raftd_lock_changes_total{lock!="queue"}.
       - alert: RaftdLockFlaps

@@ -58,20 +58,26 @@ bool lock_fails_check(const struct state *state, const struct state_kv *holder,
     return false;
 }
 
+bool lock_is_stuck(const struct state *state, struct cursor name, uint64_t lease)
+{
+    return notes_find(state, name, lease).flags & NOTE_STUCK;
+}
+
 /* ---- For clients ---- */
 
-void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease)
+void lock_put_marks(struct jw *j, const struct node *node, struct cursor name, uint64_t lease)
 {
     const struct own_contestant c = own_contestant(node_state(node), lease);
-    const char *name = c.member ? node_member_name(node, c.member) : "";
+    const char *member = c.member ? node_member_name(node, c.member) : "";
 
     jw_u64_or_null(j, "member", c.member != 0, c.member);
-    if (name[0]) {
-        jw_str(j, "member_name", name);
+    if (member[0]) {
+        jw_str(j, "member_name", member);
     }
     jw_flag(j, "evicted", c.is_evicted);
     jw_flag(j, "stopping", c.is_asked);
     jw_flag(j, "starting", c.is_starting);
+    jw_flag(j, "stuck", lock_is_stuck(node_state(node), name, lease));
 }
 
 void lock_put_since(struct jw *j, const struct lock_history *history, const struct state_kv *holder)
@@ -94,7 +100,7 @@ void lock_put_fields(struct jw *j, const struct node *node, const struct blob *n
         jw_bytes(j, "value", holder->value, holder->value_size);
         native_report_lease_id(j, "lease", holder->lease);
         jw_u64(j, "fence", holder->create_revision);
-        lock_put_marks(j, node, holder->lease);
+        lock_put_marks(j, node, cursor_over(name->data, name->size), holder->lease);
         lock_put_since(j, node_lock_history(node), holder);
     } else {
         jw_null(j, "value");

@@ -29,8 +29,10 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
 bool lock_fails_check(const struct state *state, const struct state_kv *holder,
                       const struct state_kv *contestant);
 
-/* What the marks of a contestant's lease say (state/own.h). */
-void lock_put_marks(struct jw *j, const struct node *node, uint64_t lease);
+bool lock_is_stuck(const struct state *state, struct cursor name, uint64_t lease);
+
+/* What the marks of a contestant's lease (state/own.h) and its note say. */
+void lock_put_marks(struct jw *j, const struct node *node, struct cursor name, uint64_t lease);
 /* Since when this contestant holds its lock, as far as the history knows. */
 void lock_put_since(struct jw *j, const struct lock_history *history,
                     const struct state_kv *holder);

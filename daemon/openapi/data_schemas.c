@@ -65,7 +65,8 @@ const struct schema data_schemas[] = {
         FIELD("member_name", F_STRING | F_ABSENT, "The name of that member, if the node knows it.")
         FLAG("evicted", "if the holder was evicted, and its lease has not ended yet.")
         FLAG("stopping", "if the holder was asked to step down.")
-        FLAG("starting", "if the holder got the lock by a move, and does not run yet.")
+        FLAG("starting", "if the program of a new holder does not run yet, or has not passed its check yet.")
+        FLAG("stuck", "if the holder cannot stop its work, and so keeps the lock.")
         FIELD("since_ms", F_INTEGER | F_NULL, "When the holder got the lock, in milliseconds since 1970 on the leader's clock, or null if that is unknown.")
         FLAG("since_bound", "if the node did not see that change, so it may have been earlier."))},
     {"Holder", "The client that holds a lock.", FIELDS(

@@ -119,6 +119,8 @@ const struct schema node_schemas[] = {
         FIELD("key_watches", F_INTEGER, "The number of watches of keys on this node.")
         FIELD("abandoned_locks", F_INTEGER, "The number of free locks that seem to be a service's.")
         FIELD("flapping_locks", F_INTEGER, "The number of locks that change their holder too often.")
+        FIELD("stuck_locks", F_INTEGER, "The number of locks whose holder cannot stop its work.")
+        FIELD("no_standby_locks", F_INTEGER, "The number of held services that no contestant could take over.")
         FIELD("history", F_OBJECT, "The changes of keys that the node keeps for watches.")
         FIELD("history.oldest_revision", INTEGER_OR_NULL, "The oldest revision in it, or null at level 1.")
         FIELD("history.changes", F_INTEGER, "The number of changes.")
@@ -160,10 +162,10 @@ const struct schema node_schemas[] = {
         FIELD("counts", F_OBJECT, "Counters, for rates.")
         FIELD("counts.writes", F_INTEGER, "The revision.")
         FIELD("counts.reads", F_INTEGER, "The number of reads that this process has answered.")
-        FIELD_OF("locks", F_OBJECT | F_LIST | F_NULL, "HeldLock", "Up to 100 held locks, by name. Locks that flap, are evicted or are moved are preferred.")
+        FIELD_OF("locks", F_OBJECT | F_LIST | F_NULL, "HeldLock", "Up to 100 held locks, by name. Locks that flap, are evicted, moved or stuck, or lack a standby are preferred.")
         FIELD("locks_count", INTEGER_OR_NULL, "The number of held locks.")
         FIELD("locks_partial", F_BOOLEAN, "Always false.")
-        FIELD_OF("free_locks", F_OBJECT | F_LIST | F_NULL, "FreeLock", "Up to 20 locks that have lost their last contestant, the abandoned ones first.")
+        FIELD_OF("free_locks", F_OBJECT | F_LIST | F_NULL, "FreeLock", "Up to 20 locks that have lost their last contestant or whose hosts are all out, the abandoned ones first.")
         FIELD("free_locks_count", INTEGER_OR_NULL, "The number of such locks.")
         FIELD("leases", F_OBJECT | F_LIST | F_NULL, "Always null over HTTP.")
         FIELD("leases_count", F_INTEGER, "The number of key leases.")
@@ -191,8 +193,16 @@ const struct schema node_schemas[] = {
         FIELD("name", F_STRING, "The name of the lock.")
         FIELD("name_base64", F_STRING | F_ABSENT, "The name in base64, too, if it is not UTF-8.")
         ALL_OF("Flaps", 0)
-        FIELD_OF("changes", F_OBJECT | F_LIST, "BriefLockChange", "The newest 4 to 32 changes.")
-        CUT)},
+        FIELD_OF("changes", F_OBJECT | F_LIST, "BriefLockChange", "The newest 4 to 32 changes, as far as the node knows any.")
+        CUT
+        FLAG("service", "if a contestant says that the lock should have a standby.")
+        FIELD_OF("unready", F_OBJECT | F_LIST | F_ABSENT, "UnreadyHost", "Up to 8 hosts that wait but have a fault, or are outside the line."))},
+    {"UnreadyHost", "A host that wants a lock, but is not ready for it.", FIELDS(
+        FIELD("member", INTEGER_OR_NULL, "The id of its member, or null if that is unknown.")
+        FIELD("state", F_STRING, "Outside the line: `out` or `drained`. In the line: `evicted`; `unfit` if it cannot run its program or fails "
+              "its check; `doubtful` if that check has passed on no standby, so that this one still counts as a standby.")
+        FIELD("place", INTEGER_OR_NULL, "Its place among those that wait, from 1, or null if it is outside the line.")
+        FIELD("why", F_STRING | F_ABSENT, "Its own reason, without the output of a script."))},
     {"HeldLock", "A lock that has a holder.", FIELDS(
         ALL_OF("ListedLock", 0)
         FIELD("value", F_STRING, "The holder's value, cut to 100 bytes.")
@@ -201,13 +211,16 @@ const struct schema node_schemas[] = {
         FIELD("ttl_ms", F_INTEGER, "The TTL of the holder's lease.")
         FIELD("waiting", F_INTEGER, "The number of contestants that wait.")
         FIELD("waiting_members", F_INTEGER | F_LIST | F_NULL_ITEMS, "The members of the first 8 of them.")
-        FIELD("standbys", F_INTEGER, "How many of them could take over: they are not evicted or unfit, and not known to fail their check.")
+        FIELD("standbys", F_INTEGER, "How many of the first 32 could take over: they are not evicted or unfit, and not known to fail their check.")
+        FLAG("no_standby", "if the lock is a service's, and `standbys` is 0.")
+        FIELD("why", F_STRING | F_ABSENT, "Why the holder is stuck or fails its check, without the output of a script.")
         ALL_OF("HolderDetails", 0))},
-    {"FreeLock", "A lock that has lost its last contestant.", FIELDS(
+    {"FreeLock", "A lock that has lost its last contestant, or whose hosts are all outside the line.", FIELDS(
         ALL_OF("ListedLock", 0)
-        FIELD("since_ms", F_INTEGER, "When it became free, on the leader's wall clock.")
+        FIELD("since_ms", INTEGER_OR_NULL, "When it became free, on the leader's wall clock, or null if the node knows no earlier holder.")
         FLAG("since_bound", "if the node did not see that change, so it may have been earlier.")
-        FIELD("cause", F_STRING, "The cause of its last change.")
+        FIELD("cause", STRING_OR_NULL, "The cause of its last change, or null if the node knows none.")
+        FLAG("all_out", "if hosts want the lock, but all are outside the line.")
         FIELD("previous", INTEGER_OR_NULL, "The member of its last holder.")
         ABANDONED)},
 

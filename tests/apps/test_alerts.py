@@ -9,6 +9,7 @@ from certs import Certs
 from exec_jobs import Exec
 from harness import CALM, ROOT, wait_until
 from small_disk import disk_state, put_data_on
+from viewing import SERVICE, STUCK, noted
 
 RULES = ROOT / "conf/prometheus/raftd.rules.yml"
 SAMPLE = re.compile(r"^([a-z0-9_]+)(?:\{(.*)\})? (\S+)$", re.M)
@@ -125,6 +126,16 @@ def test_locks(make_cluster, tmp_path):
         job.wait()
     after = scrape([node])
     assert firing(tmp_path, before, after, minute=MINUTES + 5) == {"RaftdLockFlaps", "RaftdLockWithoutHolder"}
+
+
+def test_services(make_cluster, tmp_path):
+    node = make_cluster(1, options=CALM).formed()[1]
+    before = scrape([node])
+    noted(node, "alone", SERVICE | STUCK, "db.service does not stop")
+    noted(node, "never-held", SERVICE, "no carrier", outside=True)
+    wait_until(lambda: node.status()["abandoned_locks"] and node.status()["stuck_locks"], 10, "both have a note")
+    assert firing(tmp_path, before, scrape([node])) == {
+        "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockWithoutHolder"}
 
 
 # Situations that take long to cause. Instead, this metric of a healthy cluster gets this value.

@@ -11,6 +11,7 @@ from certs import Certs
 from gateway import Client, b64
 from harness import WITH_PARENT, wait_until
 from openapi import Mismatch, Port
+from viewing import DOUBTFUL, PROVEN, SERVICE, STUCK, noted
 
 SPECIFICATION = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.yaml")
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -170,6 +171,14 @@ def a_move(api, http, node, tmp_path):
             until("starting", True)
 
 
+def a_service(api, http, node):
+    noted(node, "service", SERVICE | STUCK, "it does not stop")
+    noted(node, "service", SERVICE | DOUBTFUL | PROVEN, "its check fails")
+    noted(node, "out", SERVICE, outside=True)
+    wait_until(lambda: any(lock.get("all_out") for lock in http.ask("getOverview")["free_locks"]), 30, "it is out")
+    assert api.ask("getLock", name="service")["stuck"]
+
+
 def a_full_quota(api):
     api.ask("putKey", body=LARGEST, key="large")
     api.ask("putKey", 507, body=LARGEST, key="larger")
@@ -238,6 +247,7 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     locks(api, http, node)
     node.run("once", "\udcff", "--every", "1h", "--value", "\udcff", "--", "false")
     node.run("once", "job", "--every", "1h", "--", "true")
+    a_service(api, http, node)
     views(http)
     a_full_quota(api)
 

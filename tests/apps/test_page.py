@@ -8,7 +8,7 @@ from browser import Browser
 from harness import CALM, WITH_PARENT, wait_until
 from selenium.webdriver import ActionChains, Keys
 from test_https import secured
-from viewing import changes, contend
+from viewing import SERVICE, STARTS, STUCK, changes, contend, noted
 
 PROXY = """defaults
     mode http
@@ -122,6 +122,20 @@ def test_a_failed_job_is_named_with_its_host(browser, single):
         run("report", "db1", "true")
         browser.shows("#jobs tr:last-child", r"report\s+succeeded\s+db1")
         assert browser.text("#troubles") == ""
+
+
+def test_the_hosts_of_a_service(browser, trio):
+    with browser.visit(f"http://{trio[1].http}/"):
+        browser.shows("#verdict", "Healthy")
+        noted(trio[2], "db", SERVICE, 'not <b>ready</b>: exit status 1, "secret"', outside=True)
+        browser.shows("#verdict", "Lock without a holder")
+        browser.shows("#locks", r"db\s+no holder[\s\S]*n2 is out: not <b>ready</b>: exit status 1\s*$")
+        browser.run("locks.querySelector('td > button').click()")
+        browser.shows("#lock-state", "outside the line")
+        noted(trio[1], "db", SERVICE | STARTS)
+        browser.shows("#locks", r"db\s+no standby, starting")
+        noted(trio[3], "files", STUCK, "it does not stop")
+        browser.shows("#locks tr", r"files\s+stuck[\s\S]*n3 is stuck: it does not stop")
 
 
 def test_keyboard_selection_and_a_long_history(browser, make_cluster):

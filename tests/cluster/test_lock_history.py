@@ -6,7 +6,7 @@ from harness import CALM, wait_until
 from test_http import metrics
 from test_lock import _node, _start, finish, holding, run, waiting  # noqa: F401 (fixtures)
 from test_snapshots import SHORT, installed
-from viewing import contend
+from viewing import DOUBTFUL, PROVEN, SERVICE, STARTS, STUCK, contend, noted
 
 FILE = "log/locks"
 
@@ -52,6 +52,40 @@ def test_all_members_agree_on_a_service_that_loses_its_holders(make_cluster, sta
     node.ok("health")
     assert run(node, "true")[0] == 0
     wait_until(lambda: sample(node, "abandoned") == 0, 10, "a plain release ends the alert")
+
+
+def test_the_hosts_of_a_service(make_cluster):
+    one, two, three = make_cluster(3, options=CALM).formed()
+    why = 'exit status 1, "secret"'
+
+    def shows(field, **expected):
+        def row():
+            rows = one.ok("locks")[field]
+            return rows and {key: rows[0].get(key) for key in expected} == expected
+        wait_until(row, 10, f"{field} has {expected}")
+
+    for _ in range(2):  # an old and a new lease
+        noted(three, "m", SERVICE, why, outside=True)
+    out = {"member": 3, "state": "out", "place": None, "why": why}
+    shows("free_locks", abandoned=True, since_ms=None, unready=[out])
+    assert sample(one, "abandoned") == 1 and "secret" not in one.get("/v1/overview").text
+    assert f"m: n3 is out: {why}\n" in one.run("locks", text=True).stderr
+
+    noted(one, "m", SERVICE | STARTS)
+    shows("locks", standbys=0, no_standby=True, starting=True)
+    health = one.get("/health/lock/m")
+    assert health.status == 200 and "but the holder is starting" in health.text
+    assert sample(one, "no_standby") == one.status()["no_standby_locks"] == 1
+
+    noted(two, "m", SERVICE | DOUBTFUL)  # its check may pass only on a holder
+    shows("locks", standbys=1, no_standby=None, unready=[{"member": 2, "state": "doubtful", "place": 1}, out])
+    noted(three, "m", SERVICE | PROVEN)
+    shows("locks", standbys=1, waiting=2, unready=[{"member": 2, "state": "unfit", "place": 1}])
+
+    noted(one, "a", STUCK, why)
+    shows("locks", stuck=True, why=why)
+    assert sample(one, "stuck", "a") == 1 and "secret" not in one.get("/v1/overview").text
+    assert one.get("/health/lock/a").status == 503 and one.run("holder", "a", text=True).stdout.endswith(", stuck\n")
 
 
 def test_remove_server_names_the_locks_of_the_member(make_cluster, start):

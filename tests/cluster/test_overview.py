@@ -183,6 +183,7 @@ def test_which_clients_see_locks(make_cluster, has_users, setting, shown):
     lock = {"name": "db", "value": "holder", "fence": node.ok("get", f"db/{leases[0]}")["create_revision"],
             "ttl_ms": 600000, "waiting": 1}
     full = ask(node, "overview")
+    lock["standbys"] = 1
     lock |= {field: full["locks"][0][field] for field in ("member", "since_ms", "waiting_members", "changes")}
     assert node.get("/v1/history?lock=db").status == (200 if shown else 403)
     assert ('lock="db"' in node.get("/metrics").text) == shown

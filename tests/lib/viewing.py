@@ -6,7 +6,10 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
+from admin_socket import AdminSocket
 from harness import Node
+
+SERVICE, STARTS, DOUBTFUL, PROVEN, STUCK = 2, 4, 8, 16, 32  # the flags of a note
 
 
 def changes(node: Node) -> list[dict[str, Any]]:
@@ -17,6 +20,18 @@ def contend(node: Node, name: str, value: str) -> str:
     """Enter the line of a lock. Returns the lease."""
     lease = node.ok("add-lease", "--ttl", "10m")["lease"]
     node.ok("put", "--lease", lease, f"{name}/{lease}", value)
+    return lease
+
+
+def noted(node: Node, name: str, flags: int, why: str = "", outside: bool = False) -> str:
+    """Enter the line of a lock with a note, or stay outside. Returns the lease. The note follows in a moment."""
+    lease = node.ok("add-lease", "--ttl", "10m")["lease"]
+    fields = {"key": name, "lease": int(lease, 16), "yields": True, "note_flags": flags}
+    with AdminSocket(node.sock) as admin:
+        for command in ["note-lock"] if outside else ["enter-lock", "hold-lock"]:
+            admin.send((command, {**fields, "value": f"10.0.0.{node.id}" if command == "enter-lock" else why}))
+            code, message, _ = admin.reply()
+            assert code == 0, message
     return lease
 
 

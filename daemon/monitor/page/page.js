@@ -28,13 +28,25 @@ const ABSENCES = ["started", "stopped", "paused", "removed"];  // the node does 
 
 // The first flag that a lock has gives its state: [flag, text, classes, meaning]. Locks are listed in this order.
 const LOCK_STATES = [
-  ["abandoned", "no holder", "alarm strong bad", "The last holder is gone, and no client waits."],
+  ["abandoned", "no holder", "alarm strong bad", "The service does not run, and its line is empty."],
+  ["stuck", "stuck", "alarm strong bad", "The holder cannot stop its work, so it keeps the lock."],
   ["flapping", "flapping", "alarm strong warn", "The holder changes again and again."],
+  ["no_standby", "no standby", "alarm strong warn", "No other host could take over."],
+  ["all_out", "all out", "alarm strong warn", "Each host that wants the lock is outside the line."],
   ["evicted", "evicted", "dot warn", "The holder was evicted, and can no longer renew its lease."],
   ["stopping", "stopping", "dot warn", "The holder was asked to step down."],
-  ["starting", "starting", "dot warn", "The program of the new holder does not run yet."],
+  ["starting", "starting", "dot warn", "The new holder does not run yet, or has not passed its check."],
   ["fence", "held", "dot good"],
   ["name", "free", "dot muted"],
+];
+const PHASES = ["evicted", "stopping", "starting"];  // a trouble of the lock does not hide them
+// [flag, headline, tone, the verb for one lock, and for several]
+const LOCK_TROUBLES = [
+  ["abandoned", "Lock without a holder", "bad", "has no holder", "have no holder"],
+  ["stuck", "Stuck holder", "bad", "is stuck", "are stuck"],
+  ["flapping", "Flapping lock", "warn", "is flapping", "are flapping"],
+  ["no_standby", "Service without a standby", "warn", "has no standby", "have no standby"],
+  ["all_out", "Lock without a holder", "warn", "has no host that is ready", "have no host that is ready"],
 ];
 // The other causes are words already.
 const LOCK_CAUSES = {check_failed: "check failed", address_taken: "address taken", unseen: "not seen here"};
@@ -140,11 +152,13 @@ function drawHead({status}) {
   const [verdict, tone] = VERDICTS[status.health.status] ?? [status.health.status, "warn"];
   put($("cluster"), status.cluster.name ?? "");
   put($("self"), `as seen by ${label(status.node.id, status.node.name)}`);
-  put($("verdict"), verdict, `dot ${tone}`);
-  put($("summary"), capital(status.health.summary.replace(new RegExp(`^${verdict}: `, "i"), "")));
+  const worst = tone === "good" && LOCK_TROUBLES.find(([flag]) => countOf(flag));
+  put($("verdict"), worst ? worst[1] : verdict, worst ? `alarm ${worst[2]}` : `dot ${tone}`);
+  put($("summary"), worst ? `The cluster itself is ${status.health.summary}`
+                          : capital(status.health.summary.replace(new RegExp(`^${verdict}: `, "i"), "")));
   put($("facts"), [plural(status.keys, "key"), plural(status.key_leases, "lease"), `revision ${status.revision}`,
                    `raftd ${status.version}`, `up\u00a0${duration(status.process.uptime_ms)}`].join(" · "));
-  const troubles = `${lockTroubles(status)} ${jobTroubles(overview)}`.trim();
+  const troubles = `${lockTroubles()} ${jobTroubles(overview)}`.trim();
   put($("troubles"), troubles);
   drawTab(...tone !== "bad" && troubles ? [troubles, "bad"] : [verdict, tone]);
 }
@@ -326,26 +340,40 @@ const memberName = id => id ? nameOf(id) ?? `node ${id}` : "unknown";
 const valueText = ({value, value_cut}) => printable(value ?? "") + (value_cut ? "…" : "");
 const byName = new Intl.Collator("en", {numeric: true}).compare;
 
-// After a downgrade, or behind a proxy, an earlier raftd may answer. It sends no changes.
+// A lock may never have had a holder. After a downgrade, or behind a proxy, an earlier raftd may send no changes.
 function allLocks() {
-  const unseen = [{at_ms: overview.now_ms, held: true, cause: "unseen"}];
-  return [...overview.locks ?? [], ...overview.free_locks ?? []].map(lock => ({changes: unseen, ...lock}));
+  const unseen = lock => [{at_ms: overview.now_ms, held: !!lock.fence, cause: lock.fence ? "unseen" : ""}];
+  return [...overview.locks ?? [], ...overview.free_locks ?? []]
+    .map(lock => ({...lock, changes: lock.changes?.length ? lock.changes : unseen(lock)}));
 }
 
-// The verdict is about raftd alone. raftd counts all locks, but may send only some.
-function lockTroubles(status) {
-  const sentence = (count, flag, one, many) => {
-    const only = count === 1 && allLocks().find(lock => lock[flag]);
+// raftd's verdict is about raftd alone. It counts the troubles of all locks, but may send only some locks.
+const locksWith = flag => allLocks().filter(lock => lock[flag] && !(flag === "all_out" && lock.abandoned));
+const countOf = flag => overview.status[`${flag}_locks`] ?? locksWith(flag).length;
+
+function lockTroubles() {
+  return LOCK_TROUBLES.filter(([flag]) => countOf(flag)).map(([flag, , , one, many]) => {
+    const count = countOf(flag);
+    const only = count === 1 && locksWith(flag)[0];
     const subject = only ? `Lock “${short(lockName(only))}”` : plural(count, "lock");
-    return count ? `${subject} ${count === 1 ? one : many}.` : [];
-  };
-  return [sentence(status.abandoned_locks, "abandoned", "has no holder", "have no holder"),
-          sentence(status.flapping_locks, "flapping", "is flapping", "are flapping")].flat().join(" ");
+    return `${subject} ${count === 1 ? one : many}.`;
+  }).join(" ");
 }
 
-function waitingText({waiting, waiting_members: line = []}) {
+// A line for each host that is stuck, out or not ready.
+function fillHosts(cell, lock) {
+  const state = lock.stuck ? "stuck" : lock.starting && lock.why && "starting";
+  const hosts = [...state ? [{...lock, state}] : [], ...lock.unready ?? []];
+  list(cell, "p", hosts, (line, {member, state, why}) => {
+    const reason = why ? `: ${printable(why)}` : "";
+    put(line, `${memberName(member)} is ${state}${reason}`, {stuck: "bad", drained: "muted"}[state] ?? "warn");
+  });
+}
+
+function waitingText({waiting, waiting_members: line = [], unready = []}) {
   if (!line.some(Boolean)) return waiting ? plural(waiting, "client") : "";
-  return line.map(memberName).join(", ") + (waiting > line.length ? ` and ${number(waiting - line.length)} more` : "");
+  const names = line.map((id, i) => memberName(id) + (unready.some(host => host.place === i + 1) ? "\u00a0(!)" : ""));
+  return names.join(", ") + (waiting > line.length ? ` and ${number(waiting - line.length)} more` : "");
 }
 
 // An overview has only the cause of a change, which is about the previous holder.
@@ -376,7 +404,10 @@ function toggleLock(key) {
 }
 
 function lockCells(lock, range) {
-  const [flag, ...known] = LOCK_STATES[lockRank(lock)];
+  const [flag, word, ...looks] = LOCK_STATES[lockRank(lock)];
+  const phase = PHASES.find(each => lock[each]);
+  const hasBoth = phase && phase !== flag && (flag !== "stuck" || phase === "evicted");
+  const known = [hasBoth ? `${word}, ${phase}` : word, ...looks];
   const isDoubtful = flag === "fence" && !overview.status.leader;
   const state = isDoubtful ? ["held?", "dot muted", "This node knows no leader, so the holder may be gone."] : known;
   const fillName = cell => {
@@ -392,7 +423,7 @@ function lockCells(lock, range) {
   return [[fillName, "strong", lockName(lock)], state,
           whole(lock.fence ? memberName(lock.member) : ""), whole(valueText(lock)),
           [since, "", since && `${since}: ${age}`], whole(waitingText(lock)),
-          whole(causeText(lock.changes, lock.changes.length - 1)),
+          whole(causeText(lock.changes, lock.changes.length - 1)), [cell => fillHosts(cell, lock)],
           [cell => drawTrack(cell, spansOf([...older, ...lockSteps(lock, lock.changes)], range))]];
 }
 
@@ -413,20 +444,21 @@ async function takeLockHistory(lock) {
 function drawDetails(row, lock) {
   const history = opened.history ?? lock;
   const steps = lockSteps(lock, history.changes);
+  const known = steps.filter(step => step.cause);
   const whole = Math.max(1e3, overview.now_ms - history.changes[0].at_ms);
   const range = $("lock-ranges").isChosen ? rangeMs("lock-ranges", history.changes[0].at_ms) : whole;
   const facts = [lock.flapping && `${plural(lock.recent_holders, "holder")} and ` +
                                   `${plural(lock.recent_failures, "failure")} in 10 minutes`,
                  lock.fence && `Fence ${lock.fence} · TTL ${duration(lock.ttl_ms)}`,
                  history.changes_cut && "Older changes are not shown"];
-  if (!row.firstChild) row.appendChild(make("td", {colSpan: 8})).append(details);
+  if (!row.firstChild) row.appendChild(make("td", {colSpan: 9})).append(details);
   details.hidden = false;
   put($("lock-name"), lock.name.length > SHORT_NAME ? lockName(lock) : "");
   put($("lock-state"), LOCK_STATES.filter(([flag]) => lock[flag]).map(state => state[3] ?? "").join(" ").trim());
   put($("lock-facts"), facts.filter(Boolean).join(" · "));
   drawLanes("lock-lanes", [["none", "no holder"]], spansOf(steps, range));
   drawAxis("lock-axis", range);
-  changesTable("lock-changes", "lock-more", steps, change => [change.at_ms, change.fence].join(), change => [
+  changesTable("lock-changes", "lock-more", known, change => [change.at_ms, change.fence].join(), change => [
     [clock(change.at_ms), "muted"],
     change.held ? [change.text, "long strong"] : [change.text, change.tone === "bad" ? "bad" : "muted"],
     [capital(change.reason), "long"], [valueText(change), "long"], [String(change.fence ?? "")],
@@ -447,7 +479,7 @@ function locksNote({locks, locks_count, free_locks_count, status}) {
 // A short list shows the locks that need attention. But only trouble moves a row up: a planned move is over soon.
 function shownLocks(all) {
   const inOrder = rank => (a, b) => rank(a) - rank(b) || byName(a.name, b.name);
-  const place = lock => lock.abandoned || lock.flapping || !lock.fence ? lockRank(lock) : LOCK_STATES.length - 2;
+  const place = lock => PHASES.includes(LOCK_STATES[lockRank(lock)][0]) ? LOCK_STATES.length - 2 : lockRank(lock);
   const isShown = (lock, i) => i < LOCKS_SHOWN || isExpanded("locks-more") || lockKey(lock) === opened.key;
   return all.sort(inOrder(lockRank)).filter(isShown).sort(inOrder(place));
 }

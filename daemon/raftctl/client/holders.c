@@ -46,7 +46,7 @@ bool holder_put_member(const json_t *holder, struct buf *out)
 /* A column of its own, so that `cut -f2` ends with the lease. */
 static void put_details(const json_t *holder, struct buf *out)
 {
-    static const char *const states[] = {"starting", "stopping", "evicted"};
+    static const char *const states[] = {"starting", "stopping", "stuck", "evicted"};
     uint64_t since_ms = answer_number(holder, "since_ms", 0);
 
     if (!json_object_get(holder, "member")) { /* an earlier raftd */

@@ -382,20 +382,20 @@ void status_put_troubles(const json_t *members, struct buf *out)
 /* The verdict on the cluster does not include them. */
 static void put_lock_troubles(const json_t *status, struct buf *out)
 {
-    uint64_t abandoned = answer_number(status, "abandoned_locks", 0);
-    uint64_t flapping = answer_number(status, "flapping_locks", 0);
+    static const char *const troubles[][2] = {{"abandoned_locks", "without a holder"},
+                                              {"stuck_locks", "stuck"},
+                                              {"flapping_locks", "flapping"},
+                                              {"no_standby_locks", "without a standby"}};
+    size_t begin = out->size;
 
-    if (abandoned == 0 && flapping == 0) {
-        return;
+    for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        uint64_t count = answer_number(status, troubles[i][0], 0);
+        if (count) {
+            buf_printf(out, "%s%" PRIu64 " %s", out->size > begin ? ", " : "locks     ", count,
+                       troubles[i][1]);
+        }
     }
-    buf_put_str(out, "locks     ");
-    if (abandoned) {
-        buf_printf(out, "%" PRIu64 " without a holder%s", abandoned, flapping ? ", " : "");
-    }
-    if (flapping) {
-        buf_printf(out, "%" PRIu64 " flapping", flapping);
-    }
-    buf_put_str(out, ": see raftctl locks\n");
+    buf_put_str(out, out->size > begin ? ": see raftctl locks\n" : "");
 }
 
 void render_status(const struct result *r, struct buf *out)

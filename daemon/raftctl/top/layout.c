@@ -13,7 +13,7 @@
 
 enum {
     ROWS_FOR_BARS = 6,     /* a lower window begins with the verdict */
-    LOCKS_PREFERRED = 8,   /* so many get their rows before the other lists grow */
+    LOCKS_PREFERRED = 10,  /* so many get their rows before the other lists grow */
     ROWS_FOR_DETAILS = 32, /* from this height on: the disk, and a blank line above each list */
 };
 
@@ -198,15 +198,18 @@ static void mark_members(struct section *s, const json_t *members)
     picture_wrap(&s->table, STYLE_PLAIN, &text, 2);
 }
 
-static void mark_locks(struct section *s, const json_t *locks, const struct view *view)
+static void mark_locks(struct section *s, const json_t *overview, const json_t *locks,
+                       const struct view *view)
 {
+    struct buf text = BUF_INIT;
+
     for (uint32_t i = 0; i < s->rows; i++) {
-        if (view->cursor.size && view->cursor.row == i) {
-            s->table.lines[1 + i].style = STYLE_CURSOR;
-        } else if (lock_is_in_trouble(json_array_get(locks, i))) {
-            s->table.lines[1 + i].style = STYLE_FAULTY;
-        }
+        bool is_selected = view->cursor.size && view->cursor.row == i;
+        s->table.lines[1 + i].style =
+            is_selected ? STYLE_CURSOR : lock_style(json_array_get(locks, i));
     }
+    locks_put_hosts(overview, locks, &text);
+    picture_wrap(&s->table, STYLE_PLAIN, &text, 2);
 }
 
 static struct section section_of(const struct list *l, const struct scene *scene,
@@ -224,7 +227,7 @@ static struct section section_of(const struct list *l, const struct scene *scene
         if (l == &lists[LIST_MEMBERS]) {
             mark_members(&s, rows);
         } else if (l == &lists[LIST_LOCKS]) {
-            mark_locks(&s, rows, view);
+            mark_locks(&s, scene->overview, rows, view);
         }
         s.length = s.table.count - 1;
     }
@@ -232,27 +235,39 @@ static struct section section_of(const struct list *l, const struct scene *scene
     return s;
 }
 
-/* All members come first, then a row or two of each other list that fits, then more locks. The rest
- * is shared equally. */
+static void grow_locks(struct section *locks, uint32_t *space)
+{
+    uint32_t wanted = locks->rows > LOCKS_PREFERRED ? LOCKS_PREFERRED : locks->length;
+
+    for (; locks->shown && locks->shown < wanted && *space; --*space) {
+        locks->shown++;
+    }
+}
+
+/* All members come first, and all locks if they are few. Then a row or two of the history, more lines of
+ * the locks, and a lease, as far as they fit. The rest is shared equally. */
 static void share(struct section *sections, uint32_t space, uint32_t title_lines)
 {
     static const enum list_id by_rank[LIST_COUNT] = {LIST_MEMBERS, LIST_LOCKS, LIST_HISTORY,
                                                      LIST_LEASES};
     struct section *locks = &sections[LIST_LOCKS];
+    const uint32_t few = locks->rows > LOCKS_PREFERRED ? 2 : locks->rows;
+    const uint32_t least[LIST_COUNT] = {
+        [LIST_MEMBERS] = UINT32_MAX, [LIST_LOCKS] = few, [LIST_HISTORY] = 2, [LIST_LEASES] = 1};
 
     for (size_t i = 0; i < LIST_COUNT; i++) {
         struct section *s = &sections[by_rank[i]];
         uint32_t frame = title_lines + (s->rows > 0);
-        uint32_t least = by_rank[i] == LIST_LEASES ? 1 : 2;
+        if (by_rank[i] == LIST_LEASES && s->rows) {
+            grow_locks(locks, &space);
+        }
         s->placed = s->list && space >= frame + (s->rows > 0);
         if (s->placed) {
-            s->shown = lesser(space - frame, i == 0 ? s->rows : lesser(s->rows, least));
+            s->shown = lesser(space - frame, lesser(s->rows, least[by_rank[i]]));
             space -= frame + s->shown;
         }
     }
-    for (; locks->shown && locks->shown < lesser(locks->rows, LOCKS_PREFERRED) && space; space--) {
-        locks->shown++;
-    }
+    grow_locks(locks, &space);
     for (uint32_t before = 0; space != before;) {
         before = space;
         for (size_t i = 0; i < LIST_COUNT && space; i++) {

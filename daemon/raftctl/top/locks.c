@@ -10,12 +10,13 @@
 
 static bool has(const json_t *row, const char *flag)
 {
-    return json_is_true(json_object_get(row, flag));
+    return json_is_true(json_object_get(row, flag)) || json_array_size(json_object_get(row, flag));
 }
 
 /* ---- States ---- */
 
-enum { ABANDONED, FLAPPING, EVICTED, STOPPING, STARTING, HELD, FREE, STATES };
+enum { ABANDONED, STUCK, FLAPPING, NO_STANDBY, ALL_OUT, TROUBLES };
+enum { EVICTED = TROUBLES, STOPPING, STARTING, HELD, FREE, STATES };
 enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further places in the order by state */
 
 /* Capitals stand out also without colours. */
@@ -24,11 +25,14 @@ static const struct {
     const char *word;
     const char *meaning;
 } states[STATES] = {
-    [ABANDONED] = {"abandoned", "NO HOLDER", "the last holder is gone, and no client waits"},
+    [ABANDONED] = {"abandoned", "NO HOLDER", "the service does not run, and its line is empty"},
+    [STUCK] = {"stuck", "stuck", "the holder cannot stop its work, so it keeps the lock"},
     [FLAPPING] = {"flapping", "FLAPPING", "the holder changes again and again"},
+    [NO_STANDBY] = {"no_standby", "NO STANDBY", "no other host could take over"},
+    [ALL_OUT] = {"all_out", "ALL OUT", "each host that wants the lock is outside the line"},
     [EVICTED] = {"evicted", "evicted", "the holder can no longer renew its lease"},
     [STOPPING] = {"stopping", "stopping", "the holder was asked to step down"},
-    [STARTING] = {"starting", "starting", "the program of the new holder does not run yet"},
+    [STARTING] = {"starting", "starting", "the holder does not run or pass its check yet"},
     [HELD] = {NULL, "held", NULL},
     [FREE] = {NULL, "free", NULL},
 };
@@ -38,9 +42,9 @@ static bool is_held(const json_t *row)
     return json_is_integer(json_object_get(row, "fence"));
 }
 
-static int state_of(const json_t *row)
+static int state_from(const json_t *row, int first)
 {
-    for (int state = 0; state < HELD; state++) {
+    for (int state = first; state < HELD; state++) {
         if (has(row, states[state].flag)) {
             return state;
         }
@@ -48,9 +52,16 @@ static int state_of(const json_t *row)
     return is_held(row) ? HELD : FREE;
 }
 
-bool lock_is_in_trouble(const json_t *row)
+static int state_of(const json_t *row)
 {
-    return state_of(row) <= FLAPPING;
+    return state_from(row, 0);
+}
+
+enum style lock_style(const json_t *row)
+{
+    int state = state_of(row);
+
+    return state <= FLAPPING ? STYLE_FAULTY : state < HELD ? STYLE_DOUBTFUL : STYLE_PLAIN;
 }
 
 static void add_rows(json_t *all, const json_t *rows)
@@ -134,12 +145,14 @@ void locks_put_troubles(const json_t *answer, struct buf *out)
         const char *count_field;
         const char *verbs[2];
     } troubles[] = {[ABANDONED] = {"abandoned_locks", {"has no holder", "have no holder"}},
-                    [FLAPPING] = {"flapping_locks", {"is flapping", "are flapping"}}};
+                    [STUCK] = {"stuck_locks", {"is stuck", "are stuck"}},
+                    [FLAPPING] = {"flapping_locks", {"is flapping", "are flapping"}},
+                    [NO_STANDBY] = {"no_standby_locks", {"has no standby", "have no standby"}}};
     const json_t *status = json_object_get(answer, "status");
     json_t *rows = locks_rows(answer);
     size_t begin = out->size;
 
-    for (int state = 0; state <= FLAPPING; state++) {
+    for (int state = 0; state <= NO_STANDBY; state++) {
         uint64_t listed = count_flagged(rows, states[state].flag);
         uint64_t count = answer_number(status, troubles[state].count_field, listed);
         if (count) {
@@ -164,17 +177,59 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
     terminal_safe(out, !json_is_integer(id) ? "?" : name && name[0] ? name : number);
 }
 
-static void put_line(const json_t *answer, const json_t *row, const char *comma, struct buf *out)
+/* `mark` follows a contestant that is not ready. */
+static void put_line(const json_t *answer, const json_t *row, const char *comma, const char *mark,
+                     struct buf *out)
 {
     const json_t *line = json_object_get(row, "waiting_members");
     size_t count = json_array_size(line);
 
     for (size_t i = 0; i < count; i++) {
+        json_t *place = json_integer((json_int_t)i + 1);
+
         buf_put_str(out, i ? comma : "");
         put_member(answer, json_array_get(line, i), out);
+        buf_put_str(out,
+                    cell_find_row(json_object_get(row, "unready"), "place", place) ? mark : "");
+        json_decref(place);
     }
     if (count && answer_number(row, "waiting", 0) > count) {
         buf_printf(out, "%s+%" PRIu64, comma, answer_number(row, "waiting", 0) - count);
+    }
+}
+
+static void put_host(const json_t *answer, const json_t *host, const char *state, const char *label,
+                     struct buf *out)
+{
+    const char *why = answer_text(host, "why");
+
+    buf_put_str(out, label);
+    put_member(answer, json_object_get(host, "member"), out);
+    terminal_printf(out, " is %s%s%s\n", state, why ? ": " : "", why ? why : "");
+}
+
+static void put_hosts(const json_t *answer, const json_t *row, const char *label, struct buf *out)
+{
+    const json_t *unready = json_object_get(row, "unready");
+
+    if (has(row, "stuck") || (has(row, "starting") && answer_text(row, "why"))) {
+        put_host(answer, row, has(row, "stuck") ? "stuck" : "starting", label, out);
+    }
+    for (size_t i = 0; i < json_array_size(unready); i++) {
+        const json_t *host = json_array_get(unready, i);
+        put_host(answer, host, answer_or_dash(host, "state"), label, out);
+    }
+}
+
+void locks_put_hosts(const json_t *answer, const json_t *rows, struct buf *out)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        struct buf label = BUF_INIT;
+
+        cell_put_bytes(json_array_get(rows, i), "name", &label);
+        buf_put_str(&label, ": ");
+        put_hosts(answer, json_array_get(rows, i), buf_str(&label), out);
+        buf_done(&label);
     }
 }
 
@@ -190,17 +245,37 @@ static void member_cell(struct table *t, const json_t *answer, const json_t *row
 
 /* ---- The table ---- */
 
+/* A trouble of the lock does not hide what its holder does. */
 static void state_cell(struct table *t, const json_t *answer, const json_t *row)
 {
+    int state = state_of(row), phase = state_from(row, TROUBLES);
+    bool has_both = state != phase && phase < HELD && (state != STUCK || phase == EVICTED);
+
     (void)answer;
-    table_cell(t, "%s", states[state_of(row)].word);
+    table_cell(t, "%s%s%s", states[state].word, has_both ? "," : "",
+               has_both ? states[phase].word : "");
 }
 
+/* Only the table for people keeps the ends of cells. Scripts get no marks. */
 static void next_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     struct buf text = BUF_INIT;
 
-    put_line(answer, row, ",", &text);
+    put_line(answer, row, ",", t->keeps_ends ? "!" : "", &text);
+    cell_take(t, &text);
+}
+
+static void out_cell(struct table *t, const json_t *answer, const json_t *row)
+{
+    const json_t *unready = json_object_get(row, "unready");
+    struct buf text = BUF_INIT;
+
+    for (size_t i = 0; i < json_array_size(unready); i++) {
+        if (!answer_number(json_array_get(unready, i), "place", 0)) {
+            buf_put_str(&text, text.size ? "," : "");
+            put_member(answer, json_object_get(json_array_get(unready, i), "member"), &text);
+        }
+    }
     cell_take(t, &text);
 }
 
@@ -228,8 +303,8 @@ static void full_since_cell(struct table *t, const json_t *answer, const json_t 
     put_since(t, row, 0);
 }
 
-enum column { NAME, STATE, MEMBER, HOLDER, SINCE, WAITING, NEXT, FENCE, TTL, LEASE, FULL_SINCE };
-enum { COLUMNS = LEASE + 1 };
+enum column { NAME, STATE, MEMBER, HOLDER, SINCE, WAITING, NEXT, FENCE, TTL, LEASE, OUT, DATE };
+enum { COLUMNS = LEASE + 1 }; /* without OUT */
 
 /* A cell shows one field, or is made by a function of its own. */
 static const struct {
@@ -248,22 +323,23 @@ static const struct {
     [FENCE] = {"FENCE", "fence", answer_number_cell, NULL},
     [TTL] = {"TTL", "ttl_ms", answer_duration_cell, NULL},
     [LEASE] = {"LEASE", "lease", cell_bytes, NULL},
-    [FULL_SINCE] = {"SINCE", NULL, NULL, full_since_cell},
+    [OUT] = {"OUT", NULL, NULL, out_cell},
+    [DATE] = {"SINCE", NULL, NULL, full_since_cell},
 };
 
-static void fill(const json_t *answer, const json_t *rows, const enum column order[COLUMNS],
+static void fill(const json_t *answer, const json_t *rows, const enum column *order, size_t count,
                  struct table *t)
 {
-    const char *heads[COLUMNS + 1] = {0};
+    const char *heads[TABLE_COLUMNS_MAX + 1] = {0};
 
-    for (size_t i = 0; i < COLUMNS; i++) {
+    for (size_t i = 0; i < count; i++) {
         heads[i] = columns[order[i]].head;
         t->right[i] = order[i] == WAITING || order[i] == FENCE || order[i] == TTL;
     }
     table_heads(t, heads);
-    for (size_t i = 0; i < json_array_size(rows) * COLUMNS; i++) {
-        const json_t *row = json_array_get(rows, i / COLUMNS);
-        enum column c = order[i % COLUMNS];
+    for (size_t i = 0; i < json_array_size(rows) * count; i++) {
+        const json_t *row = json_array_get(rows, i / count);
+        enum column c = order[i % count];
         if (columns[c].field) {
             columns[c].show(t, row, columns[c].field);
         } else {
@@ -274,22 +350,22 @@ static void fill(const json_t *answer, const json_t *rows, const enum column ord
 
 void locks_fill(const json_t *answer, const json_t *rows, struct table *t)
 {
-    static const enum column order[] = {NAME,    STATE, MEMBER, HOLDER, SINCE,
-                                        WAITING, NEXT,  FENCE,  TTL,    LEASE};
+    static const enum column order[] = {NAME, STATE, MEMBER, HOLDER, SINCE, WAITING,
+                                        NEXT, FENCE, TTL,    LEASE,  OUT};
 
     *t = (struct table){.width_max = t->width_max,
-                        .cut_to = {[NAME] = 18, [MEMBER] = 12, [HOLDER] = 21, [NEXT] = 8},
+                        .cut_to = {[NAME] = 18, [MEMBER] = 12, [HOLDER] = 21, [NEXT] = 12},
                         .keeps_ends = true,
-                        .spare = {LEASE, TTL, FENCE, WAITING, NEXT, SINCE, HOLDER}};
-    fill(answer, rows, order, t);
+                        .spare = {LEASE, TTL, FENCE, WAITING, SINCE, NEXT, OUT, HOLDER}};
+    fill(answer, rows, order, COLUMNS + (count_flagged(rows, "unready") > 0), t);
 }
 
 void locks_fill_for_scripts(const json_t *answer, const json_t *rows, struct table *t)
 {
-    static const enum column order[] = {NAME,  HOLDER, FENCE,      WAITING, TTL,
-                                        LEASE, MEMBER, FULL_SINCE, NEXT,    STATE};
+    static const enum column order[] = {NAME,  HOLDER, FENCE, WAITING, TTL,
+                                        LEASE, MEMBER, DATE,  NEXT,    STATE};
 
-    fill(answer, rows, order, t);
+    fill(answer, rows, order, COLUMNS, t);
 }
 
 /* ---- One lock ---- */
@@ -325,7 +401,7 @@ static void put_holder(const json_t *answer, const json_t *row, struct buf *out)
                human_duration_text(answer_number(row, "ttl_ms", 0)).text,
                answer_number(row, "waiting", 0),
                json_array_size(json_object_get(row, "waiting_members")) ? ": " : "");
-    put_line(answer, row, ", ", out);
+    put_line(answer, row, ", ", "!", out);
     buf_put_u8(out, '\n');
 }
 
@@ -348,6 +424,7 @@ void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
     if (is_held(row)) {
         put_holder(answer, row, out);
     }
+    put_hosts(answer, row, "host      ", out);
 }
 
 static void gap_cell(struct table *t, const json_t *change)

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "raftctl/client/terminal.h"
+#include "raftctl/top/picture.h"
 
 /* A new array of the locks with and without a holder. Each row gains the field "state", a number
  * that is lower for a lock that needs more attention. */
@@ -15,8 +16,10 @@ json_t *locks_rows(const json_t *answer);
 /* Of the abandoned locks in such an array, only the newest one stays before the held ones. */
 void locks_yield_to_held(json_t *rows);
 
-/* Has a service lost all its holders, or does the lock flap? */
-bool lock_is_in_trouble(const json_t *row);
+enum style lock_style(const json_t *row);
+
+/* Append a line for each host that is stuck, out or not ready: "db: web2 is out: REASON". */
+void locks_put_hosts(const json_t *answer, const json_t *rows, struct buf *out);
 
 /* Append "mail has no holder; db, web and 3 more are flapping", or nothing. */
 void locks_put_troubles(const json_t *answer, struct buf *out);

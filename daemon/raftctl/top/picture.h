@@ -14,7 +14,8 @@ enum style {
     STYLE_GOOD,
     STYLE_WARNING,
     STYLE_ALARM,
-    STYLE_FAULTY, /* a row of a list */
+    STYLE_FAULTY, /* these two are for a row of a list */
+    STYLE_DOUBTFUL,
     STYLE_CURSOR,
     STYLE_OLD,
     STYLE_COUNT,

@@ -227,6 +227,9 @@ static void put_for_people(const struct result *r, size_t columns, struct buf *o
     if (json_array_size(locks)) {
         list_put(&lists[LIST_LOCKS], r->answer, locks, columns, out);
     }
+    size_t begin = out->size;
+    locks_put_hosts(r->answer, locks, out);
+    terminal_wrap(out, begin, 2, columns);
     locks_put_troubles(r->answer, &troubles);
     if (troubles.size && json_array_size(locks) > ROWS_IN_VIEW) {
         buf_printf(out, "(first in the list: %s)\n", buf_str(&troubles));
@@ -235,27 +238,32 @@ static void put_for_people(const struct result *r, size_t columns, struct buf *o
     json_decref(locks);
 }
 
-/* For a script each row is a holder, so a lock without one is only a note. */
+/* For a script each row is a holder, so a lock without one is only a note. So are the other hosts. */
 static void put_for_scripts(const struct result *r, struct buf *out)
 {
     const struct list *l = &lists[LIST_LOCKS];
-    const json_t *free_locks = json_object_get(r->answer, "free_locks");
     json_t *locks = list_sorted(list_rows(l, r->answer), list_order(l, LIST_LOCKS_BY_NAME), false);
+    json_t *all = locks_rows(r->answer);
+    struct buf notes = BUF_INIT;
     struct table t = {0};
 
     if (json_array_size(locks)) {
         locks_fill_for_scripts(r->answer, locks, &t);
         table_end(&t, out);
     }
-    for (size_t i = 0; i < json_array_size(free_locks); i++) {
-        const json_t *lock = json_array_get(free_locks, i);
-        struct buf name = BUF_INIT;
-        cell_put_bytes(lock, "name", &name);
-        if (json_is_true(json_object_get(lock, "abandoned"))) {
-            ctl_note(r->ctl, "the lock '%s' has no holder", buf_str(&name));
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        if (json_is_true(json_object_get(json_array_get(all, i), "abandoned"))) {
+            buf_put_str(&notes, "the lock '");
+            cell_put_bytes(json_array_get(all, i), "name", &notes);
+            buf_put_str(&notes, "' has no holder\n");
         }
-        buf_done(&name);
     }
+    locks_put_hosts(r->answer, all, &notes);
+    for (const char *line = buf_str(&notes); *line; line += strcspn(line, "\n") + 1) {
+        ctl_note(r->ctl, "%.*s", (int)strcspn(line, "\n"), line);
+    }
+    buf_done(&notes);
+    json_decref(all);
     json_decref(locks);
 }
 

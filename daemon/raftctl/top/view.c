@@ -27,7 +27,8 @@ const char view_help[] =
     "  HOLDER      the value that the holder gave to the lock\n"
     "  SINCE       when the holder last changed; <: at that time or earlier\n"
     "  WAITING     clients that wait for the lock\n"
-    "  NEXT        their members, in the order of the line\n"
+    "  NEXT        their members, in the order of the line; !: it is not ready\n"
+    "  OUT         members outside the line; the details of a lock say why\n"
     "  FENCE       a number that grows with each new holder\n"
     "  TTL         a lease expires if it is not renewed for this time\n"
     "  GAP         time between the heartbeats of two leaders, or without a holder\n";

@@ -15,7 +15,9 @@ static uint64_t mark_of(const struct server *s, const struct slot *slot, bool is
 {
     const struct state_kv holder = lock_holder(node_state(s->node), slot->lock.name);
     const struct own_contestant c = own_contestant(node_state(s->node), holder.lease);
-    const uint32_t marks[] = {c.member, c.is_evicted, c.is_asked, c.is_starting};
+    const struct cursor name = cursor_over(slot->lock.name->data, slot->lock.name->size);
+    const uint32_t marks[] = {c.member, c.is_evicted, c.is_asked, c.is_starting,
+                              lock_is_stuck(node_state(s->node), name, holder.lease)};
 
     return is_certain ? hash64(lock_mark(&holder), marks, sizeof marks) | 2U : 1;
 }

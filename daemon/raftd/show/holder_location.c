@@ -22,9 +22,10 @@ struct standing {
     struct buf why; /* if not */
 };
 
-static const char *phase_of(const struct own_contestant *c)
+static const char *phase_of(const struct own_contestant *c, bool is_stuck)
 {
     return c->is_evicted    ? "evicted"
+           : is_stuck       ? "stuck"
            : c->is_asked    ? "stopping"
            : c->is_starting ? "starting"
                             : NULL;
@@ -41,7 +42,9 @@ static struct standing standing_of(const struct server *s, const struct blob *na
     }
     out.holder = lock_holder(node_state(s->node), name);
     const struct own_contestant c = own_contestant(node_state(s->node), out.holder.lease);
-    const char *phase = phase_of(&c);
+    const bool is_stuck =
+        lock_is_stuck(node_state(s->node), cursor_over(name->data, name->size), out.holder.lease);
+    const char *phase = phase_of(&c, is_stuck);
     out.state = !out.holder.lease ? "free" : phase ? phase : "held";
     if (!out.holder.lease) {
         buf_put_str(&out.why, lock_is_free);
@@ -51,7 +54,7 @@ static struct standing standing_of(const struct server *s, const struct blob *na
     } else if (c.member != s->config->node_id) {
         buf_printf(&out.why, "held through node %" PRIu32 "%s%s", c.member,
                    phase ? ", and the holder is " : "", phase ? phase : "");
-    } else if (c.is_evicted || c.is_asked) {
+    } else if (c.is_evicted || c.is_asked || is_stuck) {
         buf_printf(&out.why, "held through this node, but the holder is %s", phase);
     } else {
         out.is_here = true;
@@ -75,7 +78,7 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
         jw_null(&j, "value");
     }
     jw_u64_or_null(&j, "fence", now.holder.lease != 0, now.holder.create_revision);
-    lock_put_marks(&j, s->node, now.holder.lease);
+    lock_put_marks(&j, s->node, cursor_over(name->data, name->size), now.holder.lease);
     jw_str_or_null(&j, "reason", buf_str(&now.why));
     jw_object_end(&j);
     buf_done(&now.why);
@@ -91,6 +94,9 @@ static void answer_check(void *server, void *call, const char *doubt)
         buf_printf(&now.why, "%sheld through this node", now.is_here ? "" : "not ");
     } else if (now.is_here) {
         buf_printf(&now.why, "held through this node, fence %" PRIu64, now.holder.create_revision);
+    }
+    if (now.is_here && strcmp(now.state, "held") != 0) {
+        buf_put_str(&now.why, ", but the holder is starting, and not known to work yet");
     }
     monitor_answer_lock(call, now.is_here, buf_str(&now.why));
     buf_done(&now.why);

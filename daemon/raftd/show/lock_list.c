@@ -8,6 +8,7 @@
 #include "native/report.h"
 #include "node/locks/lock_verdict.h"
 #include "raftd/show/lock_changes.h"
+#include "raftd/show/lock_survey.h"
 #include "state/own.h"
 
 static const struct state_lease *lease_after(const struct state *state, const struct state_lease *l)
@@ -48,25 +49,53 @@ static void put_waiting(struct jw *j, const struct state *state, const struct st
     jw_array_end(j);
 }
 
-static uint32_t count_standbys(const struct state *state, const struct state_line *line)
+/* A reason quotes what a script has printed, which may be a secret. */
+static void put_why(struct jw *j, const struct lock_view *v, struct cursor why)
 {
-    struct state_kv at = line->first;
-    uint32_t count = 0;
+    const uint8_t *quote =
+        why.left && v->access != LOCK_LIST_ALL ? memchr(why.data, '"', why.left) : NULL;
+    size_t size = quote ? (size_t)(quote - why.data) : why.left;
 
-    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
-         i++) {
-        const struct own_contestant c = own_contestant(state, at.lease);
-
-        count += !c.is_evicted && !c.is_unfit && !lock_fails_check(state, &line->first, &at);
+    while (quote && size && strchr(" ,:", why.data[size - 1])) {
+        size--;
     }
-    return count;
+    if (size) {
+        jw_strn(j, "why", why.data, size);
+    }
 }
 
-/* `changes`: how many of them are shown. */
-static void put_lock(struct jw *j, const struct lock_view *v, const struct state_line *line,
-                     uint32_t changes)
+/* Returns the number of steps that it took. */
+static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor name)
+{
+    struct lock_hosts h;
+
+    lock_hosts_read(node_state(v->node), name, &h);
+    if (h.line.length) {
+        jw_u64(j, "standbys", h.standbys);
+    }
+    jw_flag(j, "service", h.is_service);
+    jw_flag(j, "no_standby", h.lacks_standby);
+    if (h.unready_count) {
+        jw_array(j, "unready");
+        for (const struct lock_unready *u = h.unready; u < h.unready + h.unready_count; u++) {
+            jw_object(j, NULL);
+            lock_changes_put_member(j, "member", u->member);
+            jw_str(j, "state", u->state);
+            jw_u64_or_null(j, "place", u->place != 0, u->place);
+            put_why(j, v, u->why);
+            jw_object_end(j);
+        }
+        jw_array_end(j);
+    }
+    return h.steps;
+}
+
+/* `changes`: how many of them are shown. Returns the number of steps that it took. */
+static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct state_line *line,
+                         uint32_t changes)
 {
     const struct state_kv *holder = &line->first;
+    const struct cursor name = cursor_over(holder->key, line->name_size);
     const struct lock_record *record = lock_history_of(node_lock_history(v->node), holder);
 
     put_name(j, holder->key, line->name_size);
@@ -75,104 +104,69 @@ static void put_lock(struct jw *j, const struct lock_view *v, const struct state
     put_lease(j, node_state(v->node), holder->lease, v->access == LOCK_LIST_ALL);
     jw_u64(j, "waiting", line->length - 1);
     jw_flag(j, "value_cut", lock_history_cut(holder) < holder->value_size);
-    lock_put_marks(j, v->node, holder->lease);
+    lock_put_marks(j, v->node, name, holder->lease);
+    put_why(j, v, notes_find(node_state(v->node), name, holder->lease).why);
     lock_put_since(j, node_lock_history(v->node), holder);
     put_waiting(j, node_state(v->node), line);
-    jw_u64(j, "standbys", count_standbys(node_state(v->node), line));
+    uint32_t steps = put_hosts(j, v, name);
     lock_changes_put_recent(j, record, changes, v->now_ms);
     jw_object_end(j);
+    return 1 + steps;
 }
 
-static void put_free_lock(struct jw *j, const struct lock_view *v, const struct lock_record *r,
+static void put_free_lock(struct jw *j, const struct lock_view *v, const struct lock_facts *f,
                           uint32_t changes)
 {
-    const struct lock_change *last = &r->log->changes[r->log->count - 1];
+    const struct lock_record *r = f->record;
+    const struct lock_change *last = r ? &r->log->changes[r->log->count - 1] : NULL;
 
-    put_name(j, r->name, r->name_size);
-    jw_u64(j, "since_ms", r->since_ms);
-    jw_flag(j, "since_bound", r->cause == LOCK_CAUSE_UNSEEN);
-    jw_str(j, "cause", lock_verdict_word(last));
-    lock_changes_put_member(j, "previous", last->previous);
-    jw_bool(j, "abandoned", lock_verdict_is_abandoned(r, v->now_ms));
+    put_name(j, f->name.data, f->name.left);
+    jw_u64_or_null(j, "since_ms", r != NULL, r ? r->since_ms : 0);
+    jw_flag(j, "since_bound", r && r->cause == LOCK_CAUSE_UNSEEN);
+    jw_str(j, "cause", last ? lock_verdict_word(last) : NULL);
+    lock_changes_put_member(j, "previous", last ? last->previous : 0);
+    jw_bool(j, "abandoned", f->is_abandoned);
+    jw_flag(j, "all_out", f->is_blocked);
+    (void)put_hosts(j, v, f->name);
     lock_changes_put_recent(j, r, changes, v->now_ms);
     jw_object_end(j);
 }
 
 /* ---- Which locks are listed ---- */
 
-struct choice { /* of the locks that have a log, by name */
-    const struct lock_record *records[LOCK_LIST_CHOSEN_MAX];
+struct choice { /* of the locks of a survey */
+    const struct lock_facts *locks[LOCK_LIST_CHOSEN_MAX];
     uint32_t count;
     uint32_t all; /* those that did not fit, too */
 };
 
-typedef bool lock_test(const struct lock_view *v, const struct lock_record *r);
-
-static void choose(const struct lock_view *v, lock_test *test, struct choice *c)
-{
-    const struct lock_history *h = node_lock_history(v->node);
-
-    for (uint32_t i = 0; i < h->count; i++) {
-        if (test(v, h->logged[i]) && c->all++ < LOCK_LIST_CHOSEN_MAX) {
-            c->records[c->count++] = h->logged[i];
-        }
-    }
-}
+enum group { ABANDONED, FREE_IN_TROUBLE, FREE, HELD_IN_TROUBLE, OTHER };
 
 /* After a start, the state may still be older than the history. */
-static bool is_free(const struct lock_view *v, const struct lock_record *r)
+static enum group group_of(const struct lock_facts *f)
 {
-    return !r->fence && lock_verdict_is_visible(r, v->now_ms) &&
-           state_line(node_state(v->node), r->name, r->name_size).length == 0;
-}
-
-static bool is_abandoned(const struct lock_view *v, const struct lock_record *r)
-{
-    return lock_verdict_is_abandoned(r, v->now_ms) && is_free(v, r);
-}
-
-static bool flaps(const struct lock_view *v, const struct lock_record *r)
-{
-    return lock_verdict_flaps(r, v->now_ms).is_flapping;
-}
-
-static bool flaps_freely(const struct lock_view *v, const struct lock_record *r)
-{
-    return is_free(v, r) && !is_abandoned(v, r) && flaps(v, r);
-}
-
-static bool is_simply_free(const struct lock_view *v, const struct lock_record *r)
-{
-    return is_free(v, r) && !is_abandoned(v, r) && !flaps(v, r);
-}
-
-static bool is_held_in_trouble(const struct lock_view *v, const struct lock_record *r)
-{
-    const struct state_line line = state_line(node_state(v->node), r->name, r->name_size);
-
-    if (line.length == 0) {
-        return false;
+    if (f->is_held) {
+        return f->is_moving || f->is_flapping || f->is_stuck || f->lacks_standby ? HELD_IN_TROUBLE
+                                                                                 : OTHER;
     }
-    const struct own_contestant c = own_contestant(node_state(v->node), line.first.lease);
-    return c.is_evicted || c.is_asked || c.is_starting || flaps(v, r);
+    if (f->record && f->record->fence) {
+        return OTHER;
+    }
+    return f->is_abandoned ? ABANDONED : f->is_flapping || f->is_blocked ? FREE_IN_TROUBLE : FREE;
 }
 
-struct lock_troubles lock_list_troubles(const struct lock_view *v)
-{
-    struct choice abandoned = {0}, flapping = {0};
-
-    choose(v, is_abandoned, &abandoned);
-    choose(v, flaps, &flapping);
-    return (struct lock_troubles){abandoned.all, flapping.all};
-}
-
-static struct choice choose_free(const struct lock_view *v)
+/* One group after the other, each by name. */
+static struct choice choose(const struct lock_survey *survey, enum group first, enum group last)
 {
     struct choice c = {0};
 
-    choose(v, is_abandoned, &c);
-    choose(v, flaps_freely, &c);
-    choose(v, is_simply_free, &c);
+    for (enum group group = first; group <= last; group++) {
+        for (uint32_t i = 0; i < survey->count; i++) {
+            if (group_of(&survey->locks[i]) == group && c.all++ < LOCK_LIST_CHOSEN_MAX) {
+                c.locks[c.count++] = &survey->locks[i];
+            }
+        }
+    }
     return c;
 }
 
@@ -191,30 +185,31 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
     size_t end = j->out->size + LOCK_LIST_BYTES_MAX;
     uint8_t after[STATE_KEY_MAX];
     struct state_line line;
-    uint32_t rows = 0, done = 0; /* done: of the troubled ones */
+    uint32_t steps = 0, rows = 0, done = 0; /* done: of the troubled ones */
     bool has_more = state_line_from(state, l->from.data, l->from.left, &line);
 
     jw_array(j, "locks");
     for (; has_more && rows + l->troubled.count - done < LOCK_LIST_ROWS_MAX && j->out->size < end;
          rows++) {
-        const struct lock_record *r = done < l->troubled.count ? l->troubled.records[done] : NULL;
+        const struct lock_facts *f = done < l->troubled.count ? l->troubled.locks[done] : NULL;
 
-        put_lock(j, v, &line, l->changes);
-        done += r && span_order(r->name, r->name_size, line.first.key, line.name_size) == 0;
+        steps += put_lock(j, v, &line, l->changes);
+        done += f && span_order(f->name.data, f->name.left, line.first.key, line.name_size) == 0;
         memcpy(after, line.first.key, line.name_size);
         after[line.name_size] = 0; /* the lowest name after it */
         has_more = state_line_from(state, after, line.name_size + 1U, &line);
     }
     l->next = has_more ? line : (struct state_line){0};
-    for (; done < l->troubled.count; done++, rows++) {
-        line = state_line(state, l->troubled.records[done]->name,
-                          l->troubled.records[done]->name_size);
-        put_lock(j, v, &line, l->changes);
+    for (; done < l->troubled.count; done++) {
+        const struct cursor name = l->troubled.locks[done]->name;
+
+        line = state_line(state, name.data, name.left);
+        steps += put_lock(j, v, &line, l->changes);
     }
     jw_array_end(j);
     jw_u64(j, "locks_count", state_lines(state));
     jw_bool(j, "locks_partial", false);
-    return rows;
+    return steps;
 }
 
 static void put_free_locks(struct jw *j, const struct lock_view *v, const struct choice *c,
@@ -222,7 +217,7 @@ static void put_free_locks(struct jw *j, const struct lock_view *v, const struct
 {
     jw_array(j, "free_locks");
     for (uint32_t i = 0; i < c->count; i++) {
-        put_free_lock(j, v, c->records[i], changes);
+        put_free_lock(j, v, c->locks[i], changes);
     }
     jw_array_end(j);
     jw_u64(j, "free_locks_count", c->all);
@@ -250,8 +245,10 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
         jw_bytes(j, "next", l.next.first.key, l.next.name_size);
     }
     if (from.left == 0) {
-        const struct choice free_locks = choose_free(v);
+        struct lock_survey survey;
 
+        lock_survey_take(v->node, v->now_ms, &survey);
+        const struct choice free_locks = choose(&survey, ABANDONED, FREE);
         put_free_locks(j, v, &free_locks, 0);
     }
     jw_u64(j, "now_ms", v->now_ms);
@@ -260,17 +257,20 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
 
 static uint32_t put_with_changes(struct jw *j, const struct lock_view *v)
 {
-    const struct choice free_locks = choose_free(v);
+    struct lock_survey survey;
+
+    lock_survey_take(v->node, v->now_ms, &survey);
+    const struct choice free_locks = choose(&survey, ABANDONED, FREE);
     uint64_t held = state_lines(node_state(v->node));
     uint64_t share = LOCK_LIST_CHANGES / (held + free_locks.count + 1);
     struct listing l = {.changes = share < LOCK_LIST_CHANGES_MIN   ? LOCK_LIST_CHANGES_MIN
                                    : share > LOCK_LIST_CHANGES_MAX ? LOCK_LIST_CHANGES_MAX
                                                                    : (uint32_t)share};
 
-    choose(v, is_held_in_trouble, &l.troubled);
-    uint32_t rows = put_locks(j, v, &l);
+    l.troubled = choose(&survey, HELD_IN_TROUBLE, HELD_IN_TROUBLE);
+    uint32_t steps = put_locks(j, v, &l);
     put_free_locks(j, v, &free_locks, l.changes);
-    return rows + node_lock_history(v->node)->count;
+    return steps + survey.steps;
 }
 
 /* ---- Leases ---- */

@@ -23,7 +23,7 @@ enum {
 
 enum lock_list_access {
     LOCK_LIST_NOTHING,
-    LOCK_LIST_LOCKS, /* without the ids of their leases, with which a client could revoke them */
+    LOCK_LIST_LOCKS, /* without the output of scripts, and the ids that could revoke their leases */
     LOCK_LIST_ALL,
 };
 
@@ -38,10 +38,5 @@ uint32_t lock_list_put(struct buf *out, const struct lock_view *v);
 /* Only the locks, from this name on, and without their changes. If there are more, the field `next`
  * has the next name. */
 void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor from);
-
-struct lock_troubles {
-    uint64_t abandoned, flapping;
-};
-struct lock_troubles lock_list_troubles(const struct lock_view *v);
 
 #endif

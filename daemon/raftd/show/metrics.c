@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "node/locks/lock_verdict.h"
 
 struct metric {
     const char *name, *type, *help;
@@ -22,7 +21,7 @@ struct metric {
 #define NUMBER(field) put_number, FIELD(metrics_view, field), 1
 #define SECONDS(field, per_second) put_seconds, FIELD(metrics_view, field), per_second
 #define MEMBERS(field, divisor) put_members, FIELD(report_member, field), divisor
-#define LOCKS(field) put_locks, FIELD(lock_sample, field), 1
+#define LOCKS(field) put_locks, FIELD(lock_facts, field), 1
 #define JOBS(value, divisor) put_jobs, value, 0, divisor
 #define BY(function) function, 0, 0, 1
 
@@ -158,31 +157,7 @@ static void put_cpu(struct buf *out, const struct metric *m, const struct metric
     buf_printf(out, "%s %.6f\n", m->name, v->cpu_s);
 }
 
-/* ---- One series for each lock that has a log in the history ---- */
-
-struct lock_sample {
-    bool is_held, is_abandoned;
-    uint64_t waiting, holders, failures;
-};
-
-/* False: the lock is not shown. */
-static bool sample_lock(const struct lock_view *v, uint32_t number, struct lock_sample *out)
-{
-    const struct lock_record *r = node_lock_history(v->node)->logged[number];
-    uint64_t length = state_line(node_state(v->node), r->name, r->name_size).length;
-
-    *out = (struct lock_sample){.is_held = length > 0,
-                                .is_abandoned = !length && lock_verdict_is_abandoned(r, v->now_ms),
-                                .waiting = length ? length - 1 : 0,
-                                .holders = r->log->holders,
-                                .failures = r->log->failures};
-    return out->is_held || lock_verdict_is_visible(r, v->now_ms);
-}
-
-static uint32_t locks_known(const struct lock_view *v)
-{
-    return v->access == LOCK_LIST_NOTHING ? 0 : node_lock_history(v->node)->count;
-}
+/* ---- One series for each lock of the survey ---- */
 
 /* A label has to be UTF-8. Other bytes, control characters and % become %XX, so that two names
  * never get the same label. */
@@ -205,26 +180,19 @@ static void put_label(struct buf *out, const uint8_t *name, size_t left)
 
 static void put_locks(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
-    struct lock_sample sample;
-
-    for (uint32_t i = 0; i < locks_known(&v->locks); i++) {
-        const struct lock_record *r = node_lock_history(v->locks.node)->logged[i];
-
-        if (sample_lock(&v->locks, i, &sample)) {
-            buf_printf(out, "%s{lock=\"", m->name);
-            put_label(out, r->name, r->name_size);
-            buf_printf(out, "\"} %" PRIu64 "\n", field_of(m, &sample));
-        }
+    for (const struct lock_facts *f = v->locks.locks; f < v->locks.locks + v->locks.count; f++) {
+        buf_printf(out, "%s{lock=\"", m->name);
+        put_label(out, f->name.data, f->name.left);
+        buf_printf(out, "\"} %" PRIu64 "\n", field_of(m, f));
     }
 }
 
 static void put_left_out(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     uint64_t count = v->status.locks;
-    struct lock_sample sample;
 
-    for (uint32_t i = 0; i < locks_known(&v->locks); i++) {
-        count -= sample_lock(&v->locks, i, &sample) && sample.is_held;
+    for (uint32_t i = 0; i < v->locks.count; i++) {
+        count -= v->locks.locks[i].is_held;
     }
     buf_printf(out, "%s %" PRIu64 "\n", m->name, count);
 }
@@ -284,13 +252,17 @@ static const struct metric metrics[] = {
     {"raftd_level", GAUGE, "2, or 1 in a cluster that can still go back to raftd 0.1.0: see upgrading.md.", NUMBER(status.level)},
     {"raftd_keys", GAUGE, "Keys in the replicated state.", NUMBER(status.keys)},
     {"raftd_key_leases", GAUGE, "Key leases in the replicated state.", NUMBER(status.leases)},
-    {"raftd_lock_held", GAUGE, "1 while a lock has a holder. A free lock stays for an hour, an abandoned one for a day. At most 256 locks; none if [http] show_locks is no.", LOCKS(is_held)},
+    {"raftd_lock_held", GAUGE, "1 while a lock has a holder. A free lock stays for an hour, an abandoned one for a day. At most 512 locks; none if [http] show_locks is no.", LOCKS(is_held)},
     {"raftd_lock_waiting", GAUGE, "Contestants that wait for a lock.", LOCKS(waiting)},
     {"raftd_lock_abandoned", GAUGE, "1 while a lock is free and seems to belong to a service: see monitoring.md.", LOCKS(is_abandoned)},
+    {"raftd_lock_no_standby", GAUGE, "1 while the lock of a service is held, and no waiting contestant could take over.", LOCKS(lacks_standby)},
+    {"raftd_lock_stuck", GAUGE, "1 while the holder of a lock cannot stop its work, and so keeps the lock.", LOCKS(is_stuck)},
     {"raftd_lock_changes_total", COUNTER, "How often a lock got a new holder.", LOCKS(holders)},
     {"raftd_lock_failures_total", COUNTER, "Holders of a lock that died, failed their check, or whose lease expired.", LOCKS(failures)},
     {"raftd_locks_left_out", GAUGE, "Held locks that have no series, because of the limit of names or of [http] show_locks.", BY(put_left_out)},
     {"raftd_locks_abandoned", GAUGE, "Abandoned locks (status: abandoned_locks), also if [http] show_locks is no.", NUMBER(status.abandoned_locks)},
+    {"raftd_locks_no_standby", GAUGE, "Services without a standby (status: no_standby_locks), also if [http] show_locks is no.", NUMBER(status.no_standby_locks)},
+    {"raftd_locks_stuck", GAUGE, "Locks whose holder is stuck (status: stuck_locks), also if [http] show_locks is no.", NUMBER(status.stuck_locks)},
     {"raftd_locks_flapping", GAUGE, "Locks with 5 failed holders or 60 new ones within 10 minutes (status: flapping_locks), also if [http] show_locks is no.", NUMBER(status.flapping_locks)},
     {"raftd_drained", GAUGE, "1 from raftctl drain until raftctl undrain: this member takes no locks and runs no jobs.", NUMBER(status.drained)},
     {"raftd_cgroup_leases", GAUGE, "Key leases that this node revokes as soon as the control group of their client is empty.", NUMBER(group_leases)},

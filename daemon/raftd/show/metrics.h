@@ -7,7 +7,7 @@
 
 #include "native/once.h"
 #include "raftd/server/server.h"
-#include "raftd/show/lock_list.h"
+#include "raftd/show/lock_survey.h"
 #include "raftd/show/report.h"
 
 struct metrics_view {
@@ -20,7 +20,7 @@ struct metrics_view {
     uint64_t watches_cancelled; /* these three of the admin socket */
     uint32_t watches, holders;
     uint64_t group_leases, group_revocations;
-    struct lock_view locks;
+    struct lock_survey locks; /* empty if their names are hidden */
     struct run_list jobs;
     double started_s, cpu_s; /* wall clock time of the start; CPU time used */
 };

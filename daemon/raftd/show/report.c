@@ -219,6 +219,8 @@ static void put_data(struct jw *j, const struct report_status *s)
     jw_u64(j, "key_watches", s->key_watches);
     jw_u64(j, "abandoned_locks", s->abandoned_locks);
     jw_u64(j, "flapping_locks", s->flapping_locks);
+    jw_u64(j, "stuck_locks", s->stuck_locks);
+    jw_u64(j, "no_standby_locks", s->no_standby_locks);
     jw_object(j, "history");
     put_known(j, "oldest_revision", s->level > 1 ? s->history.oldest : REPORT_UNKNOWN);
     jw_u64(j, "changes", s->history.changes);

@@ -94,7 +94,7 @@ struct report_status {
     uint64_t revision;
     unsigned level;
     uint64_t keys, leases, key_watches;
-    uint64_t locks, abandoned_locks, flapping_locks;
+    uint64_t locks, abandoned_locks, flapping_locks, stuck_locks, no_standby_locks;
     struct report_group groups[REPORT_GROUPS_MAX];
     uint32_t groups_count;
     struct state_history history;

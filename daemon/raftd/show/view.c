@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "raft/membership.h"
-#include "raftd/show/lock_list.h"
+#include "raftd/show/lock_survey.h"
 #include "raftd/show/show.h"
 
 /* What a member says of itself in its hello, or what this node knows of itself. */
@@ -368,12 +368,14 @@ static void view_groups(const struct server *s, struct report_status *out)
 
 static void view_locks(const struct server *s, struct report_status *out)
 {
-    const struct lock_troubles troubles =
-        lock_list_troubles(&(struct lock_view){.node = s->node, .now_ms = mono_wall_ms()});
+    struct lock_survey survey;
 
+    lock_survey_take(s->node, mono_wall_ms(), &survey);
     out->locks = state_lines(node_state(s->node));
-    out->abandoned_locks = troubles.abandoned;
-    out->flapping_locks = troubles.flapping;
+    out->abandoned_locks = survey.abandoned;
+    out->flapping_locks = survey.flapping;
+    out->stuck_locks = survey.stuck;
+    out->no_standby_locks = survey.no_standby;
 }
 
 static void view_addresses(const struct config_list *listen, const char **out)

@@ -200,14 +200,15 @@ static void put_metrics(void *server, struct buf *out)
         .holders = holders_alive(&s->holders, s->now),
         .group_leases = owners_leases(s->owners, NULL),
         .group_revocations = owners_revoked(s->owners),
-        .locks = {s->node, s->config->http_show_locks ? LOCK_LIST_LOCKS : LOCK_LIST_NOTHING,
-                  mono_wall_ms()},
         .jobs = {.state = node_state(s->node),
                  .limit = s->config->http_show_locks ? RUN_LIST_MAX : 0},
         .started_s = started_s(s),
         .cpu_s = seconds(&used.ru_utime) + seconds(&used.ru_stime),
     };
     run_list_fill(&view.jobs);
+    if (s->config->http_show_locks) {
+        lock_survey_take(s->node, mono_wall_ms(), &view.locks);
+    }
     show_status(s, &view.status);
     show_told(s, &view.status.public);
     monitor_stats_get(s->monitor, &view.http);

@@ -275,12 +275,31 @@ static void locks_in_trouble_come_first(void **state)
     add(part("status"), "{\"abandoned_locks\":1,\"flapping_locks\":2}");
     expect("2", "\nlocks     mail has no holder; job99 and 1 more are flapping\n-- Locks: 1-18 of "
                 "the first 102 of 202,");
-    expect("", "\nmail   NO HOLDER -      -      -               - -         -     - -\n"
-               "job99  FLAPPING  db1    db     01:59:00        2 db2,?    99 10.0s a63\n"
-               "job98  evicted   db1    db     <01:59:00 ");
+    expect("", "\nmail   NO HOLDER         -      -      -               - -         -     - -\n"
+               "job99  FLAPPING,starting db1    db     01:59:00        2 db2,?    99 10.0s a63\n"
+               "job98  evicted           db1    db     <01:59:00 ");
     assert_int_equal(style_of(6), STYLE_FAULTY);
-    assert_int_equal(style_of(7), STYLE_PLAIN);
+    assert_int_equal(style_of(7), STYLE_DOUBTFUL);
+    assert_int_equal(style_of(8), STYLE_PLAIN);
     expect_cursor("G", "a      free ");
+}
+
+static void nine_services_fit_the_usual_window(void **state)
+{
+    (void)state;
+    make(3, 9, "db");
+    add(json_array_get(part("locks"), 0), "{\"stuck\":true,\"stopping\":true,\"why\":\"busy\"}");
+    add(json_array_get(part("locks"), 1), "{\"flapping\":true,\"stopping\":true}");
+    add(json_array_get(part("locks"), 2),
+        "{\"no_standby\":true,\"unready\":[{\"member\":2,\"state\":\"unfit\",\"place\":1},"
+        "{\"member\":3,\"state\":\"out\",\"why\":\"no\\ncarrier\"}]}");
+    expect("", "\nlocks     job1 is stuck; job2 is flapping; job3 has no standby\n");
+    expect("", "-- Locks: 9, by state");
+    expect("", "\njob1 stuck             db1 ");
+    expect("", "\njob2 FLAPPING,stopping db1 ");
+    expect("", "\njob3 NO STANDBY        db1    db     01:59:00       2 db2!,?     3 10.0s db3\n");
+    expect("2", "\njob1: db1 is stuck: busy\njob3: db2 is unfit\njob3: db3 is out: no?carrier\n");
+    expect("jjj\n", "\nwaiting   2: db2!, ?\nhost      db2 is unfit\nhost      db3 is out: ");
 }
 
 static void old_locks_without_a_holder_leave_room(void **state)
@@ -408,6 +427,7 @@ int main(void)
         cmocka_unit_test(keys_sort_and_scroll),
         cmocka_unit_test(the_cursor_stays_on_its_lock),
         cmocka_unit_test(locks_in_trouble_come_first),
+        cmocka_unit_test(nine_services_fit_the_usual_window),
         cmocka_unit_test(old_locks_without_a_holder_leave_room),
         cmocka_unit_test(the_details_of_a_lock),
         cmocka_unit_test(it_says_what_it_does_not_show),

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "node/internal.h"
 #include "raftd/show/lock_list.h"
+#include "raftd/show/lock_survey.h"
 #include "state/txn.h"
 
 static struct node *node;
@@ -74,6 +75,26 @@ static void put(const char *name, uint64_t lease, const char *value)
                             .value_size = (uint32_t)strlen(value),
                             .lease = lease});
     buf_done(&key);
+}
+
+static void put_note(const char *name, uint64_t lease, uint32_t flags, const char *why)
+{
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
+
+    if (!state_lease(s, lease)) {
+        apply((struct state_op){.type = STATE_OP_GRANT, .lease = lease, .ttl_s = 9});
+    }
+    state_txn_init(&txn);
+    notes_put(s,
+              &(struct note){.lease = lease,
+                             .flags = flags,
+                             .member = (uint32_t)lease,
+                             .name = cursor_over(name, strlen(name)),
+                             .why = cursor_over(why, strlen(why))},
+              &memory, &txn);
+    apply(txn.ops[0]);
+    buf_done(&memory);
 }
 
 /* With ' for ". */
@@ -243,6 +264,46 @@ static void test_locks_in_trouble_are_among_the_first_100(void **state)
                                  "previous':null,'abandoned':true"));
 }
 
+static void test_only_a_service_is_abandoned_by_hosts_that_are_out(void **state)
+{
+    (void)state;
+    put_note("a", 1, NOTE_OUTSIDE | NOTE_DRAINED, "");
+    put_note("b", 2, NOTE_OUTSIDE | NOTE_SERVICE, "exit status 1, \"secret\"");
+    assert_non_null(strstr(
+        lock_list(LOCK_LIST_LOCKS),
+        "'free_locks':[{'name':'b','since_ms':null,'cause':null,'previous':null,'abandoned':true,'"
+        "all_out':true,'service':true,"
+        "'unready':[{'member':2,'state':'out','place':null,'why':'exit status 1'}],'changes':[]},"
+        "{'name':'a','since_ms':null,'cause':null,'previous':null,'abandoned':false,'all_out':true,"
+        "'unready':[{'member':1,'state':'drained','place':null}],'changes':[]}]"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_ALL), "secret"));
+    assert_null(strstr(lock_list(LOCK_LIST_NOTHING), "exit"));
+}
+
+static void test_100000_notes(void **state)
+{
+    char name[32];
+
+    (void)state;
+    put("zzz/", 1, "v");
+    put_note("zzz", 1, NOTE_STUCK, "busy");
+    for (unsigned i = 0; i < 2 * LOCK_LIST_ROWS_MAX; i++) {
+        (void)snprintf(name, sizeof name, "held%u/", i);
+        put(name, 1, "v");
+    }
+    for (unsigned lease = 2; lease <= 100000; lease++) {
+        (void)snprintf(name, sizeof name, "%u", lease % 2 * lease);
+        put_note(name, lease, NOTE_OUTSIDE | NOTE_SERVICE, "no carrier");
+    }
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'stuck':true,'why':'busy'"));
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'abandoned':true"));
+    assert_true(json.size < LOCK_LIST_BYTES_MAX);
+    struct lock_hosts hosts;
+    lock_hosts_read(s, cursor_over("0", 1), &hosts);
+    assert_int_equal(hosts.steps, LOCK_HOSTS_MAX);
+    assert_int_equal(hosts.unready_count, LOCK_UNREADY_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +316,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_one_lease_with_many_long_names, setup, teardown),
         cmocka_unit_test_setup_teardown(test_locks_in_trouble_are_among_the_first_100, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_only_a_service_is_abandoned_by_hosts_that_are_out,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_100000_notes, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

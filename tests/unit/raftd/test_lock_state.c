@@ -66,6 +66,10 @@ uint64_t lock_mark(const struct state_kv *kv)
 {
     return kv->lease;
 }
+bool lock_is_stuck(const struct state *state, struct cursor name, uint64_t lease)
+{
+    return false;
+}
 struct own_contestant own_contestant(const struct state *s, uint64_t lease)
 {
     return (struct own_contestant){.member = 1};

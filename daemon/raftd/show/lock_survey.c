@@ -1,0 +1,181 @@
+#include "raftd/show/lock_survey.h"
+
+#include <stdlib.h>
+
+#include "native/lock.h"
+#include "node/locks/lock_verdict.h"
+#include "state/own.h"
+
+/* ---- The hosts of one lock ---- */
+
+struct reading {
+    struct lock_hosts *hosts;
+    uint32_t notes, members_count;
+    uint32_t members[2 * LOCK_HOSTS_MAX + 1]; /* those in the line, and those seen outside */
+};
+
+/* False: the member is known already. */
+static bool add_member(struct reading *r, uint32_t member)
+{
+    for (uint32_t i = 0; i < r->members_count; i++) {
+        if (r->members[i] == member) {
+            return false;
+        }
+    }
+    r->members[r->members_count++] = member;
+    return true;
+}
+
+static void add_unready(struct lock_hosts *h, struct lock_unready unready)
+{
+    if (h->unready_count < LOCK_UNREADY_MAX) {
+        h->unready[h->unready_count++] = unready;
+    }
+}
+
+static void read_line(const struct state *state, struct cursor name, struct reading *r)
+{
+    struct lock_hosts *h = r->hosts;
+    struct state_kv at = h->line.first;
+    bool has_doubt = false, doubt_counts = false; /* it counts for all contestants, or for none */
+
+    (void)add_member(r, own_contestant(state, at.lease).member);
+    for (uint32_t place = 1;
+         place <= LOCK_HOSTS_MAX && state_behind(state, at.key, at.key_size, &at); place++) {
+        const struct own_contestant c = own_contestant(state, at.lease);
+        const struct note n = notes_find(state, name, at.lease);
+        const bool is_doubtful = n.flags & NOTE_DOUBTFUL;
+
+        doubt_counts |= is_doubtful && !has_doubt && lock_fails_check(state, &h->line.first, &at);
+        has_doubt |= is_doubtful;
+        const bool is_unfit = c.is_unfit || (is_doubtful && doubt_counts);
+        const char *word = c.is_evicted ? "evicted" : is_unfit ? "unfit" : "doubtful";
+
+        h->standbys += !c.is_evicted && !is_unfit;
+        h->steps++;
+        (void)add_member(r, c.member);
+        if (c.is_evicted || is_unfit || is_doubtful) {
+            add_unready(h, (struct lock_unready){word, c.member, place, n.why});
+        }
+    }
+}
+
+/* A host that steps outside or returns has two leases for a moment, and each has a note. */
+static bool read_note(void *reading, const struct note *n)
+{
+    struct reading *r = reading;
+    const struct lock_unready drained = {.state = "drained", .member = n->member};
+    const struct lock_unready out = {"out", n->member, 0, n->why};
+
+    r->hosts->is_service |= (n->flags & NOTE_SERVICE) != 0;
+    if (n->flags & NOTE_OUTSIDE && add_member(r, n->member)) {
+        r->hosts->has_outsider = true;
+        add_unready(r->hosts, n->flags & NOTE_DRAINED ? drained : out);
+    }
+    return ++r->notes < LOCK_HOSTS_MAX;
+}
+
+void lock_hosts_read(const struct state *state, struct cursor name, struct lock_hosts *out)
+{
+    struct reading r = {.hosts = out};
+
+    *out = (struct lock_hosts){.line = state_line(state, name.data, name.left)};
+    if (out->line.length) {
+        read_line(state, name, &r);
+    }
+    notes_each(state, name, read_note, &r);
+    out->lacks_standby = out->is_service && out->line.length && !out->standbys;
+    out->steps += r.notes;
+}
+
+/* ---- All locks ---- */
+
+struct search {
+    const struct node *node;
+    uint64_t now_ms;
+    struct lock_survey *survey;
+    uint32_t notes;
+    struct cursor last; /* the name that was added last */
+};
+
+static bool find_note(void *is_found, const struct note *n)
+{
+    *(bool *)is_found = n->flags != 0;
+    return false;
+}
+
+/* Each status takes a survey, so it does not walk the line of a lock that has no note. */
+static void add_lock(const struct search *s, struct cursor name, const struct lock_record *r)
+{
+    const struct state *state = node_state(s->node);
+    struct lock_survey *all = s->survey;
+    struct lock_hosts h = {.line = state_line(state, name.data, name.left)};
+    bool has_note = false;
+
+    notes_each(state, name, find_note, &has_note);
+    if (has_note) {
+        lock_hosts_read(state, name, &h);
+    }
+    const bool is_held = h.line.length > 0, is_blocked = !is_held && h.has_outsider;
+    const bool was_left = !is_held && r && lock_verdict_is_abandoned(r, s->now_ms);
+    const struct own_contestant c = own_contestant(state, h.line.first.lease);
+    const struct lock_facts f = {.name = name,
+                                 .record = r,
+                                 .waiting = h.line.length - is_held,
+                                 .holders = r ? r->log->holders : 0,
+                                 .failures = r ? r->log->failures : 0,
+                                 .is_held = is_held,
+                                 .is_abandoned = was_left || (is_blocked && h.is_service),
+                                 .is_flapping = r && lock_verdict_flaps(r, s->now_ms).is_flapping,
+                                 .is_stuck = lock_is_stuck(state, name, h.line.first.lease),
+                                 .lacks_standby = h.lacks_standby,
+                                 .is_moving = c.is_evicted || c.is_asked || c.is_starting,
+                                 .is_blocked = is_blocked};
+
+    all->steps += 1 + h.steps;
+    if (is_held || is_blocked || (r && lock_verdict_is_visible(r, s->now_ms))) {
+        all->locks[all->count++] = f;
+        all->abandoned += f.is_abandoned;
+        all->flapping += f.is_flapping;
+        all->stuck += f.is_stuck;
+        all->no_standby += f.lacks_standby;
+    }
+}
+
+/* It also compares two facts, which begin with their names. */
+static int by_name(const void *first, const void *second)
+{
+    const struct cursor *a = first, *b = second;
+
+    return span_order(a->data, a->left, b->data, b->left);
+}
+
+static bool add_noted_lock(void *search, const struct note *n)
+{
+    struct search *s = search;
+
+    if (n->flags & (NOTE_SERVICE | NOTE_OUTSIDE | NOTE_STUCK) && by_name(&n->name, &s->last)) {
+        const struct lock_record *r =
+            lock_history_find(node_lock_history(s->node), n->name.data, n->name.left);
+
+        s->last = n->name;
+        if (!r || !r->log) {
+            add_lock(s, n->name, NULL);
+        }
+    }
+    return ++s->notes < LOCK_SURVEY_NOTES_MAX && s->survey->count < LOCK_SURVEY_MAX;
+}
+
+void lock_survey_take(const struct node *node, uint64_t now_ms, struct lock_survey *out)
+{
+    const struct lock_history *h = node_lock_history(node);
+    struct search s = {.node = node, .now_ms = now_ms, .survey = out, .last = cursor_over("", 0)};
+
+    *out = (struct lock_survey){0};
+    for (uint32_t i = 0; i < h->count; i++) {
+        add_lock(&s, cursor_over(h->logged[i]->name, h->logged[i]->name_size), h->logged[i]);
+    }
+    notes_each(node_state(node), cursor_over(NULL, 0), add_noted_lock, &s);
+    out->steps += s.notes;
+    qsort(out->locks, out->count, sizeof *out->locks, by_name);
+}

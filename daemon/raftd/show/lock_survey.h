@@ -1,0 +1,55 @@
+/* lock_survey.h - how the locks and their hosts fare, from the history and the notes (state/notes.h).
+ *
+ * Threads: that of the state. Ownership: results borrow from the node until its state changes. */
+#ifndef RAFTD_RAFTD_SHOW_LOCK_SURVEY_H
+#define RAFTD_RAFTD_SHOW_LOCK_SURVEY_H
+
+#include "node/locks/lock_history.h"
+#include "node/node.h"
+#include "state/notes.h"
+
+enum {
+    LOCK_HOSTS_MAX = 32,          /* of one lock, so many notes and waiting contestants are read */
+    LOCK_UNREADY_MAX = 8,         /* of one lock */
+    LOCK_SURVEY_NOTES_MAX = 4000, /* are searched for locks that have no log in the history */
+    LOCK_SURVEY_MAX = 2 * LOCK_HISTORY_NAMES,
+};
+
+struct lock_unready {
+    const char *state; /* a word for programs */
+    uint32_t member;
+    uint32_t place; /* 1: it is next; 0: it is outside the line */
+    struct cursor why;
+};
+
+struct lock_hosts {
+    struct state_line line;
+    bool is_service, has_outsider;
+    bool lacks_standby; /* only a held service can */
+    uint32_t standbys;  /* waiting contestants that could take over */
+    uint32_t steps;     /* what it took to read them */
+    uint32_t unready_count;
+    struct lock_unready unready[LOCK_UNREADY_MAX];
+};
+
+void lock_hosts_read(const struct state *state, struct cursor name, struct lock_hosts *out);
+
+struct lock_facts {
+    struct cursor name;
+    const struct lock_record *record; /* NULL: the lock has no log */
+    uint64_t waiting, holders, failures;
+    bool is_held, is_abandoned, is_flapping, is_stuck, lacks_standby;
+    bool is_moving;  /* its holder is evicted, stops or starts */
+    bool is_blocked; /* it is free, and a host waits outside the line */
+};
+
+struct
+    lock_survey { /* the locks that are held or were lately, and those that have notes; by name */
+    uint32_t count, steps;
+    uint64_t abandoned, flapping, stuck, no_standby;
+    struct lock_facts locks[LOCK_SURVEY_MAX];
+};
+
+void lock_survey_take(const struct node *node, uint64_t now_ms, struct lock_survey *out);
+
+#endif
