@@ -4,13 +4,15 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "raftctl/client/output.h"
 #include "raftctl/follow/hook.h"
 
-enum { SCRIPT_MS = 30000, FINISH_MS = 5000, ROLE_SIZE = 8 };
+enum { SCRIPT_MS = 30000, SLOW_MS = 1000, FINISH_MS = 5000, ROLE_SIZE = 8 };
 
 /* A command gets the arguments appended, as in keepalived. A script that names them does not. */
 static bool takes_appended(const char *script)
@@ -25,14 +27,28 @@ static bool takes_appended(const char *script)
     return true;
 }
 
+/* A comment would hide the appended arguments. */
+static int size_without_comment(const char *script)
+{
+    const char *at = script;
+
+    for (char quote = 0; *at && (quote || strncmp(at, " #", 2) != 0); at++) {
+        if (*at == '\\' && quote != '\'' && at[1]) {
+            at++;
+        } else if (quote ? *at == quote : *at == '"' || *at == '\'') {
+            quote ^= *at;
+        }
+    }
+    return (int)(strchr(at, '\n') ? strlen(script) : (size_t)(at - script));
+}
+
 static _Noreturn void become_script(const struct scene *c, const char *role)
 {
-    const char *script = c->inv->text[OPT_NOTIFY], *comment = strstr(script, " #");
+    const char *script = c->inv->text[OPT_NOTIFY];
     struct buf text = BUF_INIT;
-    const bool has_comment = comment && !strpbrk(script, "'\"");
 
-    buf_printf(&text, "%.*s%s", (int)(has_comment ? (size_t)(comment - script) : strlen(script)),
-               script, takes_appended(script) ? " \"$@\"" : "");
+    buf_printf(&text, "%.*s%s", size_without_comment(script), script,
+               takes_appended(script) ? " \"$@\"" : "");
     (void)setpgid(0, 0);
     (void)dup2(STDERR_FILENO, STDOUT_FILENO);
     (void)pthread_sigmask(SIG_SETMASK, &c->how.mask, NULL);
@@ -63,13 +79,30 @@ static void run_script(const struct scene *c, const char *role)
     }
 }
 
+/* Meanwhile, the kernel reaps what the scripts have left behind. After a slow script, only the newest
+ * role is still of use. */
+static bool await_role(char *role, bool is_late)
+{
+    (void)signal(SIGCHLD, SIG_IGN);
+    while (waitpid(-1, NULL, WNOHANG) > 0) {
+    }
+    const bool has_role = recv(AIDE_SOCKET, role, ROLE_SIZE, 0) > 0;
+    while (is_late && recv(AIDE_SOCKET, role, ROLE_SIZE, MSG_DONTWAIT) > 0) {
+    }
+    (void)signal(SIGCHLD, SIG_DFL);
+    return has_role;
+}
+
+/* As a subreaper, it keeps a daemon of the script from counting as a process of the program. */
 static void run(void *notifier)
 {
     const struct scene *c = ((const struct notifier *)notifier)->scene;
     char role[ROLE_SIZE];
 
     spawn_rename(&c->how, "exec-notify");
-    while (recv(AIDE_SOCKET, role, sizeof role, 0) > 0) {
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+    for (mono_ms late_at = UINT64_MAX; await_role(role, mono_now_ms() >= late_at);) {
+        late_at = ctl_deadline(SLOW_MS);
         run_script(c, role);
     }
 }
@@ -98,8 +131,11 @@ void notifier_follow(struct notifier *n, const struct scene *c)
 /* A service manager would kill the script that runs. */
 void notifier_finish(struct notifier *n)
 {
-    if (n->aide.pid) {
-        aide_dismiss(&n->aide);
-        (void)poll(&(struct pollfd){.fd = n->aide.socket, .events = POLLIN}, 1, FINISH_MS);
+    struct pollfd end = {.fd = n->aide.socket, .events = POLLIN};
+
+    aide_dismiss(&n->aide);
+    if (n->aide.pid && poll(&end, 1, FINISH_MS) == 0) {
+        ctl_warn("lock", "--notify still runs after %ds. raftctl ends without it",
+                 FINISH_MS / 1000);
     }
 }

@@ -1,5 +1,6 @@
 /* notifier.h - the aide `exec-notify`, which runs the script of --notify for each new role, one after the
- * other. Nothing waits for it, except the exit of raftctl. Threads: one. */
+ * other. It skips roles that a slow script has outlasted. Nothing waits for it, except the exit of
+ * raftctl. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SIDECAR_NOTIFIER_H
 #define RAFTD_RAFTCTL_SIDECAR_NOTIFIER_H
 
