@@ -253,10 +253,10 @@ static int parse(struct address *a, const char *text, struct ctl_error *e)
     (void)snprintf(plain, sizeof plain, "%.*s%s", (int)(percent - text), text, rest);
     if (!cidr_parse(plain, &a->cidr) ||
         (*percent && (rest - percent < 2 || rest - percent > IFNAMSIZ))) {
-        return ctl_fail(
-            e, -RD_EINVALID,
-            "--address: '%s' is not an IP address, as in 10.0.0.100/24 or fd00::100/64%s", text,
-            *percent ? ", with an interface, as in 10.0.0.100/24%eth0" : "");
+        return ctl_fail(e, -RD_EINVALID,
+                        "--address: '%s' is not an IP address, as in 10.0.0.100/24, fd00::100/64 "
+                        "or 10.0.0.100/24%%eth0",
+                        text);
     }
     if (*percent) {
         (void)snprintf(a->link.name, sizeof a->link.name, "%.*s", (int)(rest - percent - 1),

@@ -60,8 +60,8 @@ static int find_link(const struct cidr *c, const char *interface, struct link *l
 
     if (code == -ENODEV) {
         return ctl_fail(e, strlen(interface) < IFNAMSIZ ? -RD_ENOT_READY : -RD_EINVALID,
-                        "--interface: this host has no interface '%s'. ip link lists them",
-                        interface);
+                        "this host has no interface '%s' for %s. ip link lists the interfaces",
+                        interface, cidr_text(c).text);
     }
     code = code ? code : netlink_survey(c, interface ? link->index : 0, s);
     if (code || interface) {
@@ -69,7 +69,8 @@ static int find_link(const struct cidr *c, const char *interface, struct link *l
     }
     if (!s->found_on && (!s->subnet_on || s->is_ambiguous)) {
         return ctl_fail(e, s->subnet_on ? -RD_EINVALID : -RD_ENOT_READY,
-                        "--address: %s a subnet that contains %s. Name one with --interface",
+                        "--address: %s a subnet that contains %s. Name one with --interface, or "
+                        "append it to the address, as in %%eth0",
                         s->subnet_on ? "several interfaces have" : "no interface has",
                         cidr_text(c).text);
     }
