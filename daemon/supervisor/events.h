@@ -100,7 +100,7 @@ struct supervisor_event {
     int signal;
     uint32_t resource;
     const char *doubt; /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
-    bool has_passed;   /* EVENT_FITNESS: that check has passed */
+    bool has_passed;   /* EVENT_FITNESS: that check has passed, and not only at its first run */
     uint64_t began;
     bool is_starting;
     bool was_killed;  /* EVENT_DOWN: the program needed SIGKILL */

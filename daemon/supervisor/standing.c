@@ -14,13 +14,21 @@ enum {
 
 const char standing_drained[] = "this member is drained. raftctl undrain ends that";
 
+static void take_proof(const struct step *x, bool is_proof)
+{
+    if (is_proof && !x->s->is_proven) {
+        x->s->is_proven = true;
+        deadline_wake(&x->t->deadline);
+    }
+}
+
 /* raftd is told at once when the result of the check changes. */
 static void take_doubt(const struct step *x)
 {
     struct supervisor *s = x->s;
     const char *doubt = x->in->doubt ? x->in->doubt : "";
 
-    s->is_proven |= x->in->has_passed;
+    take_proof(x, x->in->has_passed);
     if (strncmp(doubt, s->doubt, sizeof s->doubt - 1) != 0) {
         STEP_PRINT(s->doubt, "%s", doubt);
         s->told_doubt &= doubt[0] != 0;
@@ -72,6 +80,8 @@ void standing_take_answer(const struct step *x)
     if (a->holds && x->s->doubt[0] && !t->runs) {
         deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
     }
+    /* If the lock was free, even the first result of the check is a proof. */
+    take_proof(x, a->holds && !t->has_waited && x->s->settings.doubt_ms && !x->s->doubt[0]);
     mind_preference(x);
 }
 

@@ -69,7 +69,7 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     bool has_waited;           /* behind another holder */
     bool is_replaced;          /* the lock is lost, and the next holder may be starting */
     mono_ms fit_since;         /* in the line, and with the present result of the check */
-    mono_ms outdone_at;        /* since then, and since its start, a better one waits; 0: none does */
+    mono_ms outdone_at; /* since then, and since its start, a better one waits; 0: none does */
 
     enum resource_state resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t started;   /* the number of resources that were told to start */

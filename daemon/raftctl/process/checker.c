@@ -247,10 +247,11 @@ static bool wait_for_next(struct checker *c)
     return goes_on;
 }
 
-static void report_result(const struct checker *c, const struct outcome *o)
+static void report_result(const struct checker *c, const struct outcome *o, bool is_first)
 {
     struct checker_report r = {.news = o->status ? CHECKER_AILS : CHECKER_PASSED,
-                               .began = c->plan.last_at};
+                               .began = c->plan.last_at,
+                               .is_first = is_first};
 
     (void)snprintf(r.why, sizeof r.why, "%s fails: %s",
                    c->task.mode == CHECKER_OF_READINESS ? "--ready" : "the check", o->why);
@@ -274,7 +275,7 @@ static void check_holder(struct checker *c)
             fail(c, &o);
         }
         if (!had_passed) {
-            report_result(c, &o);
+            report_result(c, &o, false);
         }
         tell(c, verdict, &o);
     }
@@ -286,12 +287,11 @@ static void check_standby(struct checker *c)
     struct outcome o;
 
     c->task.rules.start_ms = c->task.mode == CHECKER_OF_STANDBY ? UINT64_MAX : 0;
-    for (int fails = -1; (fails < 0 || wait_for_next(c)) && run_check(c, &o);) {
-        if (fails != (o.status != 0)) {
-            fails = o.status != 0;
-            report_result(c, &o);
+    for (uint64_t runs = 0; (!runs || wait_for_next(c)) && run_check(c, &o); runs++) {
+        if (runs < 2 || c->plan.has_passed != (o.status == 0)) {
+            report_result(c, &o, runs == 0);
             check_plan_init(&c->plan, &c->task.rules, c->plan.last_at);
-            c->plan.has_passed = !fails;
+            c->plan.has_passed = o.status == 0;
         }
     }
 }

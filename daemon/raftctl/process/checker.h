@@ -15,7 +15,7 @@ enum checker_mode {
     /* The checks begin when a pid_t arrives. Each further one says that the program restarts. The
      * checker ends after CHECKER_FAILED. */
     CHECKER_OF_HOLDER,
-    /* These two report the first result, and each change. */
+    /* These two report the first two results, and each change. */
     CHECKER_OF_STANDBY,
     CHECKER_OF_READINESS,
 };
@@ -34,6 +34,7 @@ enum checker_news { CHECKER_PASSED, CHECKER_AILS, CHECKER_FAILED };
 struct checker_report {
     enum checker_news news;
     uint64_t began; /* the check */
+    bool is_first;  /* result of a standby's checker */
     char why[512];  /* it has not passed, as part of a sentence */
 };
 

@@ -158,7 +158,8 @@ static const char *why_unfit(struct resource *r, struct scene *scene)
         return why;
     }
     scene->fitness.doubt = why && !why[0] ? "the check has not ended yet" : why;
-    scene->fitness.has_passed = !why;
+    /* A check that only a holder can pass may still pass for a moment on the previous one. */
+    scene->fitness.has_passed = !why && !c->last.is_first;
     return NULL;
 }
 
