@@ -38,7 +38,8 @@ def test_all_files_are_installed(installed):
     prefix = prefix_of(installed)
     for path in ("sbin/raftd", "bin/raftctl", "lib/systemd/system/raftd.service",
                  "lib/systemd/system/raftd-wait-online.service", "lib/systemd/system/raftd-follow.service",
-                 "lib/systemd/system/raftd-api.socket", "share/man/man7/raftd-api.7",
+                 "lib/systemd/system/raftd-api.socket", "lib/systemd/system/raftd-lock@.service",
+                 "share/man/man7/raftd-api.7",
                  "lib/systemd/system/raftd-backup.service", "lib/systemd/system/raftd-backup.timer",
                  "lib/sysusers.d/raftd.conf", "share/raftd/raftd.conf", "share/man/man8/raftd.8",
                  "share/man/man1/raftctl.1", "share/man/man5/raftd.conf.5", "share/man/man7/raftd-http.7",
@@ -63,6 +64,13 @@ def test_the_configuration_is_never_replaced(tmp_path):
     assert conf.read_text() == "[node]\nid = 7\n"
 
 
+def test_only_its_owner_can_write_the_directory_of_the_locks(installed):
+    """raftctl refuses a file in any other directory."""
+    text = (prefix_of(installed) / "lib/systemd/system/raftd-lock@.service").read_text()
+    directory = installed / re.search(r"--config /(\S+)/%i.conf$", text, re.M).group(1)
+    assert [x.stat().st_mode & 0o7777 for x in (directory, directory.parent)] == [0o755, 0o755]
+
+
 @pytest.mark.parametrize("user", [0, 65534])
 def test_a_normal_user_installs_a_service_without_a_configuration(user):
     """They may own /usr/local, but not /etc. For root it is an error if the directory cannot be written."""
@@ -85,7 +93,7 @@ def test_the_configuration_below_a_prefix_names_its_own_paths(tmp_path):
     assert re.search(r'^socket = "?/run/a b.sock\b', dumped, re.M), dumped
 
 
-@pytest.mark.parametrize("name", ["raftd", "raftd-backup", "raftd-follow", "raftd-wait-online"])
+@pytest.mark.parametrize("name", ["raftd", "raftd-backup", "raftd-follow", "raftd-lock@", "raftd-wait-online"])
 def test_units_name_what_is_installed(installed, name):
     text = (prefix_of(installed) / f"lib/systemd/system/{name}.service").read_text()
     program = re.search(r"^ExecStart=(\S+)", text, re.M).group(1)
