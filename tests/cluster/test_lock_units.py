@@ -32,6 +32,7 @@ for unit; do
     show/*)
         [ "$unit" = "$1" ] || echo
         printf 'Id=%s\nSlice=system.slice\nLoadState=loaded\nResult=success\nJob=\n' "$unit"
+        case $unit in *.socket | *.timer) echo "Triggers=${unit%.*}.service" ;; esac
         if runs "$unit"; then echo ActiveState=active; else echo ActiveState=inactive; fi
         if [ -e "$gate" ] && grep -q daemon-reload "$HOST/log"; then echo "DropInPaths=$gate"; fi
         ;;
@@ -178,6 +179,17 @@ def test_a_busy_mount_keeps_the_lock(hosts):
     assert not a.runs() and not b.runs()
     (a.dir / "busy").unlink()
     b.until_it_runs()
+
+
+@pytest.mark.parametrize("unit, advice", [("db.socket", ""), ("web.socket", "Add unit = web.service"),
+                                          ("db.timer", "raftctl once")])
+def test_a_unit_must_not_start_one_that_outlasts_the_lock(hosts, unit, advice):
+    file = hosts[0].dir / "m.conf"
+    file.write_text(f"unit = db.service\nunit = {unit}\n")
+    done = subprocess.run([*hosts[0].inside, RAFTCTL, "lock", "m", "--config", file, "--dry-run"],
+                          env={**os.environ, **hosts[0].env}, capture_output=True, text=True, check=False)
+    assert done.returncode == (FAILED if advice else 0) and advice in done.stderr
+    assert not advice or "m.conf:2: " in done.stderr
 
 
 def test_units_are_refused_outside_the_template(hosts):

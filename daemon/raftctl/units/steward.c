@@ -255,7 +255,7 @@ static int inspect(struct steward *s, struct ctl_error *e)
     }
     stop_strays(s);
     for (const struct unit *u = s->systemd.units; u < s->systemd.units + s->systemd.count; u++) {
-        code = code ? code : unit_refuse(u, e);
+        code = code ? code : unit_refuse(&s->systemd, u, e);
         if (code == 0 && (!u->has_gate || is_left(u))) {
             code = ctl_fail(e, -RD_ENOT_READY,
                             u->has_gate ? "%s runs, despite %s"

@@ -24,6 +24,7 @@ static const struct {
                   FIELD("Result", result),
                   FIELD("Job", job),
                   FIELD("Type", type),
+                  FIELD("Triggers", triggers),
                   FIELD("InvocationID", invocation)};
 enum { PROPERTIES = sizeof properties / sizeof properties[0] };
 
@@ -228,7 +229,17 @@ bool unit_is_wrapper(const struct unit *u)
     return (unit_is_service(u) && strcmp(u->type, "oneshot") == 0) || has_suffix(u, ".target");
 }
 
-int unit_refuse(const struct unit *u, struct ctl_error *e)
+static bool has_unit(const struct systemctl *c, const char *id)
+{
+    uint32_t i = 0;
+
+    while (i < c->count && strcmp(c->units[i].id, id) != 0) {
+        i++;
+    }
+    return i < c->count;
+}
+
+int unit_refuse(const struct systemctl *c, const struct unit *u, struct ctl_error *e)
 {
     if (strcmp(u->load, "loaded") != 0) {
         return ctl_fail(e, -RD_ENOT_READY, "the unit %s is %s", u->id,
@@ -240,6 +251,17 @@ int unit_refuse(const struct unit *u, struct ctl_error *e)
             "%s has no process of its own that could be killed. Name the unit that does "
             "the work, as postgresql@15-main.service for postgresql.service",
             u->id);
+    }
+    if (has_suffix(u, ".timer")) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s starts a job that would outlast the lock. Enable it on each host, and "
+                        "run its command by raftctl once",
+                        u->id);
+    }
+    if (u->triggers[0] && !has_unit(c, u->triggers)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s starts %s, which would outlast the lock. Add unit = %s", u->id,
+                        u->triggers, u->triggers);
     }
     return 0;
 }

@@ -12,7 +12,7 @@
 enum { UNIT_NAME_SIZE = 256 };
 
 struct unit { /* the texts are systemd's properties */
-    char id[UNIT_NAME_SIZE], slice[UNIT_NAME_SIZE];
+    char id[UNIT_NAME_SIZE], slice[UNIT_NAME_SIZE], triggers[UNIT_NAME_SIZE];
     char load[16], active[16], sub[32], result[32], job[16], type[16], invocation[40];
     bool has_gate;
     struct gate_path group; /* the directory of a service's control group; "": it is no service */
@@ -39,6 +39,6 @@ bool unit_has_processes(const struct unit *u);
 /* It would do its work outside its own control group, so it cannot run under a lock. */
 bool unit_is_wrapper(const struct unit *u);
 /* Why it cannot run under a lock now, whatever its state is. 0, or the error. */
-int unit_refuse(const struct unit *u, struct ctl_error *e);
+int unit_refuse(const struct systemctl *c, const struct unit *u, struct ctl_error *e);
 
 #endif

@@ -228,7 +228,7 @@ static int ask_systemd(const struct invocation *inv, struct ctl_error *e)
         return e->code;
     }
     for (uint32_t i = 0; i < systemd.count; i++) {
-        if (unit_refuse(&systemd.units[i], e)) {
+        if (unit_refuse(&systemd, &systemd.units[i], e)) {
             return lock_file_blame(inv, inv->units.line[i], e);
         }
     }
