@@ -4,6 +4,6 @@ foreach file : ['api', 'check', 'config', 'environment', 'file', 'options', 'val
     executable('test_config_' + file, 'test_@0@.c'.format(file),
       dependencies: [config, cmocka], include_directories: inc,
       link_args: file == 'check' ? ['-Wl,--wrap=gethostname'] : [],
-      c_args: warnings + ['-DSAMPLE_CONF="@0@"'.format(sample)]),
+      c_args: unit_args + ['-DSAMPLE_CONF="@0@"'.format(sample)]),
     timeout: 60)
 endforeach

@@ -2,6 +2,6 @@
 foreach file : ['access', 'answers', 'cluster', 'compile', 'leases', 'ranges', 'watches']
   test('etcd/' + file,
     executable('test_etcd_' + file, 'test_' + file + '.c',
-      dependencies: [desk, api], include_directories: inc, c_args: warnings),
+      dependencies: [desk, api], include_directories: inc, c_args: unit_args),
     timeout: 60)
 endforeach
