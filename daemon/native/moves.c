@@ -353,7 +353,8 @@ static void marked(struct call *call)
 }
 
 /* The mark wakes the contestant, and it renews its lease. So the holder is not stopped for one that
- * has just frozen. False: the call goes on in a later step. */
+ * has just frozen. One that has sent this request is alive, and cannot renew before the answer.
+ * False: the call goes on in a later step. */
 static bool has_confirmed(struct call *call, uint64_t lease)
 {
     struct move *m = move_of(call);
@@ -368,7 +369,7 @@ static bool has_confirmed(struct call *call, uint64_t lease)
         call_write(call, state_txn_of(NULL, &put), marked);
         return false;
     }
-    if (age_of(call, lease) <= waited) {
+    if (lease == call->lease || age_of(call, lease) <= waited) {
         return true;
     }
     if (waited >= CONFIRM_MS) {

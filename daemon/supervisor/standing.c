@@ -64,7 +64,7 @@ static void mind_preference(const struct step *x)
     }
     if (x->now >= t->fit_since + wait_ms) {
         STEP_NOTE(x, "this member is preferred, so it asks for the lock");
-        step_send(x, (struct query){.type = QUERY_MOVE_LOCK, .fence = a->fence});
+        step_send(x, (struct query){.type = QUERY_MOVE_LOCK, .lease = t->lease, .fence = a->fence});
         t->fit_since = x->now;
     }
     deadline_ask_by(&t->deadline, t->fit_since + wait_ms);

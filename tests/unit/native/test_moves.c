@@ -170,6 +170,21 @@ static void a_contestant_has_to_confirm_before_the_holder_is_asked(void **state)
     assert_string_equal(line_text(), "1!3*");
 }
 
+/* Its renewal would wait behind the move, because they share a connection. */
+static void a_contestant_that_asks_for_the_move_need_not_confirm(void **state)
+{
+    desk_open(state, 3, 2);
+    for (raft_id id = 1; id <= 3; id++) {
+        enter(id, id, true, LONG_S);
+    }
+    desk_run(100);
+    assert_int_equal(
+        desk_failure(ask(NATIVE_MOVE, (struct admin_request){.member_id = 2, .lease = 3})),
+        -RD_ENO_TARGET);
+    (void)desk_answer(ask(NATIVE_MOVE, (struct admin_request){.member_id = 3, .lease = 3}));
+    assert_string_equal(line_text(), "1!3*");
+}
+
 static void a_step_down_prefers_another_member_with_a_program(void **state)
 {
     desk_open(state, 3, 2);
@@ -362,6 +377,7 @@ int main(void)
         desk_test(a_move_without_a_suitable_contestant_changes_nothing),
         desk_test(a_step_down_passes_contestants_that_cannot_take_over),
         desk_test(a_contestant_has_to_confirm_before_the_holder_is_asked),
+        desk_test(a_contestant_that_asks_for_the_move_need_not_confirm),
         desk_test(a_step_down_prefers_another_member_with_a_program),
         desk_test(a_late_move_neither_passes_nor_asks_another_holder),
         desk_test(a_step_down_asks_only_the_holder_that_it_has_found),

@@ -153,6 +153,9 @@ static void put_query(const struct query *q, struct buf *out)
     if (q->fence) {
         buf_printf(out, " fence=%" PRIu64, q->fence);
     }
+    if (q->type == QUERY_MOVE_LOCK) {
+        buf_printf(out, " lease=%" PRIu64, q->lease);
+    }
     if (q->linger_ms) {
         buf_printf(out, " linger=%" PRIu32, q->linger_ms);
     }
