@@ -5,7 +5,7 @@ import pytest
 
 from lan import ip
 from service_clients import Health
-from service_rounds import ADDRESS, EVENTS, Rounds, why_unavailable
+from service_rounds import ADDRESS, BROKEN, EVENTS, FLOATING, RESTART, Rounds, StandbyRounds, why_unavailable
 
 
 def test_clients_follow_the_holder(make_cluster):
@@ -25,6 +25,20 @@ def test_clients_follow_the_holder(make_cluster):
         ip(f"address add {address}; address del {address}", other.inside)
         with pytest.raises(AssertionError, match="the address is on two hosts"):
             rounds.until(lambda: None, "a violation")
+
+
+def test_clients_pass_a_broken_standby(make_cluster):
+    if reason := why_unavailable():
+        pytest.skip(reason)
+    with StandbyRounds(make_cluster(3), seed=1) as rounds:
+        print(rounds.run([f"{RESTART} | {BROKEN}"]).summary())
+
+        with pytest.raises(AssertionError, match="the broken standby n. got an address"):
+            with rounds.standbys(BROKEN, *rounds.settle()):
+                broken = rounds.machines[rounds.line()[-1]].host
+                ip(f"address add {FLOATING['IPv6']}/64 dev {broken.interface} nodad", broken.inside)
+                with pytest.raises(AssertionError, match=f"the address is on two hosts: {FLOATING['IPv6']}"):
+                    rounds.until(lambda: None, "a violation")
 
 
 @pytest.mark.parametrize("member, fence, sent, overlaps", [

@@ -85,21 +85,21 @@ class Health:
 
 
 class Floating:
-    """The interfaces that have one address."""
+    """The hosts that have one address."""
 
     def __init__(self) -> None:
-        self.interfaces: set[str] = set()
-        self.doubled: list[list[str]] = []  # the interfaces, each time that one more got the address
-        self.moves = 0
+        self.hosts: set[int] = set()
+        self.doubled: list[list[int]] = []  # the hosts, each time that one more got the address
+        self.added: list[int] = []  # the host, each time that one got it
 
-    def note(self, interface: str, has_it: bool) -> None:
+    def note(self, host: int, has_it: bool) -> None:
         if not has_it:
-            self.interfaces.discard(interface)
-        elif interface not in self.interfaces:
-            self.interfaces.add(interface)
-            self.moves += 1
-            if len(self.interfaces) > 1:
-                self.doubled.append(sorted(self.interfaces))
+            self.hosts.discard(host)
+        elif host not in self.hosts:
+            self.hosts.add(host)
+            self.added.append(host)
+            if len(self.hosts) > 1:
+                self.doubled.append(sorted(self.hosts))
 
 
 class Dig:
@@ -172,7 +172,8 @@ class Clients(threading.Thread):
                     done(self.open[connection], answer[1])
             self.drop(connection)
 
-        connection = socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+        family = socket.AF_INET6 if ":" in target[0] else socket.AF_INET
+        connection = socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # frees its port at once
         self.open[connection] = time.monotonic()
         connection.connect_ex(target)
@@ -188,12 +189,13 @@ class Clients(threading.Thread):
             self.get((address, HTTP_PORT), f"/health/lock/{LOCK}", functools.partial(self.note_health, member))
 
     def note_health(self, member: int, sent: float, body: bytes) -> None:
-        if self.health.note(member, int(body.split()[-1]), sent, time.monotonic()):
+        (fence,) = re.findall(rb"fence (\d+)", body)
+        if self.health.note(member, int(fence), sent, time.monotonic()):
             self.ask_health()  # an overlap is most likely now
 
     def note_address(self) -> None:
-        address, interface, has_it = self.events.read()
-        self.floating[address].note(interface, has_it)
+        address, host, has_it = self.events.read()
+        self.floating[address].note(host, has_it)
 
     def send_requests(self, pace: int) -> None:
         for name, target in self.targets.items():

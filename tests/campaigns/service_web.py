@@ -11,7 +11,7 @@ import time
 
 ANSWER = f"HTTP/1.0 200 OK\r\n\r\n{sys.argv[1]} {os.getpid()}\n".encode()
 
-listener = socket.create_server(("", 8080), backlog=1024)
+listener = socket.create_server(("", 8080), family=socket.AF_INET6, dualstack_ipv6=True, backlog=1024)
 listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 60)  # a silent client blocks nothing
 print(f"listening after {time.time() - float(sys.argv[2].replace(',', '.')):.6f} s", flush=True)
 while True:

@@ -8,7 +8,9 @@ from typing import Self
 from shaped import hold_namespace
 
 BRIDGE_ADDRESS = "10.0.0.254"
-RTM_NEWADDR, RTMGRP_IPV4_IFADDR, IFA_LOCAL, IFA_LABEL = 20, 0x10, 2, 3
+FLOATING_IPV6 = "fd00::100/120"  # the range for floating addresses
+INDEXES = 1000  # the index of an interface ends with the number of its host
+RTM_NEWADDR, RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR, IFA_ADDRESS = 20, 0x10, 0x100, 1
 SOL_NETLINK, NETLINK_LISTEN_ALL_NSID = 270, 8
 
 
@@ -29,8 +31,16 @@ class Host:
         self.address, self.interface, self.port = f"10.0.0.{number}", f"eth{number}", f"port{number}"
         self.holder = hold_namespace()
         self.inside = ["nsenter", f"--net=/proc/{self.holder.pid}/ns/net"]  # the words before a command
-        ip(f"link add name {self.port} up master lan type veth peer name {self.interface} netns {self.holder.pid}")
-        ip(f"address add {self.address}/24 dev {self.interface}; link set {self.interface} up", self.inside)
+        self.plug(self.interface, self.port, INDEXES + number)
+        ip(f"address add {self.address}/24 dev {self.interface}", self.inside)
+
+    def plug(self, interface: str, port: str, index: int) -> None:
+        ip(f"link add name {port} index {INDEXES ** 2 + index} up master lan type veth "
+           f"peer name {interface} index {index} netns {self.holder.pid}")
+        ip(f"link set {interface} up", self.inside)
+
+    def add_ipv6(self) -> None:
+        ip(f"address add fd00::{self.number}/64 dev {self.interface} nodad", self.inside)
 
     def cut(self) -> None:
         """The switch drops its packets. The host's link stays up, so it notices nothing."""
@@ -41,7 +51,8 @@ class Host:
 
     def forget_addresses(self) -> None:
         """As a kernel does that loses power."""
-        ip(f"address flush dev {self.interface} secondary", self.inside)
+        ip(f"address flush dev {self.interface} secondary; address flush dev {self.interface} to {FLOATING_IPV6}",
+           self.inside)
 
     def __enter__(self) -> Self:
         return self
@@ -65,11 +76,11 @@ class AddressEvents(socket.socket):
     def __init__(self) -> None:
         super().__init__(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE)
         self.setsockopt(SOL_NETLINK, NETLINK_LISTEN_ALL_NSID, 1)
-        self.bind((0, RTMGRP_IPV4_IFADDR))
+        self.bind((0, RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR))
 
-    def read(self) -> tuple[str, str, bool]:
-        """The address, its interface, and whether that has the address now."""
+    def read(self) -> tuple[str, int, bool]:
+        """The address, the number of its host, and whether that has the address now."""
         message = self.recv(4096)
-        found = dict(attributes(message[24:]))
-        return (socket.inet_ntoa(found[IFA_LOCAL]), found[IFA_LABEL].rstrip(b"\0").decode(),
-                struct.unpack_from("IH", message)[1] == RTM_NEWADDR)
+        kind, family, index = struct.unpack_from("4xH10xB3xI", message)
+        address = socket.inet_ntop(family, dict(attributes(message[24:]))[IFA_ADDRESS])
+        return address, index % INDEXES, kind == RTM_NEWADDR
