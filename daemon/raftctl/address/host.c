@@ -109,7 +109,8 @@ int host_find(const char *interface, struct cidr *c, struct link *link, struct c
         (void)netlink_link(s.found_on, NULL, &other);
         return ctl_fail(e, -RD_ENOT_READY,
                         "--address: %s is configured on %s already, so it cannot move. Choose an "
-                        "unused address, or remove this one from the host's network configuration",
+                        "unused address, remove this one from the host's network configuration, "
+                        "or stop keepalived if it has added it",
                         cidr_text(c).text, other.name);
     }
     if (c->family == AF_INET6 && host_ipv6_has(link, "disable_ipv6")) {
