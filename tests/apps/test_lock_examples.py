@@ -18,14 +18,17 @@ from lan import ip
 from shaped import can_make_namespaces
 
 
-def example(name, page="docs/locks.md"):
+def example(name, page="docs/locks.md", language="sh"):
     """The block of commands below the line `<!-- example: NAME -->`."""
-    found = re.findall(rf"^<!-- example: {name} -->\n```sh\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+    found = re.findall(rf"^<!-- example: {name} -->\n```{language}\n(.*?)^```$", (ROOT / page).read_text(),
+                       re.M | re.S)
     assert len(found) == 1, f"{page} has {len(found)} examples with the name {name}, instead of one"
     return found[0]
 
 
 LOCK = example("lock")
+ENABLE = example("enable")
+KEEPALIVED = example("keepalived", language="ini")
 HOLDER = example("holder")
 HEALTH = example("health")
 DIG = example("dig")
@@ -160,6 +163,32 @@ def test_floating_address(api_node, shell):
         holder.terminate()
         holder.wait(30 * SLOWDOWN)
         assert "10.0.0.100/24" not in output(shell(api_node, "ip address"))
+
+
+@pytest.mark.parametrize("row", [None, "notify = case"])
+def test_a_file_in_place_of_keepalived(api_node, shell, tmp_path, row):
+    """`row` replaces a line of the file by that of the table below it."""
+    if not can_make_namespaces():
+        pytest.skip("needs root, to make a network namespace")
+    text, path, log = KEEPALIVED, tmp_path / "db.conf", tmp_path / "log"
+    if row:
+        text = re.sub("notify = .*", re.search(f"`({row}.*?)`", (ROOT / "docs/locks.md").read_text())[1], text)
+    path.touch(0o644)
+    path.write_text(re.sub("/etc/(keepalived/)?", "./", text).replace("web1", "n1"))
+    for name in ("pidof", "curl", "notify.sh", "up.sh", "down.sh"):
+        (tmp_path / name).write_text(f'#!/bin/sh\necho {name} "$@" >> {log}\n')
+        (tmp_path / name).chmod(0o755)
+    with new_network():
+        ip("link add name eth0 up type veth peer name switch; link set switch up; address add 10.0.0.1/24 dev eth0")
+        assert "is valid: 2 addresses" in output(shell(api_node, ENABLE, {"/etc/raftd/locks": str(tmp_path)}))
+        assert not log.exists()
+        holder = shell(api_node, f"exec raftctl lock db --config {path}")
+        wanted = {"up.sh" if row else "notify.sh INSTANCE db MASTER", "curl -fsS http://127.0.0.1:8080/"}
+        wait_until(lambda: log.exists() and wanted <= set(log.read_text().splitlines()), 30, "it is the master")
+        assert {"10.0.0.100/24", "fd00::100/64"} <= set(output(shell(api_node, "ip address")).split())
+        holder.terminate()
+        assert holder.wait(30 * SLOWDOWN) == 0
+    assert re.findall(r".*\.sh.*", log.read_text())[-1] == ("down.sh" if row else "notify.sh INSTANCE db BACKUP")
 
 
 def test_check(api_node, shell):
