@@ -189,8 +189,7 @@ class Clients(threading.Thread):
             self.get((address, HTTP_PORT), f"/health/lock/{LOCK}", functools.partial(self.note_health, member))
 
     def note_health(self, member: int, sent: float, body: bytes) -> None:
-        (fence,) = re.findall(rb"fence (\d+)", body)
-        if self.health.note(member, int(fence), sent, time.monotonic()):
+        if self.health.note(member, int(body.split()[-1]), sent, time.monotonic()):
             self.ask_health()  # an overlap is most likely now
 
     def note_address(self) -> None:

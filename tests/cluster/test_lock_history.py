@@ -74,7 +74,7 @@ def test_the_hosts_of_a_service(make_cluster):
     noted(one, "m", SERVICE | STARTS)
     shows("locks", standbys=0, no_standby=True, starting=True)
     health = one.get("/health/lock/m")
-    assert health.status == 200 and "but the holder is starting" in health.text
+    assert health.status == 200 and "but the holder is starting, fence " in health.text
     assert sample(one, "no_standby") == one.status()["no_standby_locks"] == 1
 
     noted(two, "m", SERVICE | DOUBTFUL)  # its check may pass only on a holder

@@ -92,11 +92,10 @@ static void answer_check(void *server, void *call, const char *doubt)
     if (!doubt && !s->config->http_show_locks) {
         now.why.size = 0;
         buf_printf(&now.why, "%sheld through this node", now.is_here ? "" : "not ");
-    } else if (now.is_here) {
-        buf_printf(&now.why, "held through this node, fence %" PRIu64, now.holder.create_revision);
-    }
-    if (now.is_here && strcmp(now.state, "held") != 0) {
-        buf_put_str(&now.why, ", but the holder is starting, and not known to work yet");
+    } else if (now.is_here) { /* scripts take the last word for the fence */
+        buf_printf(&now.why, "held through this node%s, fence %" PRIu64,
+                   strcmp(now.state, "held") == 0 ? "" : ", but the holder is starting",
+                   now.holder.create_revision);
     }
     monitor_answer_lock(call, now.is_here, buf_str(&now.why));
     buf_done(&now.why);
