@@ -125,6 +125,16 @@ groups:
           summary: "{{ with $labels.lock }}The lock {{ . }}{{ else }}A lock{{ end }} changes its holder often"
           description: "5 holders failed within 10 minutes, or it had 60. raftctl history --lock NAME shows the reasons."
 
+      # The time outlasts a usual maintenance. A node that is down has an alert of its own.
+      - alert: RaftdMemberDrained
+        expr: raftd_drained{job="raftd"} == 1
+        for: 4h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has been drained for more than 4 hours"
+          description: "It takes no locks and runs no jobs. If its maintenance is over, run raftctl undrain on that host."
+
       # The host is no label of this alert, so that it stays one alert if the job fails on each host in turn.
       - alert: RaftdJobFailed
         expr: quantile by (name) (0.5, raftd_job_failures{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 or (quantile(0.5, raftd_jobs_failed{job="raftd"} and on (instance) raftd_has_leader{job="raftd"} == 1) > 0 unless on () raftd_job_failures{job="raftd"})

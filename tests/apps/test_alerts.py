@@ -13,7 +13,7 @@ from viewing import SERVICE, STUCK, noted
 
 RULES = ROOT / "conf/prometheus/raftd.rules.yml"
 SAMPLE = re.compile(r"^([a-z0-9_]+)(?:\{(.*)\})? (\S+)$", re.M)
-MINUTES = 20  # how long each state lasts: longer than any `for` and any range of the rules
+MINUTES = 20  # how long each state lasts: longer than any range of the rules, and any `for` but one
 
 
 def scrape(nodes):
@@ -30,10 +30,10 @@ def scrape(nodes):
     return found
 
 
-def firing(tmp_path, before, after, minute=2 * MINUTES - 6):
+def firing(tmp_path, before, after, minute=2 * MINUTES - 6, step="30s"):
     """The alerts that fire after the first metrics were true for MINUTES, and then the second ones
-    for as long."""
-    lines = ["rule_files:", f"  - {RULES}", "evaluation_interval: 30s", "tests:", "  - interval: 30s",
+    for as long. A longer step stretches these times."""
+    lines = ["rule_files:", f"  - {RULES}", f"evaluation_interval: {step}", "tests:", f"  - interval: {step}",
              "    input_series:"]
     for series in sorted({**before, **after}):
         values = [f"{state[series]}x{2 * MINUTES - 1}" if series in state else f"stale _x{2 * MINUTES - 2}"
@@ -136,6 +136,14 @@ def test_services(make_cluster, tmp_path):
     wait_until(lambda: node.status()["abandoned_locks"] and node.status()["stuck_locks"], 10, "both have a note")
     assert firing(tmp_path, before, scrape([node])) == {
         "RaftdLockWithoutStandby", "RaftdLockStuck", "RaftdLockWithoutHolder"}
+
+
+def test_a_member_that_stays_drained(make_cluster, tmp_path):
+    node = make_cluster(1, options=CALM).formed()[1]
+    node.ok("drain")
+    drained = scrape([node])
+    assert firing(tmp_path, drained, drained) == set()
+    assert firing(tmp_path, drained, drained, minute=250, step="5m") == {"RaftdMemberDrained"}
 
 
 # Situations that take long to cause. Instead, this metric of a healthy cluster gets this value.

@@ -74,8 +74,9 @@ def test_rules_pass_the_check():
     assert "SUCCESS" in promtool("check", "rules", PROMETHEUS / "raftd.rules.yml")
 
 
-def test_alerts_fire_when_they_should():
-    assert "SUCCESS" in promtool("test", "rules", PROMETHEUS / "raftd.rules.test.yml")
+@pytest.mark.parametrize("name", ["raftd.rules.test.yml", "raftd.hours.test.yml"])
+def test_alerts_fire_when_they_should(name):
+    assert "SUCCESS" in promtool("test", "rules", PROMETHEUS / name)
 
 
 def test_rules_and_dashboard_name_metrics_that_exist(make_cluster):
