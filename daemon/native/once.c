@@ -263,12 +263,17 @@ static void reply_other_clock(struct call *call)
     reply_verdict(call, OTHER_CLOCK);
 }
 
+/* Without a fence, the command is missing. That run begins and ends with one write, so no other
+ * client takes it for the run of the period. */
 static void begin(struct call *call, struct run_record record)
 {
     const struct admin_request *r = native_request(call);
     const struct state_kv holder = holder_of(call_state(call), &record);
+    const struct cursor host = r->fence_set ? cursor_over(holder.value, holder.value_size)
+                                            : cursor_over(r->value->data, r->value->size);
 
-    if (!lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
+    if (r->fence_set &&
+        !lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
         call_fail(call, -RD_ESTALE_FENCE, call->why);
         return;
     }
@@ -278,20 +283,22 @@ static void begin(struct call *call, struct run_record record)
         record.earlier_success_ms = earlier.success_ms;
         record.earlier_failures = earlier.failures;
     }
-    record.host = holder.value;
-    record.host_size =
-        (uint8_t)(holder.value_size < RUNS_HOST_MAX ? holder.value_size : RUNS_HOST_MAX);
-    record.phase = RUN_BEGUN;
+    record.host = host.data;
+    record.host_size = (uint8_t)(host.left < RUNS_HOST_MAX ? host.left : RUNS_HOST_MAX);
+    record.phase = r->fence_set ? RUN_BEGUN : RUN_NOT_STARTED;
+    record.status = r->run.status;
+    record.took_ms = 0;
     record.id = r->run.id;
     record.fence = r->fence;
     record.member = call->calls->config.id;
     record.every_ms = r->run.every_ms;
     record.began_ms = r->run.fired_ms + r->run.elapsed_ms;
-    write_record(call, &record, STATE_OP_PUT, &holder, reply_begun);
+    write_record(call, &record, STATE_OP_PUT, r->fence_set ? &holder : NULL, reply_begun);
 }
 
 static void decide(struct call *call)
 {
+    const struct admin_request *r = native_request(call);
     struct run_times next;
 
     if (call_failed(call)) {
@@ -306,9 +313,11 @@ static void decide(struct call *call)
     struct run_record record = record_of(call);
     const enum verdict verdict = judge(call, &record, &next);
     const bool begins_to_wait = verdict == OTHER_CLOCK && next.waits != record.times.waits;
+    const bool fails =
+        r->run.not_started && r->value && !holder_of(call_state(call), &record).lease;
 
     record.times = next;
-    if (verdict == DUE && native_request(call)->fence_set) {
+    if (verdict == DUE && (r->fence_set || fails)) {
         begin(call, record);
     } else if (begins_to_wait) {
         write_record(call, &record, STATE_OP_PUT, NULL, reply_other_clock);

@@ -108,11 +108,15 @@ def test_retry_repeats_a_run_that_was_ended(single, fault):
 def test_a_command_that_cannot_start_leaves_the_period_to_others(single, tmp_path):
     node, script = single[1], tmp_path / "script"
     assert Timer(node, MONDAY, "job", "--every", "1d", script).result()[0] == 127
+    assert {"state": "not_started", "host": "host1", "status": 127}.items() <= node.ok("once", "job").items()
     script.write_text("#!/no/such/interpreter\n")
     script.chmod(0o755)
     assert Timer(node, MONDAY, "job", "--every", "1d", script).result()[0] == 127
     until_state(node, "not_started")
+    assert node.ok("once", "job")["failures"] == 2
     assert timer(node).result() == (0, "ran\n")
+    node.stop()
+    assert Timer(node, MONDAY, "job", "--every", "1d", tmp_path / "missing").result()[0] == 127
 
 
 def test_a_lost_answer_neither_repeats_nor_skips_the_run(single, tmp_path):

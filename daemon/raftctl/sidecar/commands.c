@@ -98,14 +98,18 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     return result_of(without_usage(code, e), e);
 }
 
-/* `value` NULL: the name of this host. */
-static int supervise_lock(struct loop_plan *plan, const char *value, struct ctl_error *e)
+struct blob *lock_value(const struct invocation *inv, const char *value)
 {
     char host[HOST_NAME_MAX + 1] = "";
 
     (void)gethostname(host, sizeof host);
-    value = plan->inv->set[OPT_VALUE] ? plan->inv->text[OPT_VALUE] : value ? value : host;
-    plan->contestant.value = blob_copy(value, strlen(value));
+    value = inv->set[OPT_VALUE] ? inv->text[OPT_VALUE] : value ? value : host;
+    return blob_copy(value, strlen(value));
+}
+
+static int supervise_lock(struct loop_plan *plan, const char *value, struct ctl_error *e)
+{
+    plan->contestant.value = lock_value(plan->inv, value);
     int code = lock_name_read(plan->inv->args[0], &plan->contestant.name, e);
     if (code == 0 && !plan->inv->set[OPT_DRY_RUN]) {
         code = without_usage(loop_run(plan, e), e);

@@ -9,6 +9,9 @@
 
 run_fn exec_run, lock_run;
 
+/* A new blob with --value, or else with `value`. If that is NULL, it has the name of this host. */
+struct blob *lock_value(const struct invocation *inv, const char *value);
+
 /* For `once`: as `raftctl -q lock --wait-timeout 0`, with one more resource before the program. */
 int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resource *record,
              struct ctl_error *e);

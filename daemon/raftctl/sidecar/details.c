@@ -99,7 +99,7 @@ const char once_details[] =
     "--wait-timeout 0 if the timer fires many times in a period.\n\n"
     "The status is 125 if raftd or a quorum is missing for --timeout. It is 75 if the lock was "
     "lost, which stops CMD and is a failure. If CMD cannot be started, the status is 126 or 127, "
-    "and the run does not count.\n\n"
+    "and the run is recorded, but does not count.\n\n"
     "Without CMD, once shows the last run of NAME: its host, time and status. The exit status is "
     "7 if there is none. Without NAME, it shows all jobs. The record of a job stays until "
     "--forget deletes it.";

@@ -188,14 +188,21 @@ static int run_if_due(struct once *o, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-/* A host without the program leaves the period to the others. */
-static int look_for(const char *program, struct ctl_error *e)
+/* A host without the program leaves the period to the others. It asks raftd once to record that. */
+static int look_for(struct once *o, const char *program, struct ctl_error *e)
 {
     const int error = spawn_look(program);
 
     if (!error) {
         return 0;
     }
+    struct admin_request request =
+        record_request(&o->record, "begin-run", ctl_deadline(o->ctl->timeout_ms));
+    request.run.not_started = true;
+    request.run.status = (uint32_t)spawn_status(error);
+    request.value = lock_value(o->inv, NULL);
+    json_decref(command_ask_json(o->ctl, o->inv->command, &request, &(struct ctl_error){0}));
+    blob_unref(request.value);
     (void)ctl_fail(e, spawn_status(error) == SPAWN_NOT_FOUND ? -RD_ENOT_FOUND : -RD_EINVALID,
                    "cannot run %s: %s. The job is left to the other hosts", program,
                    err_text(-error));
@@ -212,7 +219,7 @@ int once_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     ctl->socket = socket;
     int code = lock_name_read(inv->args[0], &name, e);
     record_init(&o.record, ctl, inv, name);
-    code = code ? code : look_for(inv->rest[0], e);
+    code = code ? code : look_for(&o, inv->rest[0], e);
     code = code ? code : run_if_due(&o, e);
     ctl->socket = given;
     mem_free(socket);

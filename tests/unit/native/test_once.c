@@ -126,6 +126,34 @@ static void the_last_success_outlasts_later_runs(void **state)
     assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), "8726400000,\"failures\":0");
 }
 
+static void report_missing_command(uint64_t id, uint64_t day)
+{
+    struct admin_request request = RUN(id, .status = 127, .not_started = true);
+
+    request.run.fired_ms = day * DAY;
+    desk_native(&c, desk.socket, NATIVE_BEGIN_RUN, "job", "db2", request, 0);
+    (void)desk_answer(&c);
+}
+
+static void a_missing_command_fails_only_a_run_that_is_due(void **state)
+{
+    begin_first_run(state);
+    report_missing_command(2, 101);
+    expect("\"running\"", "done", "wait");
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .elapsed_ms = 70)));
+    release();
+    report_missing_command(3, 100);
+    expect("\"succeeded\"", "done", "done");
+    for (int i = 0; i < 2; i++) { /* a repeated request is no failure */
+        report_missing_command(4, 101);
+    }
+    expect("\"not_started\",\"last_success_ms\":8640000070,\"failures\":1,\"status\":127", "done",
+           "done");
+    struct admin_request other = RUN(5);
+    other.run.fired_ms += DAY;
+    assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, other)), "\"verdict\":\"due\"");
+}
+
 static void of_two_requests_at_once_only_one_begins(void **state)
 {
     struct client other;
@@ -185,6 +213,7 @@ int main(void)
         desk_test(the_outcome_decides_whether_a_run_counts),
         desk_test(a_client_that_missed_the_answer_is_still_the_runner),
         desk_test(the_last_success_outlasts_later_runs),
+        desk_test(a_missing_command_fails_only_a_run_that_is_due),
         desk_test(of_two_requests_at_once_only_one_begins),
         cmocka_unit_test(a_request_has_a_length_or_a_month),
         desk_test(a_wrong_clock_is_noted_once),
