@@ -130,12 +130,13 @@ static void examine(struct drain *d, json_t *lock)
     }
     json_t *row = json_object_get(d->seen, key);
     const bool was_held = json_object_get(row, "had_standby");
-    if (holds && !(was_held && json_object_get(lock, "stopping"))) {
-        const enum state state = move(d, lock, &name, row, &e);
-
-        report(d, key, state, state == HELD ? e.message : "");
+    const bool moves = holds && !(was_held && json_object_get(lock, "stopping"));
+    const enum state state = moves ? move(d, lock, &name, row, &e) : holds ? STOPPING : WAITING;
+    if (holds && json_object_get(lock, "stuck")) {
+        (void)ctl_fail(&e, -RD_ECONFLICT, "its holder is stuck: %s", answer_or_dash(lock, "why"));
+        report(d, key, HELD, e.message);
     } else if (holds || waits) {
-        report(d, key, holds ? STOPPING : WAITING, "");
+        report(d, key, state, state == HELD ? e.message : "");
     } else if (was_held) {
         report(d, key, json_object_get(lock, "starting") ? STARTING : MOVED, buf_str(&place));
     }

@@ -13,6 +13,7 @@ from test_lock import LONG, _node, _start, holding, waiting  # noqa: F401 (fixtu
 from test_recovery import needs_strace, recover, reset
 from test_systemd import Manager
 from test_upgrade import VERSIONS, _old, change_to, make_old, second_version, with_each  # noqa: F401 (a fixture)
+from viewing import STUCK, noted
 
 third_version = with_each(VERSIONS[2:3])  # the last one that does not know `drained`
 
@@ -47,7 +48,7 @@ def test_the_flag_is_shown_and_survives_a_crash(make_cluster, tmp_path):
     def shown():
         status = [line for line in manager.lines() if line.startswith("STATUS=")][-1]
         return {is_drained(node), "drained" in status, "\ndrained " in node.run("status", text=True).stdout,
-                metrics(node)["raftd_drained"] == 1}
+                "\ndrained " in node.run("top", text=True).stdout, metrics(node)["raftd_drained"] == 1}
 
     cluster, manager = make_cluster(1), Manager(str(tmp_path / "notify"))
     node = cluster[1]
@@ -149,6 +150,17 @@ def test_a_frozen_standby_does_not_count(pair, start):
     holder = holding(start(a))
     waiting(start(b)).signal(signal.SIGSTOP)
     assert drain(a) == (1, {"m": "held"}) and holder.commands() and not is_drained(a)
+
+
+def test_it_does_not_wait_for_a_stuck_holder(pair, start):
+    a, b = pair
+    noted(a, "m", STUCK, "data.mount is active")
+    waiting(start(b))
+    wait_until(lambda: a.status()["stuck_locks"], 30, "it is stuck")
+    refused = a.run("drain", text=True)
+    assert refused.returncode == 1 and not is_drained(a)
+    assert refused.stdout.startswith("m: cannot move: its holder is stuck: data.mount is active\n")
+    assert drain(a, "--force", timeout="1s") == (1, {"m": "held"}) and is_drained(a)
 
 
 def test_a_timeout_says_what_remains(pair, start, tmp_path):

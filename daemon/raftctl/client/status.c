@@ -95,6 +95,10 @@ void status_put_node(const json_t *status, struct buf *out)
     }
     put_bound(node, out);
     buf_put_u8(out, '\n');
+    if (json_is_true(json_object_get(node, "drained"))) {
+        buf_put_str(
+            out, "drained   this member takes no locks and runs no jobs until raftctl undrain\n");
+    }
 }
 
 void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
@@ -408,10 +412,6 @@ void render_status(const struct result *r, struct buf *out)
     put_health(r->answer, out);
     put_lock_troubles(r->answer, out);
     status_put_node(r->answer, out);
-    if (json_is_true(json_object_get(json_object_get(r->answer, "node"), "drained"))) {
-        buf_put_str(
-            out, "drained   this member takes no locks and runs no jobs until raftctl undrain\n");
-    }
     status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
                       out);
     put_log(r->answer, out);
