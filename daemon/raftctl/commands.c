@@ -111,13 +111,17 @@ const struct command command_table[] = {
      .group = GROUP_STATE,
      .options = OPTIONS(OPT_END),
      .help = "the locks and their holders",
-     .details = "HOLDER is the start of the holder's value, and MEMBER the member through which it "
-                "holds. NEXT has the members that wait. A < in SINCE means: or earlier. STATE is "
-                "held, starting, stopping, evicted, FLAPPING, NO HOLDER or free. The list is this "
-                "node's copy, which may be out of date. A note says if this node has no leader."
-                "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
-                "width. A pipe gets only locks with a holder, by name, with all columns: LOCK, "
-                "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
+     .details =
+         "HOLDER is the start of the holder's value, and MEMBER the member through which it "
+         "holds. NEXT has the members that wait, with a ! if one is not ready, and OUT those "
+         "outside the line. Lines below the table say why. A < in SINCE means: or earlier. "
+         "STATE is held, starting, stopping, evicted or free. Capitals mean trouble: NO "
+         "HOLDER, STUCK, FLAPPING, NO STANDBY or ALL OUT. A lock may have two states, as in "
+         "FLAPPING,stopping. The list is this "
+         "node's copy, which may be out of date. A note says if this node has no leader."
+         "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
+         "width. A pipe gets only locks with a holder, by name, with these columns: LOCK, "
+         "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
      .call = locks_list,
      .render = render_locks},
     {.name = "members",

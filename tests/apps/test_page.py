@@ -127,13 +127,18 @@ def test_a_failed_job_is_named_with_its_host(browser, single):
 def test_the_hosts_of_a_service(browser, trio):
     with browser.visit(f"http://{trio[1].http}/"):
         browser.shows("#verdict", "Healthy")
+        trio[1].ok("drain")
+        browser.shows("#troubles.warn", "^This member is drained.$")
+        trio[1].ok("undrain")
         noted(trio[2], "db", SERVICE, 'not <b>ready</b>: exit status 1, "secret"', outside=True)
-        browser.shows("#verdict", "Lock without a holder")
+        browser.shows("#verdict.bad", "Lock without a holder")
+        browser.shows("#troubles.bad", "^Lock “db” has no holder.$")
         browser.shows("#locks", r"db\s+no holder[\s\S]*n2 is out: not <b>ready</b>: exit status 1\s*$")
         browser.run("locks.querySelector('td > button').click()")
         browser.shows("#lock-state", "outside the line")
         noted(trio[1], "db", SERVICE | STARTS)
         browser.shows("#locks", r"db\s+no standby, starting")
+        browser.shows("#verdict.warn", "Service without a standby")
         noted(trio[3], "files", STUCK, "it does not stop")
         browser.shows("#locks tr", r"files\s+stuck[\s\S]*n3 is stuck: it does not stop")
 

@@ -158,9 +158,11 @@ function drawHead({status}) {
                           : capital(status.health.summary.replace(new RegExp(`^${verdict}: `, "i"), "")));
   put($("facts"), [plural(status.keys, "key"), plural(status.key_leases, "lease"), `revision ${status.revision}`,
                    `raftd ${status.version}`, `up\u00a0${duration(status.process.uptime_ms)}`].join(" · "));
-  const troubles = `${lockTroubles()} ${jobTroubles(overview)}`.trim();
-  put($("troubles"), troubles);
-  drawTab(...tone !== "bad" && troubles ? [troubles, "bad"] : [verdict, tone]);
+  const drained = status.node.drained && "This member is drained.";
+  const troubles = [lockTroubles(), jobTroubles(overview), drained].filter(Boolean).join(" ");
+  const isGrave = overview.jobs_failed || LOCK_TROUBLES.some(([flag, , color]) => color === "bad" && countOf(flag));
+  put($("troubles"), troubles, isGrave ? "bad" : "warn");
+  drawTab(...tone !== "bad" && troubles ? [troubles, $("troubles").className] : [verdict, tone]);
 }
 
 function drawLeader({status: {leader, term, quorum, leader_contact_ms}, lease_ms}) {
@@ -512,7 +514,7 @@ function jobTroubles({jobs: [job] = [], jobs_failed: count}) {
 function jobState({state, status, failures}) {
   if (!failures) return [state, state === "running" ? "dot lead" : "dot good"];
   if (state === "running") return [`running after ${plural(failures, "failure")}`, "dot warn"];
-  const why = {died: "its host or raftctl died", not_started: "not started"}[state] ?? `exit ${status}`;
+  const why = {died: "its host or raftctl died", not_started: `not started, exit ${status}`}[state] ?? `exit ${status}`;
   return [`failed: ${why}` + (failures > 1 ? ` (${number(failures)} in a row)` : ""), "alarm strong bad long"];
 }
 

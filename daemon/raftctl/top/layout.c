@@ -173,6 +173,7 @@ struct section {
     const struct list *list; /* NULL: not on this page */
     struct picture table;    /* the heads, the rows, then notes; empty if there is no row */
     uint32_t rows;
+    uint32_t in_use; /* of the rows of locks */
     uint32_t length; /* rows and notes */
     bool placed;
     uint32_t first, shown; /* the visible part of `length` */
@@ -208,6 +209,7 @@ static void mark_locks(struct section *s, const json_t *overview, const json_t *
         s->table.lines[1 + i].style =
             is_selected ? STYLE_CURSOR : lock_style(json_array_get(locks, i));
     }
+    s->in_use = locks_count_in_use(locks);
     locks_put_hosts(overview, locks, &text);
     picture_wrap(&s->table, STYLE_PLAIN, &text, 2);
 }
@@ -244,14 +246,14 @@ static void grow_locks(struct section *locks, uint32_t *space)
     }
 }
 
-/* All members come first, and all locks if they are few. Then a row or two of the history, more lines of
+/* All members come first, and all locks in use if they are few. Then a row or two of the history, more lines of
  * the locks, and a lease, as far as they fit. The rest is shared equally. */
 static void share(struct section *sections, uint32_t space, uint32_t title_lines)
 {
     static const enum list_id by_rank[LIST_COUNT] = {LIST_MEMBERS, LIST_LOCKS, LIST_HISTORY,
                                                      LIST_LEASES};
     struct section *locks = &sections[LIST_LOCKS];
-    const uint32_t few = locks->rows > LOCKS_PREFERRED ? 2 : locks->rows;
+    const uint32_t few = locks->in_use > LOCKS_PREFERRED || locks->in_use < 2 ? 2 : locks->in_use;
     const uint32_t least[LIST_COUNT] = {
         [LIST_MEMBERS] = UINT32_MAX, [LIST_LOCKS] = few, [LIST_HISTORY] = 2, [LIST_LEASES] = 1};
 

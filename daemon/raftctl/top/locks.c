@@ -26,7 +26,7 @@ static const struct {
     const char *meaning;
 } states[STATES] = {
     [ABANDONED] = {"abandoned", "NO HOLDER", "the service does not run, and its line is empty"},
-    [STUCK] = {"stuck", "stuck", "the holder cannot stop its work, so it keeps the lock"},
+    [STUCK] = {"stuck", "STUCK", "the holder cannot stop its work, so it keeps the lock"},
     [FLAPPING] = {"flapping", "FLAPPING", "the holder changes again and again"},
     [NO_STANDBY] = {"no_standby", "NO STANDBY", "no other host could take over"},
     [ALL_OUT] = {"all_out", "ALL OUT", "each host that wants the lock is outside the line"},
@@ -98,6 +98,16 @@ void locks_yield_to_held(json_t *rows)
         }
     }
     (void)json_object_set_new(newest, "state", json_integer(ABANDONED));
+}
+
+uint32_t locks_count_in_use(const json_t *rows)
+{
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        count += state_of(json_array_get(rows, i)) != FREE;
+    }
+    return count;
 }
 
 static uint64_t count_flagged(const json_t *rows, const char *flag)

@@ -16,6 +16,9 @@ json_t *locks_rows(const json_t *answer);
 /* Of the abandoned locks in such an array, only the newest one stays before the held ones. */
 void locks_yield_to_held(json_t *rows);
 
+/* All but the free ones, such as those of jobs. */
+uint32_t locks_count_in_use(const json_t *rows);
+
 enum style lock_style(const json_t *row);
 
 /* Append a line for each host that is stuck, out or not ready: "db: web2 is out: REASON". */

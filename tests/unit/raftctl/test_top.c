@@ -295,9 +295,11 @@ static void nine_services_fit_the_usual_window(void **state)
         "{\"member\":3,\"state\":\"out\",\"why\":\"no\\ncarrier\"}]}");
     expect("", "\nlocks     job1 is stuck; job2 is flapping; job3 has no standby\n");
     expect("", "-- Locks: 9, by state");
-    expect("", "\njob1 stuck             db1 ");
+    expect("", "\njob1 STUCK             db1 ");
     expect("", "\njob2 FLAPPING,stopping db1 ");
     expect("", "\njob3 NO STANDBY        db1    db     01:59:00       2 db2!,?     3 10.0s db3\n");
+    add(overview, "{\"free_locks\":[{\"name\":\"a\"},{\"name\":\"b\"}],\"free_locks_count\":2}");
+    expect("", "\njob9 held ");
     expect("2", "\njob1: db1 is stuck: busy\njob3: db2 is unfit\njob3: db3 is out: no?carrier\n");
     expect("jjj\n", "\nwaiting   2: db2!, ?\nhost      db2 is unfit\nhost      db3 is out: ");
 }
