@@ -312,9 +312,12 @@ static void decide(struct call *call)
     }
     struct run_record record = record_of(call);
     const enum verdict verdict = judge(call, &record, &next);
-    const bool begins_to_wait = verdict == OTHER_CLOCK && next.waits != record.times.waits;
+    /* The clock of a host that cannot run the job must not hold back the others. */
+    const bool begins_to_wait =
+        verdict == OTHER_CLOCK && next.waits != record.times.waits && !r->run.not_started;
     const bool fails =
-        r->run.not_started && r->value && !holder_of(call_state(call), &record).lease;
+        r->run.not_started && r->value && !holder_of(call_state(call), &record).lease &&
+        (!record.revision || period_is_near(&record.times, r->run.every_ms, r->run.fired_ms));
 
     record.times = next;
     if (verdict == DUE && (r->fence_set || fails)) {

@@ -93,6 +93,12 @@ static enum period_verdict judge_by_period(const struct run_times *last, uint64_
     return is_of_earlier_period ? PERIOD_DONE : PERIOD_DUE_AGAIN;
 }
 
+bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fired)
+{
+    return !last->waits && !is_far_after(fired, last->fired, every_ms) &&
+           !is_far_after(last->fired, fired, every_ms);
+}
+
 enum period_verdict period_judge(const struct run_times *last, uint64_t every_ms, uint64_t fired,
                                  struct run_times *next)
 {

@@ -28,5 +28,7 @@ enum period_verdict {
  * After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has changed. */
 enum period_verdict period_judge(const struct run_times *last, uint64_t every_ms, uint64_t fired,
                                  struct run_times *next);
+/* True: a run at this time cannot be from another clock than the last one, and no such clock waits. */
+bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fired);
 
 #endif

@@ -135,6 +135,18 @@ static void report_missing_command(uint64_t id, uint64_t day)
     (void)desk_answer(&c);
 }
 
+static void a_wrong_clock_without_the_command_does_not_hold_back_the_others(void **state)
+{
+    begin_first_run(state);
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1)));
+    release();
+    for (uint64_t day = 1; day < 4; day++) {
+        report_missing_command(day + 1, 500 + day);
+        report_missing_command(day + 5, day);
+    }
+    expect("\"succeeded\"", "done", "done");
+}
+
 static void a_missing_command_fails_only_a_run_that_is_due(void **state)
 {
     begin_first_run(state);
@@ -213,6 +225,7 @@ int main(void)
         desk_test(the_outcome_decides_whether_a_run_counts),
         desk_test(a_client_that_missed_the_answer_is_still_the_runner),
         desk_test(the_last_success_outlasts_later_runs),
+        desk_test(a_wrong_clock_without_the_command_does_not_hold_back_the_others),
         desk_test(a_missing_command_fails_only_a_run_that_is_due),
         desk_test(of_two_requests_at_once_only_one_begins),
         cmocka_unit_test(a_request_has_a_length_or_a_month),
