@@ -238,6 +238,9 @@ static unsigned unlikeness(const char *written, const char *known)
     if (size >= 3 && strncasecmp(written, known, size) == 0) {
         return 1; /* its beginning, or other capitals */
     }
+    if (strchr(known, '-') && strcasecmp(written, strchr(known, '-') + 1) == 0) {
+        return 1; /* as keepalived's interval for check-interval */
+    }
     return distance <= 1 + size / 3 && distance < strlen(known) ? distance : UINT32_MAX;
 }
 

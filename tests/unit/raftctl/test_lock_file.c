@@ -179,6 +179,7 @@ static void errors_name_the_line(void **state)
 {
     (void)state;
     bad("\nttl = soon\nx = 1\n", "f:2: ttl: 'soon' is not a duration");
+    bad("interval = 2\n", "f:1: unknown key \"interval\"; did you mean \"check-interval\"?");
     bad("adress = 10.0.0.1\n", "f:1: unknown key \"adress\"; did you mean \"address\"?");
     bad("config = g\n", "f:1: unknown key \"config\"; the keys of [lock] are socket value ttl");
     bad("dry-run = yes\n", "f:1: unknown key");
