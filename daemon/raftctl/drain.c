@@ -213,10 +213,7 @@ int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answ
     d.is_set = json_is_true(json_object_get(node, "drained"));
     const int code = status ? empty(&d, e) : e->code;
     if (code && d.is_set) {
-        const struct ctl_error cause = *e;
-
-        (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s",
-                       cause.message);
+        (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s", e->message);
     }
     ctl_put_new_json(
         json_pack("{s:b,s:i,s:o}", "drained", d.is_set, "status", d.status, "locks", d.rows),

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/base64.h"
-#include "base/human.h"
 
 json_t *answer_parse(const struct buf *text)
 {
@@ -26,6 +25,16 @@ bool answer_bytes(const json_t *object, const char *key, struct buf *out)
            base64_decode(json_string_value(text), json_string_length(text), out);
 }
 
+bool answer_escaped(const json_t *object, const char *key, struct buf *out)
+{
+    struct buf bytes = BUF_INIT;
+    const bool has = answer_bytes(object, key, &bytes);
+
+    terminal_escaped(out, bytes.data, bytes.size);
+    buf_done(&bytes);
+    return has;
+}
+
 const char *answer_text(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));
@@ -45,15 +54,20 @@ const char *answer_or_dash(const json_t *object, const char *key)
     return text && text[0] ? text : "-";
 }
 
+struct human_text answer_digits(const json_t *object, const char *key)
+{
+    const uint64_t v = answer_number(object, key, UINT64_MAX);
+    struct human_text digits = {"-"};
+
+    if (v != UINT64_MAX) {
+        (void)snprintf(digits.text, sizeof digits.text, "%" PRIu64, v);
+    }
+    return digits;
+}
+
 void answer_number_cell(struct table *t, const json_t *object, const char *key)
 {
-    uint64_t v = answer_number(object, key, UINT64_MAX);
-
-    if (v == UINT64_MAX) {
-        table_cell(t, "-");
-    } else {
-        table_cell(t, "%" PRIu64, v);
-    }
+    table_cell(t, "%s", answer_digits(object, key).text);
 }
 
 void answer_duration_cell(struct table *t, const json_t *object, const char *key)

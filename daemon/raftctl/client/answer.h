@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/human.h"
 #include "raftctl/client/terminal.h"
 
 /* The object in a JSON text, owned by the caller. NULL: it is not JSON. */
@@ -20,9 +21,12 @@ uint64_t answer_number(const json_t *object, const char *key, uint64_t absent);
 
 /* Append the bytes of the field `key`, or those of `key`_base64. false: there is neither. */
 bool answer_bytes(const json_t *object, const char *key, struct buf *out);
+/* The same for people, as terminal_escaped() writes them. */
+bool answer_escaped(const json_t *object, const char *key, struct buf *out);
 
 /* A field for people, as a text or as the next cell of a table. "-": it is absent or empty. */
 const char *answer_or_dash(const json_t *object, const char *key);
+struct human_text answer_digits(const json_t *object, const char *key);
 void answer_number_cell(struct table *t, const json_t *object, const char *key);
 void answer_duration_cell(struct table *t, const json_t *object, const char *key);
 

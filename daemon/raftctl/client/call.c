@@ -227,6 +227,13 @@ json_t *command_ask_json(struct ctl *ctl, const struct command *command, struct 
     return answer;
 }
 
+json_t *command_query(struct ctl *ctl, const char *name, struct admin_request req,
+                      struct ctl_error *e)
+{
+    req.timeout_ms = req.timeout_ms ? req.timeout_ms : (uint32_t)ctl->timeout_ms;
+    return command_ask_json(ctl, command_find(ctl->commands, name), &req, e);
+}
+
 /* Exit status, or a negative code. */
 static int judge(const struct ctl *ctl, const struct invocation *inv, const struct buf *answer,
                  struct ctl_error *e)
@@ -258,18 +265,24 @@ int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
     return code == 0 && inv->command->judge ? judge(ctl, inv, out, e) : code;
 }
 
-static int print_text(const struct ctl *ctl, const struct invocation *inv, const struct buf *answer,
-                      struct ctl_error *e)
+static int print(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                 struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
     json_t *json = answer_parse(answer);
 
-    if (!json) {
+    if (!ctl->json && !json) {
         return command_unreadable(ctl, e);
     }
-    inv->command->render(&(struct result){ctl, inv, json}, &text);
+    if (!ctl->json) {
+        inv->command->render(&(struct result){ctl, inv, json}, &text);
+    }
+    int code = ctl->json ? ctl_write_line(answer, e) : ctl_print(&text, e);
+    if (code == 0 && inv->command->advise && !ctl->quiet) {
+        inv->command->advise(ctl, inv, json);
+    }
     json_decref(json);
-    return ctl_print(&text, e);
+    return code;
 }
 
 int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
@@ -281,13 +294,7 @@ int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
         return run(ctl, inv, e);
     }
     int status = command_call(ctl, inv, &answer, e);
-    int code = status < 0 ? status : 0;
-    if (code == 0) {
-        code = ctl->json ? ctl_write_line(&answer, e) : print_text(ctl, inv, &answer, e);
-    }
-    if (code == 0 && inv->command->advise && !ctl->quiet) {
-        inv->command->advise(ctl, inv, &answer);
-    }
+    int code = status < 0 ? status : print(ctl, inv, &answer, e);
     buf_done(&answer);
     return code ? code : status;
 }

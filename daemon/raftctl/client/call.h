@@ -23,6 +23,10 @@ int command_ask(struct ctl *ctl, const struct command *command, struct admin_req
 json_t *command_ask_json(struct ctl *ctl, const struct command *command, struct admin_request *req,
                          struct ctl_error *e);
 
+/* The same for the command with this name. A timeout of 0 stands for that of `ctl`. */
+json_t *command_query(struct ctl *ctl, const char *name, struct admin_request req,
+                      struct ctl_error *e);
+
 /* ---- For commands that send and receive by themselves ---- */
 
 /* A line of a batch may have a timeout of its own. */

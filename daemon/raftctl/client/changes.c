@@ -125,85 +125,68 @@ int fill_step_down(const struct invocation *inv, struct admin_request *req, stru
 
 #define NONE UINT64_MAX
 
-static void put_node(const json_t *answer, const char *key, struct buf *out)
-{
-    uint64_t id = answer_number(answer, key, NONE);
-
-    if (id == NONE) {
-        buf_put_str(out, "node -");
-    } else {
-        buf_printf(out, "node %" PRIu64, id);
-    }
-}
-
-static void put_index(const json_t *answer, struct buf *out)
+static void end_change(const json_t *answer, const char *more, struct buf *out)
 {
     uint64_t index = answer_number(answer, "index", NONE);
 
     if (index != NONE) {
         buf_printf(out, " (index %" PRIu64 ")", index);
     }
+    buf_printf(out, "%s\n", more);
 }
 
 void render_bootstrap(const struct result *r, struct buf *out)
 {
-    const char *id = answer_text(r->answer, "cluster_id");
-
-    terminal_printf(out, "cluster %s begins with this node as its only voter\n", id ? id : "-");
+    terminal_printf(out, "cluster %s begins with this node as its only voter\n",
+                    answer_or_dash(r->answer, "cluster_id"));
 }
 
 void render_member(const struct result *r, struct buf *out)
 {
     const char *role = answer_text(r->answer, "role");
+    const bool joins = r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] && role &&
+                       strcmp(role, "learner") == 0;
 
-    put_node(r->answer, "id", out);
-    terminal_printf(out, " is a %s", role ? role : "member");
-    put_index(r->answer, out);
-    if (r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] && role &&
-        strcmp(role, "learner") == 0) {
-        buf_put_str(out, ", a voter once it has caught up");
-    }
-    buf_put_u8(out, '\n');
+    terminal_printf(out, "node %s is a %s", answer_digits(r->answer, "id").text,
+                    role ? role : "member");
+    end_change(r->answer, joins ? ", a voter once it has caught up" : "", out);
 }
 
 void render_address(const struct result *r, struct buf *out)
 {
-    const char *address = answer_text(r->answer, "address");
-
-    put_node(r->answer, "id", out);
-    terminal_printf(out, " has the address %s", address ? address : "-");
-    put_index(r->answer, out);
-    buf_put_u8(out, '\n');
+    terminal_printf(out, "node %s has the address %s", answer_digits(r->answer, "id").text,
+                    answer_or_dash(r->answer, "address"));
+    end_change(r->answer, "", out);
 }
 
 void render_removed(const struct result *r, struct buf *out)
 {
-    put_node(r->answer, "id", out);
-    buf_put_str(out, " removed");
-    put_index(r->answer, out);
-    buf_put_u8(out, '\n');
+    buf_printf(out, "node %s removed", answer_digits(r->answer, "id").text);
+    end_change(r->answer, "", out);
 }
 
 void render_replaced(const struct result *r, struct buf *out)
 {
-    put_node(r->answer, "added", out);
-    buf_put_str(out, " replaces ");
-    put_node(r->answer, "removed", out);
-    put_index(r->answer, out);
-    buf_put_u8(out, '\n');
+    buf_printf(out, "node %s replaces node %s", answer_digits(r->answer, "added").text,
+               answer_digits(r->answer, "removed").text);
+    end_change(r->answer, "", out);
 }
 
-static void put_handed_over(const json_t *answer, struct buf *out)
+void render_hand_over(const struct result *r, struct buf *out)
 {
-    uint64_t term = answer_number(answer, "term", NONE);
-    uint64_t gap_ms = answer_number(answer, "gap_ms", NONE);
+    uint64_t to = answer_number(r->answer, "to", NONE);
+    uint64_t term = answer_number(r->answer, "term", NONE);
+    uint64_t gap_ms = answer_number(r->answer, "gap_ms", NONE);
     bool begun = term == NONE; /* the answer came before the hand-over was done */
 
-    put_node(answer, "from", out);
-    buf_put_str(out, begun ? " is handing over" : " handed over");
-    if (answer_number(answer, "to", NONE) != NONE) {
-        buf_put_str(out, " to ");
-        put_node(answer, "to", out);
+    if (to != NONE && to == answer_number(r->answer, "from", NONE)) {
+        buf_printf(out, "node %" PRIu64 " leads already\n", to);
+        return;
+    }
+    buf_printf(out, "node %s %s", answer_digits(r->answer, "from").text,
+               begun ? "is handing over" : "handed over");
+    if (to != NONE) {
+        buf_printf(out, " to node %" PRIu64, to);
     }
     if (!begun) {
         buf_printf(out, ", term %" PRIu64, term);
@@ -214,17 +197,6 @@ static void put_handed_over(const json_t *answer, struct buf *out)
     buf_put_u8(out, '\n');
 }
 
-void render_hand_over(const struct result *r, struct buf *out)
-{
-    uint64_t to = answer_number(r->answer, "to", NONE);
-
-    if (to != NONE && to == answer_number(r->answer, "from", NONE)) {
-        buf_printf(out, "node %" PRIu64 " leads already\n", to);
-    } else {
-        put_handed_over(r->answer, out);
-    }
-}
-
 /* ---- Members that do not answer ---- */
 
 /* A member that was just added or moved needs a moment for its first answer. */
@@ -233,10 +205,10 @@ enum { SILENT_RETRIES = 5, SILENT_PAUSE_MS = 100, SILENT_ASK_MS = 500 };
 /* False also if raftd does not say. */
 static bool is_silent(struct ctl *ctl, uint64_t id)
 {
-    struct admin_request req = {.timeout_ms = SILENT_ASK_MS};
     struct ctl_error ignored = {0};
     bool silent = false;
-    json_t *json = command_ask_json(ctl, command_find(ctl->commands, "members"), &req, &ignored);
+    json_t *json = command_query(ctl, "members",
+                                 (struct admin_request){.timeout_ms = SILENT_ASK_MS}, &ignored);
     const json_t *members = json_object_get(json, "members");
 
     for (size_t i = 0; i < json_array_size(members); i++) {
@@ -249,13 +221,11 @@ static bool is_silent(struct ctl *ctl, uint64_t id)
     return silent;
 }
 
-void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const struct buf *answer)
+void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
-    json_t *json = answer_parse(answer);
-    uint64_t id = answer_number(json, "id", NONE);
+    uint64_t id = answer_number(answer, "id", NONE);
     bool silent = !inv->set[OPT_NO_WAIT] && is_silent(ctl, id);
 
-    json_decref(json);
     for (int i = 0; i < SILENT_RETRIES && silent; i++) {
         (void)poll(NULL, 0, SILENT_PAUSE_MS);
         silent = is_silent(ctl, id);
@@ -303,10 +273,10 @@ static size_t put_locks_of(const json_t *locks, uint64_t member, struct buf *out
     return count;
 }
 
-void advise_if_holding(struct ctl *ctl, const struct invocation *inv, const struct buf *answer)
+void advise_if_holding(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
-    json_t *json = answer_parse(answer), *all = ask_for_locks(ctl);
-    uint64_t id = answer_number(json, "removed", answer_number(json, "id", NONE));
+    json_t *all = ask_for_locks(ctl);
+    uint64_t id = answer_number(answer, "removed", answer_number(answer, "id", NONE));
     struct buf names = BUF_INIT;
 
     (void)inv;
@@ -319,5 +289,4 @@ void advise_if_holding(struct ctl *ctl, const struct invocation *inv, const stru
     }
     buf_done(&names);
     json_decref(all);
-    json_decref(json);
 }

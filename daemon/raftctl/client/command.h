@@ -84,7 +84,7 @@ struct command {
     /* Exit status or error for a well-formed answer; NULL: 0. */
     int (*judge)(const json_t *answer, struct ctl_error *e);
     /* Adds notes on stderr after the answer was printed. Not called in a batch. May be NULL. */
-    void (*advise)(struct ctl *ctl, const struct invocation *inv, const struct buf *answer);
+    void (*advise)(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
     run_fn *run;       /* NULL: a plain command */
     run_fn *run_watch; /* instead, with --watch */
 };

@@ -71,18 +71,15 @@ static void put_details(const json_t *holder, struct buf *out)
 void render_holder(const struct result *r, struct buf *out)
 {
     const char *lease = answer_text(r->answer, "lease");
-    struct buf value = BUF_INIT;
 
     if (!lease) {
         buf_put_str(out, "\tno holder\n");
         return;
     }
-    (void)answer_bytes(r->answer, "value", &value);
-    terminal_escaped(out, value.data, value.size);
+    (void)answer_escaped(r->answer, "value", out);
     buf_printf(out, "\tfence %" PRIu64 ", lease %s", answer_number(r->answer, "fence", 0), lease);
     put_details(r->answer, out);
     buf_put_u8(out, '\n');
-    buf_done(&value);
 }
 
 /* A stream that is resumed begins with the holder, which may be the same. */
@@ -121,20 +118,16 @@ int holders_watch(struct ctl *ctl, const struct invocation *inv, struct ctl_erro
     return code;
 }
 
-void holders_advise(struct ctl *ctl, const struct invocation *inv, const struct buf *answer)
+void holders_advise(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
-    json_t *json = answer_parse(answer);
-    struct buf name = BUF_INIT, shown = BUF_INIT;
+    struct buf shown = BUF_INIT;
 
     (void)inv;
-    if (answer_bytes(json, "released", &name)) {
-        terminal_escaped(&shown, name.data, name.size);
+    if (answer_escaped(answer, "released", &shown)) {
         ctl_note(ctl,
                  "this removed the holder of the lock %s. If it still runs, the next holder runs "
                  "beside it. To move a lock safely, use raftctl step-down --lock %s",
                  buf_str(&shown), buf_str(&shown));
     }
-    buf_done(&name);
     buf_done(&shown);
-    json_decref(json);
 }

@@ -14,6 +14,6 @@ run_fn holders_watch;
 /* The name of its member, or "node N". False: it is not known, and nothing was appended. */
 bool holder_put_member(const json_t *holder, struct buf *out);
 /* After a write: says so if it has removed the holder of a lock. */
-void holders_advise(struct ctl *ctl, const struct invocation *inv, const struct buf *answer);
+void holders_advise(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

@@ -163,8 +163,7 @@ static int pass(struct import *i, item_request *ask, pipeline_answer *take, stru
 /* An older raftd does not report its quota. */
 static int check_quota(const struct import *i, struct ctl_error *e)
 {
-    struct admin_request req = {.timeout_ms = (uint32_t)i->ctl->timeout_ms};
-    json_t *status = command_ask_json(i->ctl, command_find(i->ctl->commands, "status"), &req, e);
+    json_t *status = command_query(i->ctl, "status", (struct admin_request){0}, e);
 
     if (!status) {
         return e->code;

@@ -216,19 +216,14 @@ void render_list(const struct result *r, struct buf *out)
 
     for (size_t i = 0; i < count; i++) {
         const json_t *kv = json_array_get(kvs, i);
-        struct buf bytes = BUF_INIT;
-        (void)answer_bytes(kv, "key", &bytes);
-        terminal_escaped(out, bytes.data, bytes.size);
+        (void)answer_escaped(kv, "key", out);
         buf_put_u8(out, '\t');
-        bytes.size = 0;
         if (r->inv->set[OPT_KEYS_ONLY]) {
             buf_printf(out, "%" PRIu64, answer_number(kv, "size", 0));
         } else {
-            (void)answer_bytes(kv, "value", &bytes);
-            terminal_escaped(out, bytes.data, bytes.size);
+            (void)answer_escaped(kv, "value", out);
         }
         buf_put_u8(out, '\n');
-        buf_done(&bytes);
     }
     if (count == 0) {
         bool prefix = r->inv->args_count && r->inv->args[0][0];

@@ -107,14 +107,11 @@ static void put_keys(const json_t *lease, size_t count_max, struct buf *out)
 
     for (size_t i = 0; i < count && i < count_max; i++) {
         const json_t *key = json_array_get(keys, i);
-        struct buf bytes = BUF_INIT;
 
-        if (!answer_bytes(key, "key", &bytes)) {
-            buf_put(&bytes, json_string_value(key), json_string_length(key));
-        }
         buf_put_str(out, i ? " " : "");
-        terminal_escaped(out, bytes.data, bytes.size);
-        buf_done(&bytes);
+        if (!answer_escaped(key, "key", out)) {
+            terminal_escaped(out, json_string_value(key), json_string_length(key));
+        }
     }
     if (count > count_max || json_is_true(json_object_get(lease, "more_keys"))) {
         buf_put_str(out, " ...");

@@ -58,16 +58,13 @@ bool lock_state_is_held(const json_t *answer)
 void lock_state_put(const json_t *answer, struct buf *out)
 {
     const char *name = answer_text(answer, "member_name");
-    struct buf value = BUF_INIT;
 
     if (!answer_number(answer, "fence", 0)) {
         terminal_safe(out, answer_or_dash(answer, "reason"));
         return;
     }
-    (void)answer_bytes(answer, "value", &value);
-    terminal_escaped(out, value.data, value.size);
+    (void)answer_escaped(answer, "value", out);
     buf_printf(out, "\tfence %" PRIu64, answer_number(answer, "fence", 0));
-    buf_done(&value);
     if (answer_number(answer, "member", 0)) {
         buf_printf(out, ", through node %" PRIu64, answer_number(answer, "member", 0));
     }

@@ -15,76 +15,62 @@
 
 /* ---- Reading all keys, a part at a time ---- */
 
-struct pages {
-    struct ctl *ctl;
-    struct blob *prefix, *from; /* from: where the next part begins; NULL: at the first key */
-    uint64_t limit;
-    bool keys_only, ended;
-};
-
-static struct pages pages_of(struct ctl *ctl, const char *prefix, bool keys_only)
-{
-    enum { KEYS_MAX = 1000 };
-    const size_t size = prefix ? strlen(prefix) : 0;
-
-    return (struct pages){.ctl = ctl,
-                          .prefix = size ? blob_copy(prefix, size) : NULL,
-                          .limit = KEYS_MAX,
-                          .keys_only = keys_only};
-}
-
-static void pages_done(struct pages *p)
-{
-    blob_unref(p->prefix);
-    blob_unref(p->from);
-}
+/* Takes an answer of `list`. 0, or a negative code and the error. */
+typedef int page_fn(void *arg, const json_t *page, struct ctl_error *e);
 
 /* Ask for the next part. With large values the limit is lowered until the answer fits. */
-static json_t *ask(struct pages *p, struct ctl_error *e)
+static json_t *ask(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)
 {
-    for (;;) {
-        struct admin_request req = {.timeout_ms = (uint32_t)p->ctl->timeout_ms,
-                                    .key = p->prefix,
-                                    .from = p->from,
-                                    .limit = p->limit,
-                                    .keys_only = p->keys_only};
-        json_t *answer = command_ask_json(p->ctl, command_find(p->ctl->commands, "list"), &req, e);
-        if (answer || e->code != -RD_ETOO_LARGE || p->limit < 4) {
-            return answer;
+    for (;; req->limit /= 4) {
+        json_t *page = command_query(ctl, "list", *req, e);
+        if (page || e->code != -RD_ETOO_LARGE || req->limit < 4) {
+            return page;
         }
-        p->limit /= 4;
     }
 }
 
-/* Remember where the next part begins. */
-static int go_on(struct pages *p, const json_t *answer, struct ctl_error *e)
+/* Remember where the next part begins. NULL: there is none. */
+static int go_on(const json_t *page, struct blob **from, struct ctl_error *e)
 {
+    const bool has_more = json_is_true(json_object_get(page, "more"));
     struct buf next = BUF_INIT;
 
-    p->ended = !json_is_true(json_object_get(answer, "more"));
-    if (!p->ended && !answer_bytes(answer, "next", &next)) {
+    if (has_more && !answer_bytes(page, "next", &next)) {
         return ctl_fail(e, -RD_EINVALID,
                         "this raftd cannot go on with a list: it is older than raftctl");
     }
-    blob_unref(p->from);
-    p->from = p->ended ? NULL : blob_copy(next.data, next.size);
+    blob_unref(*from);
+    *from = has_more ? blob_copy(next.data, next.size) : NULL;
     buf_done(&next);
     return 0;
 }
 
-/* The next answer of `list`, owned by the caller. NULL: an error. */
-static json_t *pages_next(struct pages *p, struct ctl_error *e)
+static int each_page(struct ctl *ctl, const char *prefix, bool keys_only, page_fn *take, void *arg,
+                     struct ctl_error *e)
 {
-    json_t *answer = ask(p, e);
+    enum { KEYS_MAX = 1000 };
+    struct admin_request req = {.key = *prefix ? blob_copy(prefix, strlen(prefix)) : NULL,
+                                .limit = KEYS_MAX,
+                                .keys_only = keys_only};
+    int code;
 
-    if (answer && go_on(p, answer, e)) {
-        json_decref(answer);
-        answer = NULL;
-    }
-    return answer;
+    do {
+        json_t *page = ask(ctl, &req, e);
+        code = page ? go_on(page, &req.from, e) : e->code;
+        code = code ? code : take(arg, page, e);
+        json_decref(page);
+    } while (code == 0 && req.from);
+    admin_request_done(&req);
+    return code;
 }
 
 /* ---- export ---- */
+
+struct exported {
+    bool json, with_leased;
+    bool has_begun;
+    uint64_t left_out; /* keys with a lease */
+};
 
 static void put_pair(const json_t *pair, struct buf *out)
 {
@@ -99,18 +85,21 @@ static void put_pair(const json_t *pair, struct buf *out)
     buf_done(&value);
 }
 
-/* With --json each key is an object on its own line. `left_out` counts the keys with a lease; NULL:
- * they are printed, too. */
-static int print_pairs(const struct ctl *ctl, const json_t *pairs, uint64_t *left_out,
-                       struct ctl_error *e)
+/* With --json each key is an object on its own line. The comments come with the first page, so an
+ * error of raftd leaves no file with only comments. */
+static int print_page(void *arg, const json_t *page, struct ctl_error *e)
 {
+    struct exported *x = arg;
+    const json_t *pairs = json_object_get(page, "kvs");
     struct buf out = BUF_INIT;
 
+    buf_put_str(&out, x->json || x->has_begun ? "" : key_text_head);
+    x->has_begun = true;
     for (size_t i = 0; i < json_array_size(pairs); i++) {
         const json_t *pair = json_array_get(pairs, i);
-        if (left_out && answer_text(pair, "lease")) {
-            ++*left_out;
-        } else if (ctl->json) {
+        if (!x->with_leased && answer_text(pair, "lease")) {
+            x->left_out++;
+        } else if (x->json) {
             ctl_put_json(pair, &out);
             buf_put_u8(&out, '\n');
         } else {
@@ -122,35 +111,20 @@ static int print_pairs(const struct ctl *ctl, const json_t *pairs, uint64_t *lef
 
 int export_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct pages pages = pages_of(ctl, inv->args_count ? inv->args[0] : NULL, false);
-    uint64_t left_out = 0;
-    int code = 0;
+    struct exported x = {.json = ctl->json, .with_leased = inv->set[OPT_LEASED]};
+    int code = each_page(ctl, inv->args_count ? inv->args[0] : "", false, print_page, &x, e);
 
-    while (code == 0 && !pages.ended) {
-        const bool is_first = !pages.from;
-        json_t *answer = pages_next(&pages, e);
-        /* An error of raftd leaves no file with only comments. */
-        if (answer && is_first && !ctl->json) {
-            code = ctl_printf(e, "%s", key_text_head);
-        }
-        if (code == 0) {
-            code = answer ? print_pairs(ctl, json_object_get(answer, "kvs"),
-                                        inv->set[OPT_LEASED] ? NULL : &left_out, e)
-                          : e->code;
-        }
-        json_decref(answer);
-    }
-    if (code == 0 && left_out) {
+    if (code == 0 && x.left_out) {
         ctl_note(ctl, "left out %" PRIu64 " key%s with a lease; --leased includes such keys",
-                 left_out, left_out == 1 ? "" : "s");
+                 x.left_out, x.left_out == 1 ? "" : "s");
     }
-    pages_done(&pages);
     return code;
 }
 
 /* ---- del --prefix ---- */
 
 struct tally {
+    struct pipeline *pipeline;
     uint64_t count, revision;
     struct buf released; /* the first lock whose holder was removed */
 };
@@ -187,8 +161,10 @@ static void put_tally(const struct tally *t, struct buf *out)
     jw_object_end(&j);
 }
 
-static int delete_pairs(struct pipeline *p, const json_t *pairs, struct ctl_error *e)
+static int delete_page(void *arg, const json_t *page, struct ctl_error *e)
 {
+    struct tally *t = arg;
+    const json_t *pairs = json_object_get(page, "kvs");
     struct buf key = BUF_INIT;
     int code = 0;
 
@@ -196,10 +172,14 @@ static int delete_pairs(struct pipeline *p, const json_t *pairs, struct ctl_erro
         key.size = 0;
         (void)answer_bytes(json_array_get(pairs, i), "key", &key);
         struct admin_request req = {.key = blob_copy(key.data, key.size)};
-        code = pipeline_ask(p, "del", &req, e);
+        code = pipeline_ask(t->pipeline, "del", &req, e);
     }
     buf_done(&key);
-    return code ? code : pipeline_drain(p, e);
+    code = code ? code : pipeline_drain(t->pipeline, e);
+    if (t->revision == 0) { /* nothing to delete */
+        t->revision = answer_number(page, "revision", 0);
+    }
+    return code;
 }
 
 int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, struct ctl_error *e)
@@ -214,20 +194,9 @@ int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, 
                         prefix[0] ? "--prefix and --if-revision exclude each other"
                                   : "the prefix is empty: that would delete every key");
     }
-    struct tally tally = {0};
-    struct pages pages = pages_of(ctl, prefix, true);
-    struct pipeline *pipeline = pipeline_new(ctl, take_answer, &tally);
-    int code = 0;
-    while (code == 0 && !pages.ended) {
-        json_t *answer = pages_next(&pages, e);
-        code = answer ? delete_pairs(pipeline, json_object_get(answer, "kvs"), e) : e->code;
-        if (tally.revision == 0) { /* nothing to delete */
-            tally.revision = answer_number(answer, "revision", 0);
-        }
-        json_decref(answer);
-    }
-    pipeline_free(pipeline);
-    pages_done(&pages);
+    struct tally tally = {.pipeline = pipeline_new(ctl, take_answer, &tally)};
+    int code = each_page(ctl, prefix, true, delete_page, &tally, e);
+    pipeline_free(tally.pipeline);
     put_tally(&tally, out);
     buf_done(&tally.released);
     return code;

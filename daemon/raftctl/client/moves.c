@@ -25,13 +25,11 @@ static bool is_same(const json_t *a, const json_t *b)
 
 static void put_holder(const json_t *holder, struct buf *out)
 {
-    struct buf value = BUF_INIT;
+    const size_t before = out->size;
 
-    (void)answer_bytes(holder, "value", &value);
-    terminal_escaped(out, value.data, value.size);
-    buf_printf(out, "%s (fence %" PRIu64 ")", value.size ? "" : "a client",
+    (void)answer_escaped(holder, "value", out);
+    buf_printf(out, "%s (fence %" PRIu64 ")", out->size > before ? "" : "a client",
                answer_number(holder, "fence", 0));
-    buf_done(&value);
 }
 
 /* By its member, which is how a move names it. */
@@ -67,8 +65,7 @@ static bool is_starting(const struct wait *w)
 
 static int look(struct wait *w, struct ctl_error *e)
 {
-    struct admin_request req = {.timeout_ms = (uint32_t)w->ctl->timeout_ms, .key = w->name};
-    json_t *now = command_ask_json(w->ctl, command_find(w->ctl->commands, "holder"), &req, e);
+    json_t *now = command_query(w->ctl, "holder", (struct admin_request){.key = w->name}, e);
 
     if (!now && e->code != -RD_ENOT_FOUND) {
         return e->code;

@@ -6,29 +6,21 @@
 
 enum { PATIENCE_MS = 1000 }; /* without --timeout */
 
-static void put_json(const char *running, struct buf *out)
-{
-    ctl_put_new_json(json_pack("{s:s, s:s?}", "raftctl", RAFTD_VERSION, "raftd", running), out);
-}
-
-static void put_text(const char *running, struct buf *out)
-{
-    buf_put_str(out, "raftctl " RAFTD_VERSION);
-    if (running) {
-        buf_put_str(out, "\nraftd ");
-        terminal_safe(out, running);
-    }
-}
-
 int version_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct admin_request req = {.timeout_ms = inv->set[OPT_TIMEOUT] ? (uint32_t)ctl->timeout_ms
-                                                                    : PATIENCE_MS};
+    const struct admin_request req = {.timeout_ms = inv->set[OPT_TIMEOUT] ? 0 : PATIENCE_MS};
     struct ctl_error why = {0};
     struct buf out = BUF_INIT;
-    json_t *status = command_ask_json(ctl, command_find(ctl->commands, "status"), &req, &why);
+    json_t *status = command_query(ctl, "status", req, &why);
+    const char *running = answer_text(status, "version");
 
-    (ctl->json ? put_json : put_text)(answer_text(status, "version"), &out);
+    if (ctl->json) {
+        ctl_put_new_json(json_pack("{s:s, s:s?}", "raftctl", RAFTD_VERSION, "raftd", running),
+                         &out);
+    } else {
+        buf_printf(&out, "raftctl " RAFTD_VERSION "%s", running ? "\nraftd " : "");
+        terminal_safe(&out, running ? running : "");
+    }
     int code = ctl_print_line(&out, e);
     if (!status) {
         ctl_note(ctl, "the version of raftd is not known: %s", why.message);

@@ -5,7 +5,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/human.h"
@@ -32,18 +31,6 @@ static int stream_open(struct ctl *ctl, const struct invocation *inv, struct ctl
 
 /* ---- watch ---- */
 
-static void put_time_of_day(struct buf *out)
-{
-    char text[16] = "";
-    time_t now = (time_t)(mono_wall_ms() / 1000);
-    struct tm here;
-
-    if (localtime_r(&now, &here)) {
-        (void)strftime(text, sizeof text, "%H:%M:%S  ", &here);
-    }
-    buf_put_str(out, text);
-}
-
 static int print_change(const struct ctl *ctl, const struct admin_reply *reply, struct ctl_error *e)
 {
     struct buf line = BUF_INIT;
@@ -53,7 +40,8 @@ static int print_change(const struct ctl *ctl, const struct admin_reply *reply, 
         buf_put_u8(&line, '\n');
     } else {
         json_t *change = client_json(reply);
-        put_time_of_day(&line);
+        const uint64_t now_ms = mono_wall_ms();
+        buf_printf(&line, "%s  ", human_time_text(now_ms, now_ms).text);
         render_watch(change, &line);
         json_decref(change);
     }

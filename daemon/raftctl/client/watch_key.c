@@ -10,7 +10,6 @@
 #include "raftctl/client/keys.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/resumed.h"
-#include "raftctl/client/terminal.h"
 
 struct watcher {
     struct ctl *ctl;
@@ -20,13 +19,10 @@ struct watcher {
 
 static void put_field(const json_t *event, const char *field, struct buf *out)
 {
-    struct buf bytes = BUF_INIT;
-
-    if (answer_bytes(event, field, &bytes)) {
-        buf_put_u8(out, '\t');
-        terminal_escaped(out, bytes.data, bytes.size);
+    buf_put_u8(out, '\t');
+    if (!answer_escaped(event, field, out)) {
+        out->size--;
     }
-    buf_done(&bytes);
 }
 
 static void put_event(struct watcher *w, const json_t *event)

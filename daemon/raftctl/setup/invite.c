@@ -508,22 +508,18 @@ static int check_old_is_dead(struct invite *v, struct ctl_error *e)
 
 static int remove_old(struct invite *v, struct ctl_error *e)
 {
-    struct buf answer = BUF_INIT;
-
     if (!v->old) {
         return 0;
     }
-    struct admin_request req = {.timeout_ms = (uint32_t)v->ctl->timeout_ms,
-                                .member_id = v->old->id,
-                                .force = v->inv->set[OPT_FORCE]};
-    int code =
-        command_ask(v->ctl, command_find(v->ctl->commands, "remove-server"), &req, &answer, e);
-    if (code == 0) {
-        ctl_note(v->ctl, "%s is removed", roster_label(v->old).text);
-        advise_if_holding(v->ctl, v->inv, &answer);
+    const struct admin_request req = {.member_id = v->old->id, .force = v->inv->set[OPT_FORCE]};
+    json_t *answer = command_query(v->ctl, "remove-server", req, e);
+    if (!answer) {
+        return e->code;
     }
-    buf_done(&answer);
-    return code;
+    ctl_note(v->ctl, "%s is removed", roster_label(v->old).text);
+    advise_if_holding(v->ctl, v->inv, answer);
+    json_decref(answer);
+    return 0;
 }
 
 static int add_invitation(struct invite *v, struct ctl_error *e)

@@ -79,9 +79,8 @@ static int run(const char *data_dir, child_job *job, const void *arg, struct nod
 
 static void ask_raftd(struct ctl *ctl, struct node_data *out)
 {
-    struct admin_request req = {.timeout_ms = (uint32_t)ctl->timeout_ms};
     struct ctl_error ignored;
-    json_t *status = command_ask_json(ctl, command_find(ctl->commands, "status"), &req, &ignored);
+    json_t *status = command_query(ctl, "status", (struct admin_request){0}, &ignored);
     const char *state = answer_text(status, "state");
 
     if (state) {

@@ -35,8 +35,7 @@ static void take_member(const json_t *json, struct roster_member *m)
 
 int roster_ask(struct ctl *ctl, struct roster *out, struct ctl_error *e)
 {
-    struct admin_request req = {.timeout_ms = (uint32_t)ctl->timeout_ms};
-    json_t *status = command_ask_json(ctl, command_find(ctl->commands, "status"), &req, e);
+    json_t *status = command_query(ctl, "status", (struct admin_request){0}, e);
     const json_t *node = json_object_get(status, "node");
     const json_t *members = json_object_get(status, "members");
 
