@@ -7,4 +7,11 @@
 
 extern const struct command command_table[]; /* ends with a row without a name */
 
+/* drain.c: `drain` and `undrain`. */
+call_fn drain_member;
+int judge_drain(const json_t *answer, struct ctl_error *e);
+render_fn render_drain, render_undrain;
+
+run_fn once_run_or_show; /* once.c: the forms of `once` */
+
 #endif

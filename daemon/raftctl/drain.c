@@ -1,6 +1,6 @@
 /* Each look reads all locks, and asks the holders on this member to step down. Until the member is
  * drained, raftd only checks those requests. A look waits for no program, so all stop in parallel. */
-#include "raftctl/drain.h"
+#include "raftctl/commands.h"
 
 #include <poll.h>
 
@@ -103,13 +103,13 @@ static enum state move(struct drain *d, const json_t *lock, struct buf *name, js
 static bool waits_here(const struct drain *d, const json_t *lock)
 {
     const json_t *members = json_object_get(lock, "waiting_members");
-    size_t i = 0;
 
-    while (i < json_array_size(members) &&
-           (uint64_t)json_integer_value(json_array_get(members, i)) != d->self) {
-        i++;
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        if ((uint64_t)json_integer_value(json_array_get(members, i)) == d->self) {
+            return true;
+        }
     }
-    return i < json_array_size(members);
+    return false;
 }
 
 static void examine(struct drain *d, json_t *lock)

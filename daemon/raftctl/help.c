@@ -34,31 +34,23 @@ static void put_wrapped(struct buf *out, const char *text, size_t column)
     buf_put_u8(out, '\n');
 }
 
-static void put_entry(struct buf *out, const char *left, const char *right)
+/* Completes the entry whose left column is in `out` from `begin` on. */
+static void end_entry(struct buf *out, size_t begin, const char *help)
 {
-    if (strlen(left) + 2 > COLUMN - 2) {
-        buf_printf(out, "  %s\n%*s", left, COLUMN, "");
-    } else {
-        buf_printf(out, "  %-*s", COLUMN - 2, left);
-    }
-    put_wrapped(out, right, COLUMN);
-}
+    const int used = (int)(out->size - begin);
+    const bool fits = used <= COLUMN - 2;
 
-static void option_words(const struct option *o, struct buf *out)
-{
-    if (o->letter) {
-        buf_printf(out, "-%c, ", o->letter);
-    }
-    buf_printf(out, "--%s%s%s", o->name, o->value ? " " : "", o->value ? o->value : "");
+    buf_printf(out, "%s%*s", fits ? "" : "\n", fits ? COLUMN - used : COLUMN, "");
+    put_wrapped(out, help, COLUMN);
 }
 
 static void put_option(struct buf *out, const struct option *o, const char *help)
 {
-    struct buf left = BUF_INIT;
+    const size_t begin = out->size;
 
-    option_words(o, &left);
-    put_entry(out, buf_str(&left), help);
-    buf_done(&left);
+    buf_printf(out, o->letter ? "  -%c, " : "  ", o->letter);
+    buf_printf(out, "--%s%s%s", o->name, o->value ? " " : "", o->value ? o->value : "");
+    end_entry(out, begin, help);
 }
 
 static void put_globals(struct buf *out)
@@ -69,73 +61,41 @@ static void put_globals(struct buf *out)
     }
 }
 
-static void put_option_use(const struct option *option, bool required, struct buf *out)
-{
-    buf_printf(out, " %s--%s%s%s%s", required ? "" : "[", option->name, option->value ? " " : "",
-               option->value ? option->value : "", required ? "" : "]");
-}
-
 /* Append an option to the usage line, or to a new line if that would be too long. */
-static void put_use(struct buf *out, size_t *line, const struct buf *words)
+static void put_use(struct buf *out, size_t *line, const char *words)
 {
-    if (out->size - *line + words->size > WIDTH) {
+    if (out->size - *line + 1 + strlen(words) > WIDTH) {
         buf_put_str(out, "\n          ");
         *line = out->size - 10;
     }
-    buf_put(out, words->data, words->size);
+    buf_printf(out, " %s", words);
 }
 
 void help_usage_line(const struct command *command, struct buf *out)
 {
     size_t line = out->size;
-    struct buf words = BUF_INIT;
+    char words[WIDTH];
 
     if (!command) {
         buf_put_str(out, "Usage: raftctl [OPTION]... COMMAND [ARGUMENT]...\n");
         return;
     }
     buf_printf(out, "Usage: raftctl %s", command->name);
-    const char *rest = command->takes_rest ? strstr(command->args, "--") : NULL;
-    if (rest && rest > command->args && rest[-1] == '[') {
-        rest--;
-    }
+    const char *rest = command_args(command).rest;
     if (command->args[0] && rest != command->args) {
         buf_printf(out, " %.*s", rest ? (int)(rest - command->args) - 1 : WIDTH, command->args);
     }
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
-        words.size = 0;
-        put_option_use(&ctl_options[*o], command_requires(command, *o), &words);
-        put_use(out, &line, &words);
+        const char *value = ctl_options[*o].value;
+        (void)snprintf(words, sizeof words,
+                       command_requires(command, *o) ? "--%s%s%s" : "[--%s%s%s]",
+                       ctl_options[*o].name, value ? " " : "", value ? value : "");
+        put_use(out, &line, words);
     }
     if (rest) { /* options have to stand before it */
-        words.size = 0;
-        buf_printf(&words, " %s", rest);
-        put_use(out, &line, &words);
+        put_use(out, &line, rest);
     }
-    buf_done(&words);
     buf_put_u8(out, '\n');
-}
-
-static const char *const headings[GROUP_COUNT] = {
-    [GROUP_STATE] = "State of the cluster", [GROUP_SIDECAR] = "Programs that depend on the leader",
-    [GROUP_LOCKS] = "Locks and elections",  [GROUP_KEYS] = "Keys",
-    [GROUP_LEADERSHIP] = "Leadership",      [GROUP_MEMBERS] = "Members",
-    [GROUP_DATA] = "Backups and recovery",  [GROUP_NODE] = "This node",
-};
-
-static void put_group(struct buf *out, const struct command *table, int group)
-{
-    struct buf left = BUF_INIT;
-
-    buf_printf(out, "\n%s:\n", headings[group]);
-    for (const struct command *c = table; c->name; c++) {
-        if ((int)c->group == group) {
-            left.size = 0;
-            buf_printf(&left, "%s%s%s", c->name, c->args[0] ? " " : "", c->args);
-            put_entry(out, buf_str(&left), c->help);
-        }
-    }
-    buf_done(&left);
 }
 
 void help_all(const struct command *table, struct buf *out)
@@ -147,8 +107,13 @@ void help_all(const struct command *table, struct buf *out)
     help_usage_line(NULL, out);
     buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
                      "The ID of a member may be its name, except in recover.\n");
-    for (int group = 0; group < GROUP_COUNT; group++) {
-        put_group(out, table, group);
+    for (const struct command *c = table; c->name; c++) {
+        if (c->heading) {
+            buf_printf(out, "\n%s:\n", c->heading);
+        }
+        const size_t begin = out->size;
+        buf_printf(out, "  %s%s%s", c->name, c->args[0] ? " " : "", c->args);
+        end_entry(out, begin, c->help);
     }
     put_globals(out);
     buf_put_str(out,

@@ -87,7 +87,7 @@ int main(int argc, char **argv)
     int code = options_parse(command_table, argc > 0 ? (uint32_t)argc - 1 : 0, argv + 1, &inv, &e);
     struct ctl ctl = {
         .socket = socket_path(&inv),
-        .timeout_ms = inv.set[OPT_TIMEOUT] ? inv.number[OPT_TIMEOUT] : CTL_TIMEOUT_DEFAULT_MS,
+        .timeout_ms = options_number(&inv, OPT_TIMEOUT, CTL_TIMEOUT_DEFAULT_MS),
         .json = inv.set[OPT_JSON],
         .quiet = inv.set[OPT_QUIET],
         .streams = backup_streams(&inv),

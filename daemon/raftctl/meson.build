@@ -7,7 +7,7 @@ raftctl_sources = files(
   'client/pipeline.c', 'client/progress_line.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
   'client/new_user.c', 'client/verdict.c', 'client/leases.c', 'client/watch.c', 'client/watch_key.c', 'client/words.c',
   'client/holders.c', 'client/import.c', 'client/lock_state.c', 'client/moves.c', 'client/resumed.c',
-  'client/key_file.c', 'client/key_json.c', 'client/key_list.c', 'client/version.c',
+  'client/key_json.c', 'client/key_list.c', 'client/version.c',
   'client/node_config.c',
   # the processes of a program
   'process/aide.c', 'process/checker.c', 'process/family.c', 'process/guard.c', 'process/job.c', 'process/relay.c', 'process/spawn.c',

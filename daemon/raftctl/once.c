@@ -1,4 +1,4 @@
-#include "raftctl/once.h"
+#include "raftctl/commands.h"
 
 #include <string.h>
 

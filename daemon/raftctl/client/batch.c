@@ -20,18 +20,15 @@ enum {
 /* ---- Lines ---- */
 
 struct lines {
-    uint64_t number; /* of the current line, from 1 */
     struct buf in;
     size_t at;      /* where the next line begins in `in` */
     size_t scanned; /* no newline before here */
     bool ended;
-    bool too_long; /* the current line is; its rest is skipped */
-};
-
-struct line {
-    const char *text; /* borrowed until the next call of lines_next() */
+    /* The current line: */
+    uint64_t number;  /* from 1 */
+    const char *text; /* points into `in` */
     size_t size;
-    bool too_long;
+    bool too_long; /* its rest is skipped */
 };
 
 static int lines_fill(struct lines *l, struct ctl_error *e)
@@ -49,17 +46,6 @@ static int lines_fill(struct lines *l, struct ctl_error *e)
                     : 0;
 }
 
-static struct line lines_take(struct lines *l, size_t end)
-{
-    struct line line = {(const char *)l->in.data + l->at, end - l->at,
-                        l->too_long || end - l->at > LINE_SIZE_MAX};
-
-    l->too_long = false;
-    l->number++;
-    l->at = l->scanned = end < l->in.size ? end + 1 : end;
-    return line;
-}
-
 /* The end of the next line. NULL: no whole line is in the buffer. */
 static const uint8_t *lines_find_end(const struct lines *l)
 {
@@ -68,27 +54,23 @@ static const uint8_t *lines_find_end(const struct lines *l)
 }
 
 /* 1: a line; 0: no more; negative: error. */
-static int lines_next(struct lines *l, struct line *out, struct ctl_error *e)
+static int lines_next(struct lines *l, struct ctl_error *e)
 {
-    for (;;) {
-        const uint8_t *newline = lines_find_end(l);
-        if (newline) {
-            *out = lines_take(l, (size_t)(newline - l->in.data));
-            return 1;
-        }
+    const uint8_t *newline;
+
+    l->too_long = false;
+    while (!(newline = lines_find_end(l)) && !l->ended) {
         l->scanned = l->in.size;
-        if (l->ended) {
-            bool rest = l->in.size > l->at || l->too_long;
-            if (rest) {
-                *out = lines_take(l, l->in.size);
-            }
-            return rest ? 1 : 0;
-        }
-        int code = lines_fill(l, e);
-        if (code) {
-            return code;
+        if (lines_fill(l, e)) {
+            return e->code;
         }
     }
+    l->number++;
+    l->text = (const char *)l->in.data + l->at;
+    l->size = (newline ? (size_t)(newline - l->in.data) : l->in.size) - l->at;
+    l->too_long = l->too_long || l->size > LINE_SIZE_MAX;
+    l->at = l->scanned = l->at + l->size + (newline != NULL);
+    return newline || l->size || l->too_long;
 }
 
 /* Call this after the first line. UTF-16 begins with a byte order mark, or every other byte is 0. */
@@ -119,7 +101,7 @@ static int parse(const struct command *commands, const struct words *words, stru
     if (inv->set[OPT_HELP] || inv->set[OPT_VERSION] || inv->set[OPT_SOCKET]) {
         return ctl_fail(e, -RD_EUSAGE, "--help, --version and --socket mean nothing in a batch");
     }
-    if (!inv->command->in_batch) {
+    if (inv->command->run || inv->command->no_batch) {
         return ctl_fail(e, -RD_EUSAGE, "%s cannot run in a batch", inv->command->name);
     }
     return 0;
@@ -134,7 +116,7 @@ static bool is_command(const struct command *commands, const char *text, size_t 
     const char *why;
     bool valid = words_split(text, size, &words, &why) == 0 && words.count > 0 &&
                  parse(commands, &words, &inv, &ignored) == 0 &&
-                 (!all_args || inv.args_count == inv.command->args_max);
+                 (!all_args || inv.args_count == command_args(inv.command).max);
 
     words_done(&words);
     return valid;
@@ -171,6 +153,7 @@ static size_t size_without_comment(const struct command *commands, const char *t
 struct batch {
     struct ctl *ctl;
     struct pipeline *pipeline;
+    struct lines lines;
     bool lost;   /* the connection to raftd was lost */
     bool failed; /* one or more lines failed */
 };
@@ -185,26 +168,25 @@ static int print(void *arg, int code, struct buf *text, struct ctl_error *e)
 }
 
 /* Print the error of a line, after the answers to all earlier lines. */
-static int refuse(struct batch *b, uint64_t number, struct ctl_error *why, struct ctl_error *e)
+static int refuse(struct batch *b, struct ctl_error *why, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
     int code = pipeline_drain(b->pipeline, e);
 
-    why->line = number;
+    why->line = b->lines.number;
     ctl_error_json(why, &out);
     code = code ? code : print(b, why->code, &out, e);
     buf_done(&out);
     return code;
 }
 
-static int execute(struct batch *b, const struct invocation *inv, uint64_t number,
-                   struct ctl_error *e)
+static int execute(struct batch *b, const struct invocation *inv, struct ctl_error *e)
 {
     struct ctl_error why = {0};
     struct buf out = BUF_INIT;
     bool connected = b->ctl->client != NULL;
     int status = command_call(b->ctl, inv, &out, &why);
-    int code = status < 0 ? refuse(b, number, &why, e) : print(b, 0, &out, e);
+    int code = status < 0 ? refuse(b, &why, e) : print(b, 0, &out, e);
 
     if (status == -RD_EDAEMON || (connected && !b->ctl->client)) {
         b->lost = true;
@@ -214,24 +196,23 @@ static int execute(struct batch *b, const struct invocation *inv, uint64_t numbe
 }
 
 /* Run one command. 0; or a negative code: standard output cannot be written. */
-static int run_words(struct batch *b, const struct words *words, uint64_t number,
-                     struct ctl_error *e)
+static int run_words(struct batch *b, const struct words *words, struct ctl_error *e)
 {
     struct invocation inv;
     struct ctl_error why = {0};
 
     if (parse(b->ctl->commands, words, &inv, &why)) {
-        return refuse(b, number, &why, e);
+        return refuse(b, &why, e);
     }
     inv.is_line = true;
     if (pipeline_takes(&inv)) {
-        return pipeline_send(b->pipeline, &inv, number, e);
+        return pipeline_send(b->pipeline, &inv, b->lines.number, e);
     }
     int code = pipeline_drain(b->pipeline, e);
-    return code ? code : execute(b, &inv, number, e);
+    return code ? code : execute(b, &inv, e);
 }
 
-static int run_line(struct batch *b, const struct line *line, uint64_t number, struct ctl_error *e)
+static int run_line(struct batch *b, const struct lines *line, struct ctl_error *e)
 {
     struct words words = {0};
     struct ctl_error why = {0};
@@ -240,51 +221,50 @@ static int run_line(struct batch *b, const struct line *line, uint64_t number, s
     if (line->too_long) {
         (void)ctl_fail(&why, -RD_ETOO_LARGE, "the line is longer than the limit, %d bytes",
                        LINE_SIZE_MAX);
-        return refuse(b, number, &why, e);
+        return refuse(b, &why, e);
     }
     size_t size = size_without_comment(b->ctl->commands, line->text, line->size);
     if (words_split(line->text, size, &words, &split_why)) {
         (void)ctl_fail(&why, -RD_EINVALID, "%s", split_why);
-        return refuse(b, number, &why, e);
+        return refuse(b, &why, e);
     }
-    int code = words.count ? run_words(b, &words, number, e) : 0; /* 0: blank, or a comment */
+    int code = words.count ? run_words(b, &words, e) : 0; /* 0: blank, or a comment */
     words_done(&words);
     return code;
 }
 
-static int run_all(struct batch *b, struct lines *lines, struct ctl_error *e)
+static int run_all(struct batch *b, struct ctl_error *e)
 {
-    for (;;) {
-        struct line line = {0};
+    struct lines *lines = &b->lines;
+    int code = 0;
+
+    while (code == 0) {
         /* A program may write the next line only after it has read the answer to this one. */
-        int code = lines_find_end(lines) ? 0 : pipeline_drain(b->pipeline, e);
-        int found = code ? code : lines_next(lines, &line, e);
+        code = lines_find_end(lines) ? 0 : pipeline_drain(b->pipeline, e);
+        int found = code ? code : lines_next(lines, e);
         if (found <= 0) {
             return found ? found : pipeline_drain(b->pipeline, e);
         }
-        if (lines->number == 1 && !line.too_long && lines_are_utf16(lines)) {
+        if (lines->number == 1 && !lines->too_long && lines_are_utf16(lines)) {
             struct ctl_error why;
             (void)ctl_fail(&why, -RD_EINVALID, "the input is UTF-16; save it as UTF-8");
-            return refuse(b, 1, &why, e);
+            return refuse(b, &why, e);
         }
-        code = run_line(b, &line, lines->number, e);
-        if (code) {
-            return code;
-        }
+        code = run_line(b, lines, e);
     }
+    return code;
 }
 
 int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct lines lines = {0};
     struct batch b = {.ctl = ctl, .pipeline = pipeline_new(ctl, print, &b)};
 
     (void)inv;
     ctl->batch = true;
     int code = client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
-    code = code ? code : run_all(&b, &lines, e);
+    code = code ? code : run_all(&b, e);
     bool lost = b.lost || pipeline_lost(b.pipeline);
     pipeline_free(b.pipeline);
-    buf_done(&lines.in);
+    buf_done(&b.lines.in);
     return code ? code : lost ? err_exit_ctl(-RD_EDAEMON) : b.failed;
 }

@@ -182,7 +182,7 @@ static int await(struct ctl *ctl, const struct command *command, uint64_t id, ui
 
 uint32_t command_timeout(const struct ctl *ctl, const struct invocation *inv)
 {
-    return (uint32_t)(inv->set[OPT_TIMEOUT] ? inv->number[OPT_TIMEOUT] : ctl->timeout_ms);
+    return (uint32_t)options_number(inv, OPT_TIMEOUT, ctl->timeout_ms);
 }
 
 void command_name_request(const struct command *command, struct admin_request *req)

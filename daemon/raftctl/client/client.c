@@ -8,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/mem.h"
 #include "base/mono.h"
 #include "raftctl/client/error.h"
@@ -96,12 +97,9 @@ int client_connect(const char *socket_path, uint64_t deadline, int *fd, struct c
     }
     memcpy(address.sun_path, socket_path, size);
     int s = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (s < 0) {
-        return connect_failed(e, socket_path, errno);
-    }
-    int error = connect_until(s, &address, deadline);
+    int error = s < 0 ? errno : connect_until(s, &address, deadline);
     if (error) {
-        (void)close(s);
+        fd_close(s);
         return connect_failed(e, socket_path, error);
     }
     *fd = s;
@@ -117,12 +115,8 @@ int client_open(const char *socket_path, uint64_t deadline, struct client **out,
     if (code) {
         return code;
     }
-    struct client *c = mem_zalloc(sizeof *c);
-    c->fd = fd;
-    c->reader_fd = -1;
-    c->next_id = 1;
-    memcpy(c->socket, socket_path, strlen(socket_path) + 1);
-    *out = c;
+    *out = mem_dup(&(struct client){.fd = fd, .reader_fd = -1, .next_id = 1}, sizeof **out);
+    memcpy((*out)->socket, socket_path, strlen(socket_path) + 1);
     return 0;
 }
 
@@ -232,37 +226,27 @@ static int read_more(struct client *c, uint64_t deadline, struct ctl_error *e)
     }
 }
 
-static int not_raftd(struct client *c, struct ctl_error *e)
-{
-    return ctl_fail(e, -RD_EDAEMON,
-                    "the process at %s does not speak this raftctl's protocol: is it raftd's "
-                    "[admin] socket, and of the same version?",
-                    c->socket);
-}
-
 int client_receive(struct client *c, uint64_t deadline, struct admin_reply *out,
                    struct ctl_error *e)
 {
-    for (;;) {
-        struct frame frame;
-        int code = frame_parse(c->in.data, c->in.size, FRAME_ADMIN_REPLY_MAX, &frame, NULL);
-        if (code < 0) {
-            return not_raftd(c, e);
-        }
-        if (code > 0) {
-            struct admin_reply reply;
-            if (admin_reply_decode(&frame, &reply)) {
-                return not_raftd(c, e);
-            }
-            buf_drop(&c->in, frame.total);
-            *out = reply;
-            return 0;
-        }
-        code = read_more(c, deadline, e);
+    struct frame frame;
+    int found;
+
+    while ((found = frame_parse(c->in.data, c->in.size, FRAME_ADMIN_REPLY_MAX, &frame, NULL)) ==
+           0) {
+        int code = read_more(c, deadline, e);
         if (code) {
             return code;
         }
     }
+    if (found < 0 || admin_reply_decode(&frame, out)) {
+        return ctl_fail(e, -RD_EDAEMON,
+                        "the process at %s does not speak this raftctl's protocol: is it raftd's "
+                        "[admin] socket, and of the same version?",
+                        c->socket);
+    }
+    buf_drop(&c->in, frame.total);
+    return 0;
 }
 
 /* raftd closed the connection before it had the whole request. If it has sent a reason, that
@@ -271,19 +255,17 @@ static int find_refusal(struct client *c, int lost, struct ctl_error *e)
 {
     struct ctl_error nothing_more = {0};
     struct admin_reply reply = {0};
+    int code = 0;
 
-    while (client_receive(c, 0, &reply, &nothing_more) == 0) { /* what has already arrived */
+    while (!code && client_receive(c, 0, &reply, &nothing_more) == 0) { /* what has arrived */
         const struct blob *m = reply.message;
-        int code = client_is_refusal(&reply) ? reply.code : 0;
-        if (code) {
-            (void)ctl_fail(e, code, "%.*s", m ? (int)m->size : 0, m ? (const char *)m->data : "");
+        if (client_is_refusal(&reply)) {
+            code = ctl_fail(e, reply.code, "%.*s", m ? (int)m->size : 0,
+                            m ? (const char *)m->data : "");
         }
         admin_reply_done(&reply);
-        if (code) {
-            return code;
-        }
     }
-    return lost;
+    return code ? code : lost;
 }
 
 int client_send(struct client *c, struct admin_request *req, uint64_t deadline, struct ctl_error *e)
@@ -304,8 +286,6 @@ int client_send_name(struct client *c, const char *command, uint64_t timeout_ms,
 
     memcpy(req.command, command, strlen(command) + 1);
     int code = client_send(c, &req, deadline, e);
-    if (code == 0) {
-        *id = req.id;
-    }
+    *id = req.id;
     return code;
 }

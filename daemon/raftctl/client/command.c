@@ -15,24 +15,35 @@ const struct command *command_find(const struct command *table, const char *name
     return NULL;
 }
 
+struct command_args command_args(const struct command *command)
+{
+    struct command_args a = {0};
+
+    for (const char *word = command->args; *word && !a.rest; word += strspn(word, " ")) {
+        a.min += *word != '[';
+        a.max++;
+        a.rest = word[*word == '['] == '-' ? word : NULL;
+        word += strcspn(word, " ");
+    }
+    return a;
+}
+
+static bool is_listed(const enum option_id *list, enum option_id option)
+{
+    while (*list != OPT_END && *list != option) {
+        list++;
+    }
+    return *list != OPT_END;
+}
+
 bool command_takes(const struct command *command, enum option_id option)
 {
-    for (const enum option_id *o = command->options; *o != OPT_END; o++) {
-        if (*o == option) {
-            return true;
-        }
-    }
-    return false;
+    return is_listed(command->options, option);
 }
 
 bool command_requires(const struct command *command, enum option_id option)
 {
-    for (const enum option_id *o = command->also; o && *o != OPT_END; o++) {
-        if (*o == option) {
-            return true;
-        }
-    }
-    return option >= OPT_GLOBALS && command->required == option;
+    return is_listed(command->required, option);
 }
 
 /* ---- Near misses ---- */

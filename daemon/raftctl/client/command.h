@@ -44,27 +44,13 @@ enum command_needs { /* which users raftd allows; only for help and errors, beca
                      NEEDS_OPERATOR,
 };
 
-enum command_group { /* where help shows it */
-                     GROUP_STATE,
-                     GROUP_SIDECAR,
-                     GROUP_LOCKS,
-                     GROUP_KEYS,
-                     GROUP_LEADERSHIP,
-                     GROUP_MEMBERS,
-                     GROUP_DATA,
-                     GROUP_NODE,
-                     GROUP_COUNT,
-};
-
 struct command {
     const char *name;
-    enum command_group group;
-    char args[32]; /* as shown in help; empty if there are none */
-    uint32_t args_min, args_max;
-    bool takes_rest; /* the last argument and all that follow are another program's command line */
-    const enum option_id *options; /* ends with OPT_END */
-    enum option_id required;       /* an option of its own that must be given; 0: none */
-    const enum option_id *also;    /* more of them, ends with OPT_END; NULL: none */
+    const char *heading; /* in help, above this command and the next ones that have none */
+    char args[32];       /* as shown in help; see command_args() */
+    bool names_lock;     /* its argument NAME is that of a lock */
+    enum option_id options[OPT_COUNT]; /* of its own, up to OPT_END */
+    enum option_id required[3];        /* those that must be given, up to OPT_END */
     enum command_needs needs;
     const char *instead; /* what a user without that permission can try; NULL: nothing */
     /* For a command that changes something: what to do if no answer came, so that the outcome is
@@ -72,7 +58,7 @@ struct command {
     const char *unanswered;
     bool progress;    /* replies before the last one report progress */
     bool awaits_stop; /* a signal is its normal end: SIGHUP, SIGINT and SIGTERM stay blocked */
-    bool in_batch;    /* allowed as a line of `batch` */
+    bool no_batch;    /* not allowed as a line of `batch`, like all commands with `run` */
     int usage_status; /* exit status for a bad command line; 0: the usual 2 */
     const char *help; /* one line */
     const char *details;
@@ -88,6 +74,15 @@ struct command {
     run_fn *run;       /* NULL: a plain command */
     run_fn *run_watch; /* instead, with --watch */
 };
+
+struct command_args {
+    uint32_t min, max;
+    /* Where `args` has "-- CMD...": the last argument and all that follow are another program's
+     * command line. NULL: it has not. */
+    const char *rest;
+};
+/* Each word of `args` is an argument, and one in brackets is optional. */
+struct command_args command_args(const struct command *command);
 
 const struct command *command_find(const struct command *table, const char *name); /* NULL: none */
 bool command_takes(const struct command *command, enum option_id option);          /* of its own */

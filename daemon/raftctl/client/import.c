@@ -2,6 +2,8 @@
  * if its revision is still the same. Every release of raftd can do that. */
 #include "raftctl/client/commands.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,7 +12,9 @@
 #include "raftctl/client/call.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
-#include "raftctl/client/key_file.h"
+#include "raftctl/client/key_json.h"
+#include "raftctl/client/key_text.h"
+#include "raftctl/client/leases.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/pipeline.h"
 #include "state/state.h"
@@ -43,6 +47,101 @@ struct import {
     struct progress progress;
 };
 
+/* ---- The file ---- */
+
+struct lines {
+    struct key_list *list;
+    struct buf key, value;
+    struct buf lease; /* that the last comment has named */
+    uint64_t number;
+};
+
+static int read_line(struct lines *l, const char *text, size_t size, struct ctl_error *e)
+{
+    const char *why = NULL;
+    int found = key_text_read(text, size, &l->key, &l->value, &why);
+
+    if (found < 0) {
+        (void)ctl_fail(
+            e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->number, why,
+            l->list->count ? "" : ". JSON, as from etcdctl get -w json, has to begin with { or [");
+        e->line = l->number;
+        return found;
+    }
+    if (found == 0) {
+        key_text_read_lease(text, size, &l->lease);
+        return 0;
+    }
+    /* Without its lease, it would block an election of etcd for ever. */
+    if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
+        key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
+        return 0;
+    }
+    return key_list_add(l->list, &l->key, &l->value, l->number, e);
+}
+
+static int read_lines(const char *at, size_t size, struct key_list *out, struct ctl_error *e)
+{
+    const char *end = at + size;
+    const char end_of_line = memchr(at, '\n', size) ? '\n' : '\r'; /* files of old Macs */
+    struct lines l = {.list = out};
+    int code = 0;
+
+    if (size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
+        at += 3; /* the byte order mark of some editors */
+    }
+    while (code == 0 && at < end) {
+        const char *newline = memchr(at, end_of_line, (size_t)(end - at));
+        const char *stop = newline ? newline : end;
+        l.number++;
+        code = read_line(&l, at, (size_t)(stop - at), e);
+        at = stop + 1;
+    }
+    buf_done(&l.key);
+    buf_done(&l.value);
+    buf_done(&l.lease);
+    return code;
+}
+
+/* 0, or -errno. The file takes the place of standard input. */
+static int read_all(const char *path, struct buf *out)
+{
+    if (path) {
+        const int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0 || dup2(fd, STDIN_FILENO) < 0) {
+            return -errno;
+        }
+        (void)close(fd);
+    }
+    return ctl_read(out, SIZE_MAX);
+}
+
+/* `path` is NULL for standard input. */
+static int read_file(const char *path, struct key_list *out, struct ctl_error *e)
+{
+    const char *name = path ? path : "standard input";
+    struct buf in = BUF_INIT;
+    int code = read_all(path, &in);
+    const char *text = buf_str(&in);
+
+    if (code) {
+        code = ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot read %s: %s",
+                        name, err_text(code));
+    } else if (memchr(text, 0, in.size)) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
+                        "needs raftctl restore, and a snapshot of etcd cannot be read",
+                        name);
+    } else if (path && in.size == 0 && !out->force) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s is empty: check that the command that wrote it has succeeded", path);
+    } else {
+        code = (key_json_is(text, in.size) ? key_json_read : read_lines)(text, in.size, out, e);
+    }
+    buf_done(&in);
+    return code;
+}
+
 /* ---- Answers ---- */
 
 static struct key_item *next_answered(struct import *i, const char *step)
@@ -63,13 +162,10 @@ static struct key_item *next_answered(struct import *i, const char *step)
 
 static int fail_at(const struct import *i, const struct key_item *item, struct ctl_error *e)
 {
-    struct buf why = BUF_INIT;
-
-    buf_printf(&why, "%s. Other keys may have been imported: correct this and repeat the command",
-               e->message);
-    int code = key_list_fail(&i->list, item, e->code, buf_str(&why), e);
-    buf_done(&why);
-    return code;
+    (void)ctl_fail(e, e->code,
+                   "%s. Other keys may have been imported: correct this and repeat the command",
+                   e->message);
+    return key_list_blame(&i->list, item, e);
 }
 
 /* The list begins with the key itself, if it exists. */
@@ -126,33 +222,25 @@ static int take_written(void *import, int failed, struct buf *text, struct ctl_e
 
 /* ---- Reading and writing the keys ---- */
 
-static int ask_read(struct pipeline *p, const struct key_item *item, struct ctl_error *e)
+static int ask(struct pipeline *p, const struct key_item *item, bool writes, struct ctl_error *e)
 {
-    struct admin_request req = {.key = blob_ref(item->key), .limit = 1, .keys_only = true};
+    struct admin_request req = writes ? (struct admin_request){.value = blob_ref(item->value),
+                                                               .if_revision_set = true,
+                                                               .if_revision = item->revision}
+                                      : (struct admin_request){.limit = 1, .keys_only = true};
 
-    return pipeline_ask(p, "list", &req, e);
+    req.key = blob_ref(item->key);
+    return pipeline_ask(p, writes ? "put" : "list", &req, e);
 }
 
-static int ask_write(struct pipeline *p, const struct key_item *item, struct ctl_error *e)
+static int pass(struct import *i, bool writes, struct ctl_error *e)
 {
-    struct admin_request req = {.key = blob_ref(item->key),
-                                .value = blob_ref(item->value),
-                                .if_revision_set = true,
-                                .if_revision = item->revision};
-
-    return pipeline_ask(p, "put", &req, e);
-}
-
-typedef int item_request(struct pipeline *p, const struct key_item *item, struct ctl_error *e);
-
-static int pass(struct import *i, item_request *ask, pipeline_answer *take, struct ctl_error *e)
-{
-    struct pipeline *p = pipeline_new(i->ctl, take, i);
+    struct pipeline *p = pipeline_new(i->ctl, writes ? take_written : take_read, i);
     int code = 0;
 
     i->answered = 0;
     for (uint32_t k = 0; code == 0 && k < i->list.count; k++) {
-        code = ask(p, &i->list.items[k], e);
+        code = ask(p, &i->list.items[k], writes, e);
     }
     code = code ? code : pipeline_drain(p, e);
     pipeline_free(p);
@@ -189,11 +277,11 @@ static int write_all(struct import *i, struct ctl_error *e)
 
     key_list_drop_repeated(&i->list);
     for (int round = 0; code == 0 && i->list.count && round < ROUNDS_MAX; round++) {
-        code = pass(i, ask_read, take_read, e);
+        code = pass(i, false, e);
         if (code == 0 && round == 0 && i->growth > 0 && !i->list.force) {
             code = check_quota(i, e);
         }
-        code = code ? code : pass(i, ask_write, take_written, e);
+        code = code ? code : pass(i, true, e);
     }
     progress_end(&i->progress, &words);
     ctl_say(&words);
@@ -239,7 +327,7 @@ int import_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (!path && isatty(STDIN_FILENO)) {
         ctl_note(ctl, "type lines of KEY, a tab, VALUE, and then ^D");
     }
-    int code = key_file_read(path, &i.list, e);
+    int code = read_file(path, &i.list, e);
     progress_begin(&i.progress, command_style(ctl, inv->command), mono_now_ms());
     code = code ? code : write_all(&i, e);
     code = code ? code : print_result(&i, e);

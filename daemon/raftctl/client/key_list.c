@@ -16,38 +16,33 @@ static void put_name(const void *key, size_t size, struct buf *out)
     buf_put_str(out, size > NAME_SIZE_MAX ? "..." : "");
 }
 
-int key_list_fail(const struct key_list *l, const struct key_item *item, int code, const char *why,
-                  struct ctl_error *e)
+int key_list_blame(const struct key_list *l, const struct key_item *item, struct ctl_error *e)
 {
     struct buf name = BUF_INIT;
 
     if (l->is_json) {
         put_name(item->key->data, item->key->size, &name);
-        (void)ctl_fail(e, code, "key '%s': %s", buf_str(&name), why);
+        (void)ctl_fail(e, e->code, "key '%s': %s", buf_str(&name), e->message);
     } else {
-        (void)ctl_fail(e, code, "line %" PRIu64 ": %s", item->place, why);
+        (void)ctl_fail(e, e->code, "line %" PRIu64 ": %s", item->place, e->message);
+        e->line = item->place;
     }
-    e->line = l->is_json ? 0 : item->place;
     buf_done(&name);
-    return code;
+    return e->code;
 }
 
-static int check(const struct key_list *l, const struct key_item *item, struct ctl_error *e)
+static int check(const struct buf *key, const struct buf *value, struct ctl_error *e)
 {
-    const size_t key = item->key->size, value = item->value->size;
-    char why[100];
-
-    if (key == 0 || key > STATE_KEY_MAX) {
-        (void)snprintf(why, sizeof why, "a key has 1 to %d bytes, not %zu", STATE_KEY_MAX, key);
-        return key_list_fail(l, item, -RD_EINVALID, why, e);
+    if (key->size == 0 || key->size > STATE_KEY_MAX) {
+        return ctl_fail(e, -RD_EINVALID, "a key has 1 to %d bytes, not %zu", STATE_KEY_MAX,
+                        key->size);
     }
-    if (value > STATE_VALUE_MAX) {
-        (void)snprintf(why, sizeof why, "a value has at most 1 MiB, not %zu bytes", value);
-        return key_list_fail(l, item, -RD_ETOO_LARGE, why, e);
+    if (value->size > STATE_VALUE_MAX) {
+        return ctl_fail(e, -RD_ETOO_LARGE, "a value has at most 1 MiB, not %zu bytes", value->size);
     }
-    if (own_is_key(item->key->data, key)) {
-        return key_list_fail(l, item, -RD_EINVALID,
-                             "keys that begin with a zero byte and raftd/ are reserved", e);
+    if (own_is_key(key->data, key->size)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "keys that begin with a zero byte and raftd/ are reserved");
     }
     return 0;
 }
@@ -65,7 +60,7 @@ int key_list_add(struct key_list *l, const struct buf *key, const struct buf *va
                                   .value = blob_copy(value->data, value->size),
                                   .place = place,
                                   .times = 1};
-    const int code = check(l, &item, e);
+    const int code = check(key, value, e) ? key_list_blame(l, &item, e) : 0;
 
     if (code == 0) {
         l->items = mem_grow(l->items, l->count, &l->capacity, sizeof *l->items);
@@ -78,9 +73,8 @@ int key_list_add(struct key_list *l, const struct buf *key, const struct buf *va
         l->unfit++;
         return 0;
     }
-    const struct ctl_error cause = *e;
-    (void)ctl_fail(e, code, "%s; nothing was imported. --force skips such keys", cause.message);
-    e->line = cause.line;
+    (void)ctl_fail(e, code, "%s; nothing was imported. --force skips such keys", e->message);
+    e->line = l->is_json ? 0 : place;
     return code;
 }
 

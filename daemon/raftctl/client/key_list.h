@@ -28,9 +28,8 @@ int key_list_add(struct key_list *l, const struct buf *key, const struct buf *va
                  struct ctl_error *e);
 void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, uint64_t times);
 
-/* Makes an error about one key: "line 3: WHY", or in JSON "key 'a/b': WHY". Returns `code`. */
-int key_list_fail(const struct key_list *l, const struct key_item *item, int code, const char *why,
-                  struct ctl_error *e);
+/* Puts "line 3: " before the message, or in JSON "key 'a/b': ". Returns e->code. */
+int key_list_blame(const struct key_list *l, const struct key_item *item, struct ctl_error *e);
 
 /* Keeps only the last item of each key. */
 void key_list_drop_repeated(struct key_list *l);

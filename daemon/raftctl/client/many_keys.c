@@ -1,4 +1,4 @@
-#include "raftctl/client/many_keys.h"
+#include "raftctl/client/commands.h"
 
 #include <inttypes.h>
 #include <string.h>

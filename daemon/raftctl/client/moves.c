@@ -1,4 +1,4 @@
-#include "raftctl/client/moves.h"
+#include "raftctl/client/commands.h"
 
 #include <inttypes.h>
 #include <poll.h>

@@ -10,16 +10,6 @@ const char *node_config_path(const struct invocation *inv)
     return inv->set[OPT_CONFIG] ? inv->text[OPT_CONFIG] : CONFIG_DEFAULT_PATH;
 }
 
-static int fail(struct buf *errors, struct ctl_error *e)
-{
-    const char *text = buf_str(errors);
-    const size_t first = strcspn(text, "\n");
-    const bool has_more = text[first] && text[first + 1];
-
-    return ctl_fail(e, -RD_EINVALID, "%.*s%s", (int)first, text,
-                    has_more ? " (raftd --check-config shows the other errors)" : "");
-}
-
 int node_config_read(const char *path, const char *const *overrides, uint32_t overrides_count,
                      struct config *out, struct ctl_error *e)
 {
@@ -27,7 +17,9 @@ int node_config_read(const char *path, const char *const *overrides, uint32_t ov
     int code = config_load(path, overrides, overrides_count, out, &errors, &warnings);
 
     if (code) {
-        code = fail(&errors, e);
+        const char *text = buf_str(&errors), *end = strchrnul(text, '\n');
+        code = ctl_fail(e, -RD_EINVALID, "%.*s%s", (int)(end - text), text,
+                        end[0] && end[1] ? " (raftd --check-config shows the other errors)" : "");
     } else {
         (void)fputs(buf_str(&warnings), stderr);
     }

@@ -214,27 +214,20 @@ static bool option_applies(const struct command *command, enum option_id id)
         }                                                                                          \
     } while (0)
 
-static void bad_choice(struct parser *p, const struct option *o, const char *text)
-{
-    char list[128] = "";
-
-    for (const char *const *c = o->choices; *c; c++) {
-        size_t used = strlen(list);
-        (void)snprintf(list + used, sizeof list - used, "%s%s", used ? ", " : "", *c);
-    }
-    MISTAKE(p, "--%s: '%s' is not one of: %s", o->name, text, list);
-}
-
 static void take_choice(struct parser *p, const struct option *o, const char *text,
                         uint64_t *number)
 {
+    char list[128] = "";
+
     for (uint64_t i = 0; o->choices[i]; i++) {
         if (strcasecmp(o->choices[i], text) == 0) {
             *number = i;
             return;
         }
+        size_t used = strlen(list);
+        (void)snprintf(list + used, sizeof list - used, "%s%s", i ? ", " : "", o->choices[i]);
     }
-    bad_choice(p, o, text);
+    MISTAKE(p, "--%s: '%s' is not one of: %s", o->name, text, list);
 }
 
 static bool is_month(const char *text)
@@ -281,12 +274,9 @@ static void take_number(struct parser *p, const struct option *o, const char *te
     }
 }
 
-/* --json=no has the same effect as no --json. */
-static void take_flag(struct parser *p, enum option_id id, const char *text)
+uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_t absent)
 {
-    if (text && units_parse_yes_no(text, &p->inv->set[id])) {
-        MISTAKE(p, "--%s: '%s' is neither yes nor no", ctl_options[id].name, text);
-    }
+    return inv->set[id] ? inv->number[id] : absent;
 }
 
 bool options_is_script(enum option_id id)
@@ -339,8 +329,10 @@ static void take_value(struct parser *p, enum option_id id, const char *given)
         add_value(p, id, options_values(p->inv, id));
     }
     switch (o->kind) {
-    case OPTION_FLAG:
-        take_flag(p, id, given);
+    case OPTION_FLAG: /* --json=no has the same effect as no --json */
+        if (given && units_parse_yes_no(given, &p->inv->set[id])) {
+            MISTAKE(p, "--%s: '%s' is neither yes nor no", o->name, given);
+        }
         break;
     case OPTION_TEXT:
         if (!text[0] && id != OPT_VALUE) {
@@ -370,23 +362,16 @@ int options_take(struct invocation *inv, enum option_id id, const char *text, ui
     return e->code;
 }
 
-/* Options of different commands may have the same name. */
-static enum option_id find_long(const struct command *command, const char *name, size_t size)
+/* By its letter, if `size` is 0. Options of different commands may have the same name. */
+static enum option_id find(const struct command *command, const char *name, size_t size)
 {
-    for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (strlen(ctl_options[i].name) == size && memcmp(ctl_options[i].name, name, size) == 0 &&
-            option_applies(command, (enum option_id)i)) {
-            return (enum option_id)i;
-        }
-    }
-    return OPT_COUNT;
-}
+    for (enum option_id id = 0; id < OPT_COUNT; id++) {
+        const struct option *o = &ctl_options[id];
+        const bool is_named =
+            size ? strlen(o->name) == size && memcmp(o->name, name, size) == 0 : o->letter == *name;
 
-static enum option_id find_letter(const struct command *command, char letter)
-{
-    for (uint32_t i = 0; i < OPT_COUNT; i++) {
-        if (ctl_options[i].letter == letter && option_applies(command, (enum option_id)i)) {
-            return (enum option_id)i;
+        if (is_named && option_applies(command, id)) {
+            return id;
         }
     }
     return OPT_COUNT;
@@ -398,7 +383,7 @@ static void unknown_option(struct parser *p, const char *word)
     const bool is_lock =
         strcmp(word, "--lock") == 0 || strncmp(word, "--lock=", strlen("--lock=")) == 0;
 
-    if (c && is_lock && c->group == GROUP_LOCKS && strstr(c->args, "NAME")) {
+    if (c && is_lock && c->names_lock) {
         MISTAKE(
             p,
             "%s does not take the option '%s': give the name without --lock, as in raftctl %s NAME",
@@ -444,14 +429,14 @@ static void take_long(struct parser *p, char *word)
     char *equals = strchr(word, '=');
     size_t size = equals ? (size_t)(equals - word) - 2 : strlen(word) - 2;
 
-    take_option(p, find_long(p->inv->command, word + 2, size), word, equals ? equals + 1 : NULL);
+    take_option(p, find(p->inv->command, word + 2, size), word, equals ? equals + 1 : NULL);
 }
 
 /* -q, -s PATH, -sPATH, -qs PATH */
 static void take_letters(struct parser *p, char *word)
 {
     for (char *c = word + 1; *c; c++) {
-        enum option_id id = find_letter(p->inv->command, *c);
+        enum option_id id = find(p->inv->command, c, 0);
         bool with_value = id < OPT_COUNT && ctl_options[id].value;
         take_option(p, id, word, with_value && c[1] ? c + 1 : NULL);
         if (id == OPT_COUNT || with_value) {
@@ -483,7 +468,7 @@ static void unexpected_argument(struct parser *p, const char *word)
 
     if (strcmp(inv->command->name, "join") == 0) {
         MISTAKE(p, NO_LINE_HERE);
-    } else if (inv->args_count && inv->command->group != GROUP_LEADERSHIP) {
+    } else if (inv->args_count && strcmp(inv->command->name, "transfer") != 0) {
         MISTAKE(p, "unexpected argument '%s' (quote a value that has spaces)", word);
     } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
         MISTAKE(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word, word,
@@ -496,21 +481,18 @@ static void unexpected_argument(struct parser *p, const char *word)
 static void take_argument(struct parser *p, const char *word)
 {
     struct invocation *inv = p->inv;
+    const struct command_args args = command_args(inv->command);
 
-    if (!inv->command) {
-        take_command(p, word);
-        return;
-    }
-    if (inv->command->takes_rest && inv->args_count + 1 == inv->command->args_max) {
+    if (args.rest && inv->args_count + 1 == args.max) {
         inv->args_count++;
         inv->rest = p->words + p->at - 1;
         p->at = p->count;
         return;
     }
-    if (inv->command->takes_rest && p->only_args) {
+    if (args.rest && p->only_args) {
         MISTAKE(p, "an argument is missing before --: %s", inv->command->args);
     }
-    if (inv->args_count == inv->command->args_max) {
+    if (inv->args_count == args.max) {
         unexpected_argument(p, word);
         return;
     }
@@ -530,11 +512,11 @@ static void check_complete(struct parser *p)
     }
     const bool needs_no_cmd = inv->set[OPT_FLOATING] || inv->set[OPT_UNIT] ||
                               inv->set[OPT_LOCK_FILE] || inv->set[OPT_CLEAN_UP];
-    if (inv->args_count + needs_no_cmd < inv->command->args_min) {
+    if (inv->args_count + needs_no_cmd < command_args(inv->command).min) {
         MISTAKE(p, "an argument is missing: %s", inv->command->args);
     }
-    for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
-        if (command_requires(inv->command, *o) && !inv->set[*o]) {
+    for (const enum option_id *o = inv->command->required; *o != OPT_END; o++) {
+        if (!inv->set[*o]) {
             MISTAKE(p, "--%s %s is missing", ctl_options[*o].name, ctl_options[*o].value);
         }
     }
@@ -545,7 +527,8 @@ static bool is_number(const struct parser *p, const char *word)
 {
     const struct command *c = p->inv->command;
 
-    return c && c->args_max && !c->takes_rest && isdigit((unsigned char)word[1 + (word[1] == '.')]);
+    return c && c->args[0] && !command_args(c).rest &&
+           isdigit((unsigned char)word[1 + (word[1] == '.')]);
 }
 
 int options_parse(const struct command *commands, uint32_t count, char *const *words,
@@ -566,7 +549,7 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
         } else if (is_option) {
             take_letters(&p, word);
         } else {
-            take_argument(&p, word);
+            (out->command ? take_argument : take_command)(&p, word);
         }
     }
     check_complete(&p);

@@ -81,7 +81,7 @@ enum option_id {
     OPT_HOST,
     OPT_COUNT,
     OPT_GLOBALS = OPT_VERSION + 1,
-    OPT_END = OPT_COUNT, /* ends a command's list */
+    OPT_END = 0, /* ends a command's list, which has no global option */
 };
 
 enum option_kind {
@@ -119,7 +119,7 @@ struct invocation {
     const struct command *command; /* NULL: no command word was given */
     uint32_t args_count;
     const char *args[INVOCATION_ARGS_MAX];
-    char *const *rest; /* a command's that takes_rest: as it stands, up to a NULL; may be empty */
+    char *const *rest; /* see struct command_args: as it stands, up to a NULL; may be empty */
     bool is_line;      /* of a batch */
     bool set[OPT_COUNT];
     const char *text[OPT_COUNT];
@@ -138,6 +138,8 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
 /* Checks and stores a value from a line of a file. Borrows `text`. 0, or -RD_EUSAGE. */
 int options_take(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
                  struct ctl_error *e);
+/* The number of an option, or `absent` if it is not given. */
+uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_t absent);
 /* NULL: the option cannot be repeated. */
 struct option_values *options_values(struct invocation *inv, enum option_id id);
 bool options_is_script(enum option_id id);

@@ -40,32 +40,24 @@ void ctl_error_json(const struct ctl_error *e, struct buf *out)
     ctl_put_new_json(error, out);
 }
 
-static int exit_status(const struct ctl_error *e)
-{
-    return e->status ? e->status : err_exit_ctl(e->code);
-}
-
 int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_error *e)
 {
-    if (ctl->json) {
-        struct buf out = BUF_INIT;
-        struct ctl_error ignored;
-        ctl_error_json(e, &out);
-        (void)ctl_write_result(ctl, &out, &ignored);
-        buf_done(&out);
-        return exit_status(e);
-    }
-    (void)fprintf(stderr, "raftctl: %s%s", command ? command : "", command ? ": " : "");
     /* A bad command line, and a raftd that does not answer, need no code. */
-    if (e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->is_routine) {
-        (void)fprintf(stderr, "%s: ", ctl_code_name(e->code));
+    const bool has_code = e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->is_routine;
+    struct buf out = BUF_INIT;
+    struct ctl_error ignored;
+
+    if (ctl->json) {
+        ctl_error_json(e, &out);
+        (void)ctl_print_result(ctl, &out, &ignored);
+    } else {
+        (void)fprintf(stderr, "raftctl: %s%s%s%s%s", command ? command : "", command ? ": " : "",
+                      has_code ? ctl_code_name(e->code) : "", has_code ? ": " : "", e->message);
+        (void)fprintf(stderr,
+                      e->leader && e->code == -RD_ENOT_LEADER ? " (the leader is node %u)\n" : "\n",
+                      e->leader);
     }
-    (void)fprintf(stderr, "%s", e->message);
-    if (e->leader && e->code == -RD_ENOT_LEADER) {
-        (void)fprintf(stderr, " (the leader is node %u)", e->leader);
-    }
-    (void)fputc('\n', stderr);
-    return exit_status(e);
+    return e->status ? e->status : err_exit_ctl(e->code);
 }
 
 __attribute__((format(printf, 2, 0))) static void put_line(struct buf *text, const char *format,
@@ -110,27 +102,20 @@ void ctl_warn(const char *command, const char *format, ...)
     va_end(args);
 }
 
-static int write_all(const struct buf *out, struct ctl_error *e)
-{
-    int code = fd_write_all(STDOUT_FILENO, out->data, out->size);
-
-    return code
-               ? ctl_fail(e, code, "cannot write the result to standard output: %s", err_text(code))
-               : 0;
-}
-
 /* JSON has escaped only the control characters of ASCII. */
 int ctl_write(const struct buf *out, struct ctl_error *e)
 {
     struct buf safe = BUF_INIT;
 
-    if (!isatty(STDOUT_FILENO)) {
-        return write_all(out, e);
+    if (isatty(STDOUT_FILENO)) {
+        buf_put_visible(&safe, out->data, out->size);
+        out = &safe;
     }
-    buf_put_visible(&safe, out->data, out->size);
-    int code = write_all(&safe, e);
+    int code = fd_write_all(STDOUT_FILENO, out->data, out->size);
     buf_done(&safe);
-    return code;
+    return code
+               ? ctl_fail(e, code, "cannot write the result to standard output: %s", err_text(code))
+               : 0;
 }
 
 int ctl_write_line(struct buf *out, struct ctl_error *e)
@@ -139,12 +124,13 @@ int ctl_write_line(struct buf *out, struct ctl_error *e)
     return ctl_write(out, e);
 }
 
-int ctl_write_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
+int ctl_print_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
 {
     if (!ctl->streams) {
-        return ctl_write_line(out, e);
+        return ctl_print_line(out, e);
     }
     (void)fprintf(stderr, "%s\n", buf_str(out));
+    buf_done(out);
     return 0;
 }
 
@@ -160,6 +146,14 @@ int ctl_print_line(struct buf *out, struct ctl_error *e)
 {
     buf_put_u8(out, '\n');
     return ctl_print(out, e);
+}
+
+int ctl_print_json(json_t *value, struct ctl_error *e)
+{
+    struct buf out = BUF_INIT;
+
+    ctl_put_new_json(value, &out);
+    return ctl_print_line(&out, e);
 }
 
 int ctl_printf(struct ctl_error *e, const char *format, ...)

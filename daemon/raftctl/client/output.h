@@ -14,12 +14,12 @@ int ctl_write(const struct buf *out, struct ctl_error *e);
 /* The same with a newline after it. */
 int ctl_write_line(struct buf *out, struct ctl_error *e);
 
-/* The same, but to stderr if stdout is for a stream of data. */
-int ctl_write_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e);
-
 /* Write `out` as ctl_write() does, and free it. */
 int ctl_print(struct buf *out, struct ctl_error *e);
 int ctl_print_line(struct buf *out, struct ctl_error *e); /* with a newline after it */
+/* The same, but to stderr if stdout is for a stream of data. */
+int ctl_print_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e);
+int ctl_print_json(json_t *value, struct ctl_error *e); /* as a line; takes over the reference */
 
 /* Write a formatted text as ctl_write() does. */
 int ctl_printf(struct ctl_error *e, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -200,15 +200,6 @@ static bool is_on_its_way(struct pipeline *p, const struct blob *key)
     return false;
 }
 
-/* Part of a frame may have been sent, or raftd refused the connection, so it cannot be used any
- * more. Earlier requests may have been executed. */
-static void break_off(struct pipeline *p, int code, struct sent *last, struct ctl_error *why)
-{
-    fail(last, why);
-    client_close(&p->ctl->client);
-    fail_all(p, code, why);
-}
-
 static void hand_over(struct pipeline *p, struct admin_request *req, struct sent *s)
 {
     struct ctl *ctl = p->ctl;
@@ -227,34 +218,30 @@ static void hand_over(struct pipeline *p, struct admin_request *req, struct sent
     code = client_send(ctl->client, req, s->deadline, &why);
     s->id = req->id;
     if (code) {
-        break_off(p, code, s, &why);
+        /* Part of a frame may have been sent, or raftd refused the connection, so it cannot be used
+         * any more. Earlier requests may have been executed. */
+        fail(s, &why);
+        client_close(&ctl->client);
+        fail_all(p, code, &why);
     }
-}
-
-static int make_space(struct pipeline *p, const struct admin_request *req, struct ctl_error *e)
-{
-    size_t size = req->value ? req->value->size : 0;
-    int code = drain(p, req->key && is_on_its_way(p, req->key) ? 0 : SENT_MAX - 1, e);
-
-    while (code == 0 && p->count && p->bytes + size > BYTES_MAX) {
-        code = drain(p, p->count - 1, e);
-    }
-    return code;
 }
 
 /* Add a request. `refused`: the reason why it is not sent; NULL: it is sent. */
 static int take_on(struct pipeline *p, const struct command *command, struct admin_request *req,
                    uint64_t line, struct ctl_error *refused, struct ctl_error *e)
 {
-    int code = make_space(p, req, e);
+    const size_t size = req->value ? req->value->size : 0;
+    int code = drain(p, req->key && is_on_its_way(p, req->key) ? 0 : SENT_MAX - 1, e);
 
+    while (code == 0 && p->count && p->bytes + size > BYTES_MAX) {
+        code = drain(p, p->count - 1, e);
+    }
     if (code) {
         return code;
     }
     struct sent *s = sent_at(p, p->count++);
-    *s = (struct sent){.line = line, .command = command, .key = blob_ref(req->key)};
-    s->size = req->value ? req->value->size : 0;
-    p->bytes += s->size;
+    *s = (struct sent){.line = line, .command = command, .key = blob_ref(req->key), .size = size};
+    p->bytes += size;
     command_name_request(command, req);
     if (refused) {
         fail(s, refused);

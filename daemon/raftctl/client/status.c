@@ -53,16 +53,10 @@ static void put_cluster(const json_t *status, struct buf *out)
     const json_t *cluster = json_object_get(status, "cluster");
     const char *id = answer_text(cluster, "id");
     const char *name = answer_text(cluster, "name");
+    const bool has_id = id && id[0], has_name = has_id && name && name[0];
 
-    if (!id || !id[0]) {
-        buf_put_str(out, "cluster   none\n");
-        return;
-    }
-    buf_put_str(out, "cluster   ");
-    if (name && name[0]) {
-        terminal_printf(out, "%s  ", name);
-    }
-    buf_printf(out, "%s\n", id);
+    terminal_printf(out, "cluster   %s%s%s\n", has_name ? name : "", has_name ? "  " : "",
+                    has_id ? id : "none");
 }
 
 static void put_bound(const json_t *node, struct buf *out)

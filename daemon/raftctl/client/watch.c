@@ -20,15 +20,6 @@
 
 enum { STATUS_EVERY_MS = 100, RETRY_EVERY_MS = 100 };
 
-static int stream_open(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
-{
-    uint64_t id;
-    int code = lock_state_check(inv, e);
-
-    code = code ? code : client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
-    return code ? code : lock_state_watch(ctl, inv->text[OPT_LOCK], &id, e);
-}
-
 /* ---- watch ---- */
 
 static int print_change(const struct ctl *ctl, const struct admin_reply *reply, struct ctl_error *e)
@@ -51,17 +42,16 @@ static int print_change(const struct ctl *ctl, const struct admin_reply *reply, 
 int watch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     uint64_t deadline = ctl_deadline(ctl->timeout_ms + CTL_GRACE_MS);
-    int code = stream_open(ctl, inv, e);
+    struct admin_reply reply;
+    uint64_t id;
+    int code = lock_state_check(inv, e);
 
+    code = code ? code : client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
+    code = code ? code : lock_state_watch(ctl, inv->text[OPT_LOCK], &id, e);
     if (code == 0) {
         client_mind_reader(ctl->client, STDOUT_FILENO);
     }
-    while (code == 0) {
-        struct admin_reply reply;
-        code = client_receive(ctl->client, deadline, &reply, e);
-        if (code) {
-            break;
-        }
+    while (code == 0 && (code = client_receive(ctl->client, deadline, &reply, e)) == 0) {
         if (reply.code) {
             code = command_refused(inv->command, &reply, e);
         } else if (reply.json) {
@@ -113,17 +103,10 @@ static bool leads(const json_t *change)
 
 bool wait_is_met(enum wait_for what, const json_t *change)
 {
-    switch (what) {
-    case WAIT_HAS_LEADER:
+    if (what == WAIT_HAS_LEADER) {
         return json_is_object(json_object_get(change, "leader")) || lock_state_is_held(change);
-    case WAIT_LEADER:
-        return leads(change);
-    case WAIT_VOTER:
-        return is_voter(change);
-    case WAIT_CAUGHT_UP:
-        return false;
     }
-    return false;
+    return what == WAIT_LEADER ? leads(change) : what == WAIT_VOTER && is_voter(change);
 }
 
 uint64_t wait_target(const json_t *status)
@@ -160,23 +143,19 @@ struct wait {
     struct progress progress;
     struct buf words; /* progress to print on stderr */
     bool met;
-    bool refused; /* permission was refused once */
-    bool absent;  /* raftd has not answered since this error */
-    struct ctl_error absence;
+    bool refused;             /* permission was refused once */
+    struct ctl_error absence; /* raftd has not answered since this error; code 0: it has */
 };
 
 /* Show on a terminal what the command waits for. The line is overwritten, so it has to be shorter
  * than a terminal is wide. */
 static void show(struct wait *w, bool answers)
 {
-    char words[80];
+    char words[80] = "waiting for raftd, which does not answer (systemctl status raftd) ...";
 
     if (answers) {
         (void)snprintf(words, sizeof words, "waiting for %s (see raftctl %s) ...",
                        ctl_options[OPT_FOR].choices[w->what], w->lock ? "locks" : "status");
-    } else {
-        (void)snprintf(words, sizeof words,
-                       "waiting for raftd, which does not answer (systemctl status raftd) ...");
     }
     progress_await(&w->progress, words);
     progress_tick(&w->progress, mono_now_ms(), &w->words);
@@ -216,7 +195,7 @@ static int take_reply(struct wait *w, const struct admin_reply *reply, struct ct
         /* raftd is stopping, or has too many connections. */
         return code == -RD_ENOT_READY || client_is_refusal(reply) ? -RD_EDAEMON : code;
     }
-    w->absent = false;
+    w->absence.code = 0;
     show(w, true);
     json_t *answer = client_json(reply);
     if (w->status_open && reply->id == w->status_id) {
@@ -284,7 +263,6 @@ static int wait_for_raftd(struct wait *w, struct ctl_error *e)
 {
     uint64_t now = mono_now_ms();
 
-    w->absent = true;
     w->absence = *e;
     client_close(&w->ctl->client);
     w->status_open = false;
@@ -301,12 +279,12 @@ static int wait_for_raftd(struct wait *w, struct ctl_error *e)
 /* The timeout has passed: report the last state. `e` has the last error. */
 static int give_up(struct wait *w, struct ctl_error *e)
 {
-    const char *why = w->absent ? w->absence.message : w->last;
+    const char *why = w->absence.code ? w->absence.message : w->last;
 
     if (!why[0]) {
         return e->code;
     }
-    (void)ctl_fail(e, w->absent ? w->absence.code : -RD_ETIMEOUT, "waited for %s for %s: %s",
+    (void)ctl_fail(e, w->absence.code ? w->absence.code : -RD_ETIMEOUT, "waited for %s for %s: %s",
                    ctl_options[OPT_FOR].choices[w->what],
                    human_duration_text(mono_now_ms() - w->started).text, why);
     e->leader = w->leader;

@@ -9,7 +9,6 @@
 struct splitter {
     const char *at, *end;
     char *to; /* a word is never longer than its text in the line */
-    const char *why;
 };
 
 static bool is_blank(char c)
@@ -23,66 +22,38 @@ static bool is_escapable(char c)
     return c == '$' || c == '`' || c == '"' || c == '\\';
 }
 
-/* Copy up to the closing quote. `at` is behind the opening one. */
-static int take_quoted(struct splitter *s, char quote)
+/* False: the line has ended. */
+static bool skip_blanks(struct splitter *s)
 {
-    while (s->at < s->end && *s->at != quote) {
-        if (quote == '"' && *s->at == '\\' && s->at + 1 < s->end && is_escapable(s->at[1])) {
-            s->at++;
-        }
-        *s->to++ = *s->at++;
+    while (s->at < s->end && is_blank(*s->at)) {
+        s->at++;
     }
-    if (s->at == s->end) {
-        s->why = quote == '"' ? "a double quote is not closed on this line"
-                              : "a single quote is not closed on this line";
-        return -RD_EINVALID;
-    }
-    s->at++;
-    return 0;
+    return s->at < s->end;
 }
 
-static int take_word(struct splitter *s)
+/* Returns what is wrong, or NULL. */
+static const char *take_word(struct splitter *s)
 {
-    while (s->at < s->end && !is_blank(*s->at)) {
-        char c = *s->at++;
-        if (c == '\'' || c == '"') {
-            int code = take_quoted(s, c);
-            if (code) {
-                return code;
-            }
-        } else if (c == '\\') {
-            if (s->at == s->end) {
-                s->why = "a backslash at the end of the line escapes nothing";
-                return -RD_EINVALID;
-            }
-            *s->to++ = *s->at++;
-        } else {
+    int quote = 0; /* that is open */
+
+    while (s->at < s->end && (quote || !is_blank(*s->at))) {
+        const char c = *s->at++;
+        const bool is_last = s->at == s->end;
+
+        if (quote ? c == quote : c == '\'' || c == '"') {
+            quote = quote ? 0 : (unsigned char)c;
+        } else if (c != '\\' || quote == '\'' || (quote && (is_last || !is_escapable(*s->at)))) {
             *s->to++ = c;
+        } else if (is_last) {
+            return "a backslash at the end of the line escapes nothing";
+        } else {
+            *s->to++ = *s->at++;
         }
     }
     *s->to++ = 0;
-    return 0;
-}
-
-static int split_all(struct splitter *s, struct words *w)
-{
-    for (;;) {
-        while (s->at < s->end && is_blank(*s->at)) {
-            s->at++;
-        }
-        if (s->at == s->end || *s->at == '#' || (*s->at == ';' && w->count == 0)) {
-            return 0;
-        }
-        if (w->count == WORDS_MAX) {
-            s->why = "more than 64 words on one line";
-            return -RD_EINVALID;
-        }
-        w->word[w->count++] = s->to;
-        int code = take_word(s);
-        if (code) {
-            return code;
-        }
-    }
+    return quote == '"' ? "a double quote is not closed on this line"
+           : quote      ? "a single quote is not closed on this line"
+                        : NULL;
 }
 
 int words_split(const char *line, size_t size, struct words *out, const char **why)
@@ -99,11 +70,13 @@ int words_split(const char *line, size_t size, struct words *out, const char **w
     }
     w.storage = mem_alloc(size + WORDS_MAX + 1);
     struct splitter s = {.at = line, .end = line + size, .to = w.storage};
-    int code = split_all(&s, &w);
-    if (code) {
-        *why = s.why;
-        words_done(&w);
-        return code;
+    while (skip_blanks(&s) && *s.at != '#' && (*s.at != ';' || w.count)) {
+        w.word[w.count] = s.to;
+        *why = w.count++ == WORDS_MAX ? "more than 64 words on one line" : take_word(&s);
+        if (*why) {
+            words_done(&w);
+            return -RD_EINVALID;
+        }
     }
     *out = w;
     return 0;
@@ -121,11 +94,8 @@ size_t words_find_semicolon(const char *line, size_t size, size_t from)
     struct splitter s = {.at = line + from, .end = line + size, .to = scratch};
     size_t found = size;
 
-    while (found == size && s.at < s.end && *s.at != '#' && take_word(&s) == 0) {
-        while (s.at < s.end && is_blank(*s.at)) {
-            s.at++;
-        }
-        if (s.at < s.end && *s.at == ';') {
+    while (found == size && s.at < s.end && *s.at != '#' && !take_word(&s)) {
+        if (skip_blanks(&s) && *s.at == ';') {
             found = (size_t)(s.at - line);
         }
     }

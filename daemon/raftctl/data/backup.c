@@ -158,9 +158,7 @@ static int print(const struct taking *t, const char *name, const uint64_t *remov
                        *removed == 1 ? "" : "s");
         }
     }
-    int code = ctl_write_result(t->ctl, &out, e);
-    buf_done(&out);
-    return code;
+    return ctl_print_result(t->ctl, &out, e);
 }
 
 static int to_file(struct taking *t, const char *path, struct ctl_error *e)

@@ -76,9 +76,10 @@ static void write_record(const struct service *s, const struct scene *c)
 
 bool service_read_record(const struct service *s, struct invocation *inv)
 {
-    static const enum option_id options[] = {OPT_LEASE, OPT_FENCE,  OPT_TTL, OPT_FLOATING,
-                                             OPT_UNIT,  OPT_NOTIFY, OPT_END};
-    static const struct command table[] = {{.name = "lock", .options = options}, {0}};
+    static const struct command table[] = {
+        {.name = "lock",
+         .options = {OPT_LEASE, OPT_FENCE, OPT_TTL, OPT_FLOATING, OPT_UNIT, OPT_NOTIFY}},
+        {0}};
     static struct buf text; /* these two outlast the call */
     static char *words[WORDS_MAX + 1];
     static struct ctl_error ignored;

@@ -199,8 +199,7 @@ static void errors_name_the_line(void **state)
 
 static void keys_are_those_of_the_command(void **state)
 {
-    static const enum option_id options[] = {OPT_LEASE, OPT_FENCE, OPT_END};
-    const struct command command = {.name = "other", .options = options};
+    const struct command command = {.name = "other", .options = {OPT_LEASE, OPT_FENCE}};
 
     (void)state;
     inv = (struct invocation){.command = &command};

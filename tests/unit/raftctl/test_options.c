@@ -515,10 +515,11 @@ static void the_table_is_complete(void **state)
         assert_non_null(c->help);
         assert_non_null(c->details);
         assert_non_null(memchr(c->args, 0, sizeof c->args));
-        assert_true(c->args_max <= INVOCATION_ARGS_MAX);
+        assert_true(command_args(c).max <= INVOCATION_ARGS_MAX);
+        assert_int_equal(c->required[sizeof c->required / sizeof *c->required - 1], OPT_END);
         assert_true((c->run != NULL) != (c->render != NULL));
         assert_true(strlen(c->name) < sizeof((struct admin_request *)0)->command);
-        assert_false(c->in_batch && c->run);
+        assert_false(c->no_batch && c->run);
         assert_false(c->progress && (c->run || !c->unanswered));
         help_command(c, &help);
         assert_non_null(strstr(buf_str(&help), c->name));
