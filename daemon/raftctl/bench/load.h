@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "raftctl/bench/histogram.h"
-#include "raftctl/client/error.h"
+#include "raftctl/client/command.h"
 
 enum { LOAD_KEYS_MAX = 1000, LOAD_PAUSE_MS = 10, LOAD_CODES_MAX = 16 };
 
@@ -31,15 +31,14 @@ struct load_stats {
 };
 
 struct load_config {
-    const char *socket;            /* borrowed */
+    const struct ctl *ctl;         /* has the socket, and the timeout of each request */
     const struct command *command; /* the command that makes the load */
     uint32_t clients_max;
     uint32_t connections;
-    uint64_t timeout_ms; /* of each request */
     uint64_t seed;
     size_t value_size;
-    uint32_t keys;      /* 1..LOAD_KEYS_MAX: the number of keys that are used */
-    const char *prefix; /* of the keys; borrowed */
+    uint32_t keys;   /* 1..LOAD_KEYS_MAX: the number of keys that are used */
+    char prefix[40]; /* of the keys */
 };
 
 struct load_phase {
@@ -49,21 +48,17 @@ struct load_phase {
      * then skips keys that no earlier phase may have put. */
     uint64_t duration_ms;
     const volatile sig_atomic_t *stop; /* ends the phase early; may be NULL */
-    void (*progress)(void *arg, const struct load_stats *stats,
-                     uint64_t elapsed_us); /* each second;
-                                            may be NULL */
-    void *progress_arg;
+    bool shows_progress;               /* on stderr, each second */
 };
 
 struct load;
 
-/* 0, or the error of client_connect(). */
+/* 0, or the error of client_connect(). Call load_close() in both cases. */
 int load_open(const struct load_config *config, struct load **out, struct ctl_error *e);
 void load_close(struct load *l);
 
-/* Run a phase until all its requests are answered. `stats` has to be zeroed. 0; -RD_EDAEMON: raftd
- * closed a connection; -RD_ETIMEOUT: requests stayed unanswered. After an error only load_close()
- * can be called. */
+/* Run a phase until all its requests are answered. 0; -RD_EDAEMON: raftd closed a connection;
+ * -RD_ETIMEOUT: requests stayed unanswered. After an error only load_close() can be called. */
 int load_run(struct load *l, const struct load_phase *phase, struct load_stats *stats,
              struct ctl_error *e);
 
