@@ -115,19 +115,14 @@ static void step_stream(struct follow *f)
     struct ctl_error e = {0};
     json_t *state = NULL;
 
-    switch (stream_step(&f->stream, &state, &e)) {
-    case STREAM_NOTHING:
-        break;
-    case STREAM_STATE:
+    if (stream_step(&f->stream, &state, &e)) {
+        take_lost(f, &e);
+    } else if (state) {
         if (f->lost) {
             ctl_note(f->ctl, "raftctl: follow: raftd at %s answers", f->ctl->socket);
         }
         f->lost = false;
         take(f, state);
-        break;
-    case STREAM_LOST:
-        take_lost(f, &e);
-        break;
     }
 }
 
@@ -166,13 +161,11 @@ static void wait_for_news(const struct follow *f)
 {
     struct pollfd p[2] = {{.fd = f->signals, .events = POLLIN},
                           {.fd = f->stops ? -1 : client_fd(f->ctl->client), .events = POLLIN}};
-    uint64_t due = round_deadline(&f->round);
+    uint64_t due = mono_earlier(round_deadline(&f->round),
+                                f->stops ? UINT64_MAX : stream_deadline(&f->stream));
     uint64_t now = mono_now_ms();
-
-    if (!f->stops && stream_deadline(&f->stream) < due) {
-        due = stream_deadline(&f->stream);
-    }
     uint64_t left = due > now ? due - now : 0;
+
     (void)poll(p, 2, left > WAIT_MAX_MS ? WAIT_MAX_MS : (int)left);
 }
 
@@ -183,12 +176,10 @@ static bool is_behind(const struct follow *f)
 
 static void step_round(struct follow *f)
 {
-    int code;
-
     if (is_behind(f)) {
         round_begin(&f->round, f->newest);
     }
-    code = round_step(&f->round, f->error);
+    int code = round_step(&f->round, f->error);
     f->code = f->code ? f->code : code;
     if (f->code && !f->stops) {
         round_stop(&f->round, STOP_GRACE_MS);
@@ -207,54 +198,45 @@ static void step(struct follow *f)
     } while (is_behind(f));
 }
 
-static void run(struct follow *f)
-{
-    step(f);
-    while (!f->stops || f->round.hook.runs) {
-        wait_for_news(f);
-        step(f);
-    }
-}
-
 /* A mistake here would only be noticed at the next change of leader. */
-static void note_hooks(const struct ctl *ctl, const char *path, const struct hook_list *list)
+static int check_hooks(const struct ctl *ctl, const char *path, struct ctl_error *e)
 {
-    if (list->count == 0) {
+    struct hook_list list = {0};
+    int code = hook_list_make(path, &list, e);
+
+    if (code == 0 && list.count == 0) {
         ctl_note(ctl, "raftctl: follow: there is no hook in %s yet", path);
     }
-    if (list->idle) {
+    if (list.idle) {
         ctl_note(ctl, "raftctl: follow: %s is not executable, so it is not run (chmod +x)",
-                 list->idle);
+                 list.idle);
     }
+    hook_list_done(&list);
+    return code;
 }
 
 int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct follow f = {.ctl = ctl, .error = e};
-    struct hook_list list = {0};
-    int code = lock_state_check(inv, e);
 
-    code = code ? code : hook_list_make(inv->text[OPT_HOOK], &list, e);
-    if (code == 0) {
-        note_hooks(ctl, inv->text[OPT_HOOK], &list);
-    }
-    hook_list_done(&list);
-    if (code) {
-        return code;
+    if (lock_state_check(inv, e) || check_hooks(ctl, inv->text[OPT_HOOK], e)) {
+        return e->code;
     }
     f.signals = signals_open();
     if (f.signals < 0) {
         return ctl_fail(e, -RD_EINVALID, "cannot wait for signals");
     }
-    stream_init(&f.stream, ctl, inv->text[OPT_LOCK],
-                inv->set[OPT_TIMEOUT] ? ctl->timeout_ms : SILENCE_MS);
+    f.stream = (struct stream){.ctl = ctl,
+                               .lock = inv->text[OPT_LOCK],
+                               .silence_ms = options_number(inv, OPT_TIMEOUT, SILENCE_MS)};
     round_init(&f.round, inv->text[OPT_HOOK]);
-    f.round.timeout_ms =
-        inv->set[OPT_HOOK_TIMEOUT] ? inv->number[OPT_HOOK_TIMEOUT] : HOOK_TIMEOUT_MS;
+    f.round.timeout_ms = options_number(inv, OPT_HOOK_TIMEOUT, HOOK_TIMEOUT_MS);
     f.round.json = ctl->json;
-    run(&f);
+    for (step(&f); !f.stops || f.round.hook.runs; step(&f)) {
+        wait_for_news(&f);
+    }
     round_done(&f.round);
-    stream_close(&f.stream);
+    client_close(&ctl->client);
     json_decref(f.newest);
     (void)close(f.signals);
     return f.code;

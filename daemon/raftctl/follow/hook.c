@@ -18,15 +18,6 @@
 
 /* ---- What it is told ---- */
 
-static void put_number(struct buf *out, const json_t *object, const char *key)
-{
-    const json_t *number = json_object_get(object, key);
-
-    if (json_is_integer(number)) {
-        buf_printf(out, "%" JSON_INTEGER_FORMAT, json_integer_value(number));
-    }
-}
-
 enum told_kind { TOLD_EVENT, TOLD_TEXT, TOLD_YES, TOLD_NUMBER };
 
 static const struct told {
@@ -35,7 +26,7 @@ static const struct told {
     bool of_leader; /* the field is in the state's object `leader` */
     const char *key;
 } told[] = {
-    {"RAFTD_EVENT=", TOLD_EVENT, false, NULL},
+    {"RAFTD_EVENT=", TOLD_EVENT, false, ""},
     {"RAFTD_STATE=", TOLD_TEXT, false, "state"},
     {"RAFTD_IS_LEADER=", TOLD_YES, false, "is_leader"},
     {"RAFTD_LEADER_ID=", TOLD_NUMBER, true, "id"},
@@ -54,22 +45,19 @@ enum { TOLD_COUNT = sizeof told / sizeof told[0], TOLD_OF_LOCK = 4 }; /* the las
 static void put_told(struct buf *out, const struct told *t, const char *event, const json_t *state)
 {
     const json_t *object = t->of_leader ? json_object_get(state, "leader") : state;
+    const json_t *field = json_object_get(object, t->key);
 
     buf_put_str(out, t->name);
-    switch (t->kind) {
-    case TOLD_EVENT:
+    if (t->kind == TOLD_EVENT) {
         buf_put_str(out, event);
-        break;
-    case TOLD_TEXT:
+    } else if (t->kind == TOLD_TEXT) {
         (void)answer_bytes(object, t->key, out); /* the variable ends at a zero byte */
-        break;
-    case TOLD_YES:
-        buf_put_str(out, json_is_true(json_object_get(object, t->key)) ? "1" : "0");
-        break;
-    case TOLD_NUMBER:
-        put_number(out, object, t->key);
-        break;
+    } else if (t->kind == TOLD_YES) {
+        buf_put_str(out, json_is_true(field) ? "1" : "0");
+    } else if (json_is_integer(field)) {
+        buf_printf(out, "%" JSON_INTEGER_FORMAT, json_integer_value(field));
     }
+    buf_put_u8(out, 0);
 }
 
 static bool is_told(const char *variable, int told_count)
@@ -82,8 +70,9 @@ static bool is_told(const char *variable, int told_count)
     return false;
 }
 
-/* raftctl's own environment, with these variables replaced. */
-static char **environment_new(const char *event, const json_t *state)
+/* raftctl's own environment, with these variables replaced. It points into `variables`. */
+static char **environment_new(const char *event, const json_t *state,
+                              struct buf variables[TOLD_COUNT])
 {
     int told_count = lock_state_is(state) ? TOLD_COUNT : TOLD_COUNT - TOLD_OF_LOCK;
     size_t count = 0;
@@ -95,24 +84,14 @@ static char **environment_new(const char *event, const json_t *state)
     char **made = mem_zalloc((count + TOLD_COUNT + 1) * sizeof *made);
     for (size_t i = 0; i < count; i++) {
         if (!is_told(environ[i], told_count)) {
-            made[used++] = mem_strdup(environ[i]);
+            made[used++] = environ[i];
         }
     }
     for (int i = 0; i < told_count; i++) {
-        struct buf variable = BUF_INIT;
-        put_told(&variable, &told[i], event, state);
-        made[used++] = mem_strdup(buf_str(&variable));
-        buf_done(&variable);
+        put_told(&variables[i], &told[i], event, state);
+        made[used++] = (char *)variables[i].data;
     }
     return made;
-}
-
-static void environment_free(char **made)
-{
-    for (char **variable = made; *variable; variable++) {
-        mem_free(*variable);
-    }
-    mem_free(made);
 }
 
 /* A file is used because a write to a pipe blocks if the hook does not read it. */
@@ -169,23 +148,22 @@ static int spawn(pid_t *pid, const char *path, int input, char **environment)
 int hook_start(struct hook *h, const char *path, const char *event, const json_t *state,
                uint64_t timeout_ms)
 {
+    struct buf variables[TOLD_COUNT] = {0};
     pid_t pid = 0;
     int input = input_open(state);
 
     if (input < 0) {
         return -errno;
     }
-    char **environment = environment_new(event, state);
+    char **environment = environment_new(event, state, variables);
     int code = spawn(&pid, path, input, environment);
-    environment_free(environment);
-    (void)close(input);
-    *h = (struct hook){0};
-    if (code == 0) {
-        h->pid = pid;
-        h->runs = true;
-        h->began = mono_now_ms();
-        h->due = timeout_ms ? h->began + timeout_ms : UINT64_MAX;
+    mem_free(environment);
+    for (size_t i = 0; i < TOLD_COUNT; i++) {
+        buf_done(&variables[i]);
     }
+    (void)close(input);
+    *h = (struct hook){.pid = pid, .runs = code == 0, .began = mono_now_ms()};
+    h->due = timeout_ms ? h->began + timeout_ms : UINT64_MAX;
     return code;
 }
 
@@ -206,8 +184,7 @@ static void reap(struct hook *h, struct hook_end *end)
     if (h->told_to_end) {
         (void)kill(-h->pid, SIGKILL); /* processes that it started and left behind */
     }
-    while (waitpid(h->pid, &status, 0) < 0 && errno == EINTR) {
-    }
+    (void)TEMP_FAILURE_RETRY(waitpid(h->pid, &status, 0));
     *end = (struct hook_end){
         .status = WIFSIGNALED(status) ? -1 : WEXITSTATUS(status),
         .signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0,

@@ -12,33 +12,12 @@
 
 enum { RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, PROBE_EVERY_MS = 1000 };
 
-void stream_init(struct stream *s, struct ctl *ctl, const char *lock, uint64_t silence_ms)
-{
-    *s = (struct stream){.ctl = ctl, .lock = lock, .silence_ms = silence_ms};
-}
-
-void stream_close(struct stream *s)
-{
-    client_close(&s->ctl->client);
-    s->live = false;
-    s->probe_open = false;
-}
-
-static enum stream_news lost(struct stream *s)
-{
-    stream_close(s);
-    s->next = retry_later(&s->retry, mono_now_ms(), RETRY_MIN_MS, RETRY_MAX_MS);
-    return STREAM_LOST;
-}
-
 static int connect_now(struct stream *s, struct ctl_error *e)
 {
     int code = client_open(s->ctl->socket, 0, &s->ctl->client, e);
 
-    if (code == 0) {
-        code = lock_state_watch(s->ctl, s->lock, &s->watch_id, e);
-    }
-    s->is_refused = false;
+    code = code ? code : lock_state_watch(s->ctl, s->lock, &s->watch_id, e);
+    s->is_refused = s->live = s->probe_open = false;
     s->heard = mono_now_ms();
     s->next = s->heard + PROBE_EVERY_MS;
     return code;
@@ -98,44 +77,30 @@ static int take_reply(struct stream *s, const struct admin_reply *reply, json_t 
 static int receive(struct stream *s, json_t **state, struct ctl_error *e)
 {
     struct admin_reply reply;
-    int code = client_receive(s->ctl->client, 0, &reply, e);
+    int code = 0;
 
-    while (code == 0) {
+    while (code == 0 && (code = client_receive(s->ctl->client, 0, &reply, e)) == 0) {
         code = take_reply(s, &reply, state, e);
         admin_reply_done(&reply);
-        if (code == 0) {
-            code = client_receive(s->ctl->client, 0, &reply, e);
-        }
     }
     return code == -RD_ETIMEOUT ? 0 : code;
 }
 
-enum stream_news stream_step(struct stream *s, json_t **state, struct ctl_error *e)
+int stream_step(struct stream *s, json_t **state, struct ctl_error *e)
 {
-    json_t *newest = NULL;
-    int code = 0;
-
-    if (!s->ctl->client) {
-        if (mono_now_ms() < s->next) {
-            return STREAM_NOTHING;
-        }
-        code = connect_now(s, e);
+    *state = NULL;
+    if (!s->ctl->client && mono_now_ms() < s->next) {
+        return 0;
     }
-    if (code == 0) {
-        code = receive(s, &newest, e);
-    }
-    if (code == 0) {
-        code = probe(s, e);
-    }
+    int code = s->ctl->client ? 0 : connect_now(s, e);
+    code = code ? code : receive(s, state, e);
+    code = code ? code : probe(s, e);
     if (code) {
-        json_decref(newest); /* the state is older than the loss */
-        return lost(s);
+        json_decref(*state); /* the state is older than the loss */
+        client_close(&s->ctl->client);
+        s->next = retry_later(&s->retry, mono_now_ms(), RETRY_MIN_MS, RETRY_MAX_MS);
     }
-    if (!newest) {
-        return STREAM_NOTHING;
-    }
-    *state = newest;
-    return STREAM_STATE;
+    return code;
 }
 
 uint64_t stream_deadline(const struct stream *s)

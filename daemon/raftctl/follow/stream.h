@@ -13,8 +13,8 @@
 #include "raftctl/client/error.h"
 #include "supervisor/retry.h"
 
-struct stream {
-    struct ctl *ctl;     /* borrowed; ctl->client is the connection, NULL if there is none */
+struct stream {      /* the caller sets the first three fields, and closes ctl->client at the end */
+    struct ctl *ctl; /* borrowed; ctl->client is the connection, NULL if there is none */
     const char *lock;    /* borrowed; NULL: it follows the leader */
     uint64_t silence_ms; /* after this time without an answer raftd counts as lost */
     uint64_t watch_id, probe_id;
@@ -26,17 +26,9 @@ struct stream {
     struct retry retry;
 };
 
-enum stream_news {
-    STREAM_NOTHING,
-    STREAM_STATE, /* the newest state, owned by the caller */
-    STREAM_LOST,  /* the connection was lost, or an attempt failed. The error has the reason */
-};
-
-void stream_init(struct stream *s, struct ctl *ctl, const char *lock, uint64_t silence_ms);
-void stream_close(struct stream *s);
-
-/* Connect, receive and probe as far as possible at once. */
-enum stream_news stream_step(struct stream *s, json_t **state, struct ctl_error *e);
+/* Connect, receive and probe as far as possible at once. 0, and the caller owns the newest state
+ * (NULL: there is no news); or why the connection was lost, or an attempt failed. */
+int stream_step(struct stream *s, json_t **state, struct ctl_error *e);
 
 /* Call stream_step() when ctl->client is readable, and at the deadline. */
 uint64_t stream_deadline(const struct stream *s);
