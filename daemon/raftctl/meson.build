@@ -29,7 +29,7 @@ raftctl_sources = files(
   'top/rates.c', 'top/screen.c', 'top/top.c', 'top/view.c',
   # backups and data directories
   'data/backup.c', 'data/backup_file.c', 'data/check.c', 'data/child.c', 'data/look.c', 'data/numbers.c',
-  'data/details.c', 'data/recover.c', 'data/replay.c', 'data/reset.c', 'data/restore.c', 'data/series.c', 'data/target.c',
+  'data/details.c', 'data/recover.c', 'data/reset.c', 'data/restore.c', 'data/series.c', 'data/target.c',
   # certificates, and the line of an invitation
   'setup/authority.c', 'setup/certificate.c', 'setup/inquiry.c', 'setup/invitation.c', 'setup/pem.c', 'setup/secret.c',
   'setup/endpoint.c', 'setup/invite.c', 'setup/roster.c',

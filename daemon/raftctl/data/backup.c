@@ -39,22 +39,7 @@ static void tell(struct taking *t)
     }
 }
 
-static void tell_end(const struct taking *t)
-{
-    if (t->told) {
-        (void)fprintf(stderr, "\r\033[K");
-    }
-}
-
 /* ---- Pieces ---- */
-
-static int no_such_reply(const struct taking *t, struct ctl_error *e)
-{
-    return ctl_fail(
-        e, -RD_EDAEMON,
-        "raftd at %s sent an answer that is not part of a backup: is it of the same version?",
-        t->ctl->socket);
-}
 
 /* 0; 1: this was the last piece; or a negative code. */
 static int take_reply(struct taking *t, const struct admin_reply *reply, struct ctl_error *e)
@@ -63,7 +48,10 @@ static int take_reply(struct taking *t, const struct admin_reply *reply, struct 
         return command_refused(t->command, reply, e);
     }
     if (reply->id != t->request || !reply->json) {
-        return no_such_reply(t, e);
+        return ctl_fail(
+            e, -RD_EDAEMON,
+            "raftd at %s sent an answer that is not part of a backup: is it of the same version?",
+            t->ctl->socket);
     }
     if (!reply->more) {
         return 1;
@@ -86,53 +74,33 @@ static int receive(struct taking *t, uint64_t deadline, struct admin_reply *repl
 }
 
 /* The timeout applies to each piece, because the time for all of them depends on their number. */
-static int take_pieces(struct taking *t, uint64_t timeout_ms, struct ctl_error *e)
+static int take_pieces(struct taking *t, struct ctl_error *e)
 {
-    int code = 0;
+    const uint64_t timeout_ms = t->ctl->timeout_ms;
+    struct admin_request request = {.command = "backup", .timeout_ms = (uint32_t)timeout_ms};
+    struct admin_reply reply;
+    int code = client_open(t->ctl->socket, ctl_deadline(timeout_ms), &t->ctl->client, e);
 
-    while (code == 0) {
-        struct admin_reply reply;
-        code = receive(t, ctl_deadline(timeout_ms + CTL_GRACE_MS), &reply, e);
-        if (code == 0) {
-            code = take_reply(t, &reply, e);
-            admin_reply_done(&reply);
-            tell(t);
-        }
+    code = code ? code : client_send(t->ctl->client, &request, ctl_deadline(timeout_ms), e);
+    t->request = request.id;
+    while (code == 0 &&
+           (code = receive(t, ctl_deadline(timeout_ms + CTL_GRACE_MS), &reply, e)) == 0) {
+        code = take_reply(t, &reply, e);
+        admin_reply_done(&reply);
+        tell(t);
     }
     return code < 0 ? code : 0;
 }
 
-static int ask(struct taking *t, struct ctl_error *e)
-{
-    uint64_t timeout_ms = t->ctl->timeout_ms;
-    struct admin_request request = {.command = "backup", .timeout_ms = (uint32_t)timeout_ms};
-    int code = client_open(t->ctl->socket, ctl_deadline(timeout_ms), &t->ctl->client, e);
-
-    if (code == 0) {
-        code = client_send(t->ctl->client, &request, ctl_deadline(timeout_ms), e);
-        t->request = request.id;
-    }
-    return code ? code : take_pieces(t, timeout_ms, e);
-}
-
-/* Leaves a verified file, which the caller closes. `path` is as for backup_create(). */
+/* Leaves a verified file. `path` is as for backup_create(). */
 static int take(struct taking *t, const char *path, struct ctl_error *e)
 {
     int code = backup_create(&t->file, path, e);
 
-    if (code) {
-        return code;
-    }
-    if (!t->ctl->quiet && isatty(STDERR_FILENO)) {
-        t->tell_at = mono_now_ms() + CALM_MS;
-    }
-    code = ask(t, e);
-    tell_end(t);
-    code = code ? code : backup_verify(&t->file, &t->backup, e);
-    if (code) {
-        backup_close(&t->file);
-    }
-    return code;
+    t->tell_at = !t->ctl->quiet && isatty(STDERR_FILENO) ? mono_now_ms() + CALM_MS : UINT64_MAX;
+    code = code ? code : take_pieces(t, e);
+    (void)fputs(t->told ? "\r\033[K" : "", stderr);
+    return code ? code : backup_verify(&t->file, &t->backup, e);
 }
 
 /* ---- The command ---- */
@@ -165,11 +133,7 @@ static int to_file(struct taking *t, const char *path, struct ctl_error *e)
 {
     int code = take(t, path, e);
 
-    if (code) {
-        return code;
-    }
-    code = backup_commit(&t->file, path, e);
-    backup_close(&t->file);
+    code = code ? code : backup_commit(&t->file, path, e);
     return code ? code : print(t, path, NULL, e);
 }
 
@@ -181,11 +145,7 @@ static int to_stdout(struct taking *t, struct ctl_error *e)
                         "use a pipe");
     }
     int code = take(t, NULL, e);
-    if (code) {
-        return code;
-    }
-    code = backup_send(&t->file, e);
-    backup_close(&t->file);
+    code = code ? code : backup_send(&t->file, e);
     return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);
 }
 
@@ -202,10 +162,10 @@ static int to_series(struct taking *t, const char *directory, uint64_t keep, str
     if (code == 0) {
         const char *path = series_name(&series, &t->backup.origin.cluster);
         code = backup_commit(&t->file, path, e);
-        backup_close(&t->file);
         code = code ? code : series_trim(&series, keep, &removed, e);
         code = code ? code : print(t, path, &removed, e);
     }
+    backup_close(&t->file); /* while the directory is locked */
     series_close(&series);
     return code;
 }
@@ -220,7 +180,7 @@ int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 {
     const char *path = inv->args[0];
     const uint64_t keep = inv->number[OPT_KEEP_NEWEST];
-    struct taking t = {.ctl = ctl, .command = inv->command, .tell_at = UINT64_MAX};
+    struct taking t = {.ctl = ctl, .command = inv->command, .file.fd = -1};
 
     if (!path[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
@@ -231,6 +191,7 @@ int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     int code = ctl->streams ? to_stdout(&t, e)
                : keep       ? to_series(&t, path, keep, e)
                             : to_file(&t, path, e);
+    backup_close(&t.file);
     backup_done(&t.backup);
     return code;
 }

@@ -15,7 +15,7 @@
 #include "base/crc.h"
 #include "base/fd.h"
 #include "base/mem.h"
-#include "raftctl/client/error.h"
+#include "raftctl/data/look.h"
 
 static const char magic[] = {'r', 'a', 'f', 't', 'd', ' ', 'b', 'a', 'c', 'k', 'u', 'p'};
 
@@ -61,10 +61,7 @@ static ssize_t read_up_to(struct reader *r, void *out, size_t size)
     size_t done = 0;
 
     while (done < size) {
-        ssize_t n = read(r->fd, (uint8_t *)out + done, size - done);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
+        ssize_t n = TEMP_FAILURE_RETRY(read(r->fd, (uint8_t *)out + done, size - done));
         if (n < 0) {
             return ctl_fail(r->error, -RD_EINVALID, "cannot read %s at byte %" PRIu64 ": %s",
                             r->name, r->at, err_text(-errno));
@@ -164,31 +161,15 @@ static int read_piece(struct reader *r)
                : damaged(r, "the checksum of the piece there differs");
 }
 
-static int row_cb(void *arg, const void *key, size_t key_size, const void *value, size_t value_size)
-{
-    return state_load_row(arg, key, key_size, value, value_size);
-}
-
-static int take_head(struct backup *b, const void *data, size_t size)
-{
-    int code = stream_get_head(data, size, &b->head);
-
-    if (code == 0) {
-        b->membership = blob_copy(b->head.membership, b->head.membership_size);
-        b->head.membership = NULL;
-    }
-    return code;
-}
-
 static int take_piece(struct reader *r)
 {
     struct backup *b = r->backup;
     enum stream_kind kind = r->buf.data[0];
     const uint8_t *data = r->buf.data + 1;
     size_t size = r->buf.size - 1;
-    bool in_order = kind == STREAM_ROWS   ? r->kind == STREAM_HEAD || r->kind == STREAM_ROWS
-                    : kind == STREAM_TAIL ? r->kind == STREAM_HEAD || r->kind == STREAM_ROWS
-                                          : (unsigned)kind == (unsigned)r->kind + 1;
+    bool in_order = kind == STREAM_ROWS || kind == STREAM_TAIL
+                        ? r->kind == STREAM_HEAD || r->kind == STREAM_ROWS
+                        : (unsigned)kind == (unsigned)r->kind + 1;
     int code = -RD_ECORRUPT;
 
     if (!in_order) {
@@ -199,10 +180,12 @@ static int take_piece(struct reader *r)
         code = stream_get_origin(data, size, &b->origin);
         break;
     case STREAM_HEAD:
-        code = take_head(b, data, size);
+        code = stream_get_head(data, size, &b->head);
+        b->membership = code ? NULL : blob_copy(b->head.membership, b->head.membership_size);
+        b->head.membership = NULL;
         break;
     case STREAM_ROWS:
-        code = stream_each_row(data, size, row_cb, b->state);
+        code = stream_each_row(data, size, look_load_row, b->state);
         break;
     case STREAM_TAIL:
         code = stream_check_tail(data, size, r->counted);
@@ -230,25 +213,17 @@ static int take_end(struct reader *r)
     return 0;
 }
 
-static int read_all(struct reader *r)
-{
-    int code = read_magic(r);
-    int more = code ? 0 : 1;
-
-    buf_reserve(&r->buf, 1);
-    while (code == 0 && more > 0) {
-        more = read_piece(r);
-        code = more < 0 ? more : more == 0 ? take_end(r) : take_piece(r);
-    }
-    return code;
-}
-
 static int load(int fd, const char *name, struct backup *out, struct ctl_error *e)
 {
     struct reader r = {.name = name, .fd = fd, .backup = out, .error = e};
 
     *out = (struct backup){.state = state_new()};
-    int code = read_all(&r);
+    buf_reserve(&r.buf, 1);
+    int code = read_magic(&r);
+    while (code == 0 && (code = read_piece(&r)) > 0) {
+        code = take_piece(&r);
+    }
+    code = code ? code : take_end(&r);
     buf_done(&r.buf);
     if (code) {
         backup_done(out);
@@ -327,24 +302,6 @@ static void on_signal(int number)
     (void)raise(number);
 }
 
-static const int ending_signals[] = {SIGINT, SIGTERM, SIGHUP};
-
-/* Remove the temporary file on a signal, which then ends the process as usual. Signals that are
- * ignored stay ignored. */
-static void mind_signals(const char *temporary)
-{
-    const struct sigaction ours = {.sa_handler = on_signal,
-                                   .sa_flags = (int)(SA_RESETHAND | SA_NODEFER)};
-    struct sigaction now;
-
-    unfinished = temporary;
-    for (size_t i = 0; i < sizeof ending_signals / sizeof ending_signals[0]; i++) {
-        if (sigaction(ending_signals[i], NULL, &now) == 0 && now.sa_handler == SIG_DFL) {
-            (void)sigaction(ending_signals[i], &ours, NULL);
-        }
-    }
-}
-
 static int cannot_write(const struct backup_writer *w, int error, struct ctl_error *e)
 {
     int code = error == EACCES || error == EPERM    ? -RD_EPERMISSION
@@ -380,64 +337,49 @@ static int check_target(const char *path, struct ctl_error *e)
     return 0;
 }
 
-/* Signals are blocked until their handler knows the name of the new file. */
+/* A signal removes the file, and then ends the process as usual. Signals that are ignored stay
+ * ignored. They are blocked until their handler knows the name of the file. */
 static int make_temporary(struct backup_writer *w, struct ctl_error *e)
 {
+    static const int endings[] = {SIGINT, SIGTERM, SIGHUP};
+    const struct sigaction removes = {.sa_handler = on_signal,
+                                      .sa_flags = (int)(SA_RESETHAND | SA_NODEFER)};
+    struct buf name = BUF_INIT;
+    struct sigaction now;
     sigset_t ours, before;
-    int code = 0;
 
     (void)sigemptyset(&ours);
-    for (size_t i = 0; i < sizeof ending_signals / sizeof ending_signals[0]; i++) {
-        (void)sigaddset(&ours, ending_signals[i]);
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
+        (void)sigaddset(&ours, endings[i]);
+        if (sigaction(endings[i], NULL, &now) == 0 && now.sa_handler == SIG_DFL) {
+            (void)sigaction(endings[i], &removes, NULL);
+        }
     }
+    buf_printf(&name, "%s.XXXXXX.tmp", w->path);
+    (void)buf_str(&name);
     (void)pthread_sigmask(SIG_BLOCK, &ours, &before);
-    w->fd = mkostemps(w->temporary, 4, O_CLOEXEC); /* 0600 */
-    if (w->fd < 0) {
-        code = cannot_write(w, errno, e);
-    } else {
-        mind_signals(w->temporary);
-    }
+    w->fd = mkostemps((char *)name.data, 4, O_CLOEXEC); /* 0600 */
+    const int error = errno;
+    unfinished = w->temporary = w->fd < 0 ? NULL : mem_strdup(buf_str(&name));
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return code;
-}
-
-static int create_file(struct backup_writer *w, const char *path, struct ctl_error *e)
-{
-    static const char suffix[] = ".XXXXXX.tmp";
-    size_t size = strlen(path);
-    int code = check_target(path, e);
-
-    if (code) {
-        return code;
-    }
-    *w = (struct backup_writer){.path = path, .temporary = mem_alloc(size + sizeof suffix)};
-    memcpy(w->temporary, path, size);
-    memcpy(w->temporary + size, suffix, sizeof suffix);
-    code = make_temporary(w, e);
-    if (code) {
-        mem_free(w->temporary);
-    }
-    return code;
-}
-
-static int create_in_memory(struct backup_writer *w, struct ctl_error *e)
-{
-    *w = (struct backup_writer){.path = "to memory", .fd = memfd_create("backup", MFD_CLOEXEC)};
-    return w->fd < 0 ? cannot_write(w, errno, e) : 0;
+    buf_done(&name);
+    return w->fd < 0 ? cannot_write(w, error, e) : 0;
 }
 
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e)
 {
-    uint8_t head[MAGIC_SIZE];
-    uint32_t format = htole32(FORMAT_MIN);
-    int code = path ? create_file(w, path, e) : create_in_memory(w, e);
+    const uint32_t format = htole32(FORMAT_MIN);
+    int code;
 
-    if (code) {
-        return code;
+    *w = (struct backup_writer){.path = path ? path : "to memory", .fd = -1};
+    if (path) {
+        code = check_target(path, e) ? e->code : make_temporary(w, e);
+    } else {
+        w->fd = memfd_create("backup", MFD_CLOEXEC);
+        code = w->fd < 0 ? cannot_write(w, errno, e) : 0;
     }
-    memcpy(head, magic, sizeof magic);
-    memcpy(head + sizeof magic, &format, sizeof format);
-    code = write_all(w, head, sizeof head, e);
+    code = code ? code : write_all(w, magic, sizeof magic, e);
+    code = code ? code : write_all(w, &format, sizeof format, e);
     if (code) {
         backup_close(w);
     }

@@ -65,7 +65,7 @@ int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error 
 int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);
 /* Copy a verified file to standard output. */
 int backup_send(struct backup_writer *w, struct ctl_error *e);
-/* Close the file. If it was not committed, it is removed. */
+/* Close the file. If it was not committed, it is removed. Allowed after a failed backup_create(). */
 void backup_close(struct backup_writer *w);
 
 #endif

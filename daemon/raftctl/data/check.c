@@ -1,7 +1,6 @@
 #include "raftctl/data/commands.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,14 +24,6 @@ static json_t *uuid_json(const struct uuid *u)
 static json_t *number(uint64_t v)
 {
     return json_integer((json_int_t)v);
-}
-
-static json_t *hex(uint64_t v)
-{
-    char text[17];
-
-    (void)snprintf(text, sizeof text, "%016" PRIx64, v);
-    return json_string(text);
 }
 
 static json_t *text_json(const char *text)
@@ -59,7 +50,7 @@ static json_t *members_json(const struct raft_membership *m)
     return list;
 }
 
-static void put_json(const struct look *l, struct buf *out)
+static json_t *look_json(const struct look *l)
 {
     const struct store_found *f = &l->found;
     const struct raft_member *member = look_member(l);
@@ -68,13 +59,14 @@ static void put_json(const struct look *l, struct buf *out)
                             number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
                             uuid_json(&f->cluster), "incarnation", number(f->incarnation), "term",
                             number(f->term), "vote", number(f->vote));
-    json_t *log =
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", number(f->base.index),
-                  "first_index", number(f->first), "last_index", number(f->last), "last_term",
-                  number(f->last_term), "last_chain", hex(f->last_chain), "entries_bytes",
-                  number(f->entries_bytes), "journal_entries", number(f->journal_entries));
-    json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", number(f->mark.at.index),
-                              "revision", number(f->mark.revision), "digest", hex(f->mark.digest));
+    json_t *log = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", number(f->base.index), "first_index",
+        number(f->first), "last_index", number(f->last), "last_term", number(f->last_term),
+        "last_chain", json_sprintf("%016" PRIx64, f->last_chain), "entries_bytes",
+        number(f->entries_bytes), "journal_entries", number(f->journal_entries));
+    json_t *state =
+        json_pack("{s:o, s:o, s:o}", "applied_index", number(f->mark.at.index), "revision",
+                  number(f->mark.revision), "digest", json_sprintf("%016" PRIx64, f->mark.digest));
     json_t *members = json_pack(
         "{s:o, s:o, s:o, s:b}", "membership_index", number(f->membership_index), "members",
         members_json(&l->membership), "role", member ? json_string(role_text(member)) : json_null(),
@@ -83,7 +75,7 @@ static void put_json(const struct look *l, struct buf *out)
     (void)json_object_update_new(all, log);
     (void)json_object_update_new(all, state);
     (void)json_object_update_new(all, members);
-    ctl_put_new_json(all, out);
+    return all;
 }
 
 /* ---- Text ---- */
@@ -164,17 +156,12 @@ static void put_text(const struct look *l, struct buf *out)
 
 /* ---- Damage, or another version's ---- */
 
-static int report_problem(const struct ctl *ctl, const char *verdict, struct buf *reason,
+static int report_problem(const struct ctl *ctl, const char *verdict, const char *reason,
                           struct ctl_error *e)
 {
-    struct buf out = BUF_INIT;
+    int code = ctl->json ? ctl_print_json(json_pack("{s:b, s:s}", "ok", 0, "problem", reason), e)
+                         : ctl_printf(e, "%s: %s\n", verdict, reason);
 
-    if (ctl->json) {
-        ctl_put_new_json(json_pack("{s:b, s:s}", "ok", 0, "problem", buf_str(reason)), &out);
-    } else {
-        buf_printf(&out, "%s: %s", verdict, buf_str(reason));
-    }
-    int code = ctl_print_line(&out, e);
     return code ? code : 1;
 }
 
@@ -202,17 +189,17 @@ static int check_directory(const struct ctl *ctl, const char *data_dir, struct c
         put_bad_state(look, &reason);
         code = -RD_ECORRUPT;
     }
-    if (code == 0) {
-        (ctl->json ? put_json : put_text)(look, &out);
-        code = ctl->json ? ctl_write_line(&out, e) : ctl_write(&out, e);
-    } else if (code == -RD_ECORRUPT) {
-        code = report_problem(ctl, "not sound", &reason, e);
-    } else if (code == -RD_EFORMAT) {
-        code = report_problem(ctl, "not for this version", &reason, e);
+    if (code == 0 && ctl->json) {
+        code = ctl_print_json(look_json(look), e);
+    } else if (code == 0) {
+        put_text(look, &out);
+        code = ctl_print(&out, e);
+    } else if (code == -RD_ECORRUPT || code == -RD_EFORMAT) {
+        code = report_problem(ctl, code == -RD_EFORMAT ? "not for this version" : "not sound",
+                              buf_str(&reason), e);
     } else {
         code = child_fail(e, code, &reason);
     }
-    buf_done(&out);
     buf_done(&reason);
     mem_free(look);
     return code;
@@ -220,36 +207,33 @@ static int check_directory(const struct ctl *ctl, const char *data_dir, struct c
 
 /* ---- A backup ---- */
 
-static void put_backup(const struct ctl *ctl, const struct backup *b, struct buf *out)
+static int print_backup(const struct ctl *ctl, const struct backup *b, struct ctl_error *e)
 {
+    struct buf out = BUF_INIT;
+
     if (ctl->json) {
         json_t *all = json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", number(state_keys(b->state)),
                                 "created_ms", number(b->origin.created_ms));
         (void)json_object_update_new(all, backup_json(b));
-        ctl_put_new_json(all, out);
-    } else {
-        buf_put_str(out, "sound\nbackup    ");
-        backup_put_text(b, out);
-        buf_printf(out, "\nmade      %s, by node %" PRIu32,
-                   human_time_text(b->origin.created_ms, 0).text, b->origin.node);
+        return ctl_print_json(all, e);
     }
+    buf_put_str(&out, "sound\nbackup    ");
+    backup_put_text(b, &out);
+    buf_printf(&out, "\nmade      %s, by node %" PRIu32,
+               human_time_text(b->origin.created_ms, 0).text, b->origin.node);
+    return ctl_print_line(&out, e);
 }
 
 static int check_backup(const struct ctl *ctl, const char *file, struct ctl_error *e)
 {
     struct backup backup = {0};
-    struct buf out = BUF_INIT;
     int code = backup_load_file(file, &backup, e);
 
-    if (code == 0) {
-        put_backup(ctl, &backup, &out);
-        code = ctl_write_line(&out, e);
-        backup_done(&backup);
-    } else if (code == -RD_EINVALID && (strcmp(file, "-") == 0 || access(file, F_OK) == 0)) {
-        buf_put_str(&out, e->message);
-        code = report_problem(ctl, "not sound", &out, e);
+    if (code == -RD_EINVALID && (strcmp(file, "-") == 0 || access(file, F_OK) == 0)) {
+        return report_problem(ctl, "not sound", e->message, e);
     }
-    buf_done(&out);
+    code = code ? code : print_backup(ctl, &backup, e);
+    backup_done(&backup);
     return code;
 }
 

@@ -138,15 +138,6 @@ static void read_reason(int log_fd, const struct shared *shared, int status, str
 
 /* ---- Its parent ---- */
 
-static int wait_for(pid_t pid)
-{
-    int status = 0;
-
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
-    return status;
-}
-
 int child_run(const char *data_dir, child_job *job, const void *arg, void *answer,
               size_t answer_size, struct buf *reason)
 {
@@ -165,7 +156,8 @@ int child_run(const char *data_dir, child_job *job, const void *arg, void *answe
     if (pid == 0) {
         run(data_dir, job, arg, shared, log_fd);
     }
-    int status = wait_for(pid);
+    int status = 0;
+    (void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
     bool is_full = WIFEXITED(status) && WEXITSTATUS(status) == RD_EXIT_DISK_FULL;
     int code = shared->done ? shared->code : is_full ? -RD_EDISK_FULL : -RD_ECORRUPT;
     read_reason(log_fd, shared, status, reason);

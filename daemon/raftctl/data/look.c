@@ -6,15 +6,16 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-static int row_cb(void *arg, const void *key, size_t key_size, const void *value, size_t value_size)
+int look_load_row(void *state, const void *key, size_t key_size, const void *value,
+                  size_t value_size)
 {
-    return state_load_row(arg, key, key_size, value, value_size);
+    return state_load_row(state, key, key_size, value, value_size);
 }
 
 int look_load(struct store_offline *o, struct state *state)
 {
     const struct store_mark *mark = &store_offline_found(o)->mark;
-    int code = store_offline_rows(o, row_cb, state);
+    int code = store_offline_rows(o, look_load_row, state);
 
     if (code == 0 && mark->at.index != 0) {
         code = state_load_done(state, mark->at.index, mark->at.term, mark->revision, mark->digest);
@@ -37,7 +38,7 @@ struct store_row *look_store_rows(const struct state_rows *rows)
     return out;
 }
 
-struct blob *look_lone_membership(const void *self, const struct uuid *store)
+static struct blob *lone_membership(const void *self, const struct uuid *store)
 {
     struct raft_member member = *(const struct raft_member *)self;
     struct raft_membership *m = mem_zalloc(sizeof *m);
@@ -47,6 +48,30 @@ struct blob *look_lone_membership(const void *self, const struct uuid *store)
     struct blob *data = membership_encode(m);
     mem_free(m);
     return data;
+}
+
+int look_found(const void *founding, void *answer)
+{
+    const struct look_founding *f = founding;
+    struct state_rows rows = {0};
+
+    (void)answer;
+    state_data_rows(f->state, &rows);
+    struct store_row *store_rows = look_store_rows(&rows);
+    const struct store_beginning b = {.id = f->self.id,
+                                      .cluster = f->cluster,
+                                      .mark = {.at = f->at,
+                                               .revision = state_revision(f->state),
+                                               .digest = state_digest(f->state)},
+                                      .membership = lone_membership,
+                                      .arg = &f->self,
+                                      .format = state_level(f->state),
+                                      .rows = store_rows,
+                                      .rows_count = rows.count};
+    int code = store_offline_make(f->data_dir, &b);
+    mem_free(store_rows);
+    state_rows_done(&rows);
+    return code;
 }
 
 static void look_at_rows(struct store_offline *o, struct look *out)
@@ -117,12 +142,4 @@ raft_index look_removed(const struct look *l)
 bool look_is_whole_log(const struct look *l)
 {
     return l->found.base.index == 0;
-}
-
-void look_put_members(const struct raft_membership *m, struct buf *out)
-{
-    for (uint32_t i = 0; i < m->members_count; i++) {
-        buf_printf(out, "%s%" PRIu32 " (%s)", i ? ", " : "", m->members[i].id,
-                   m->members[i].address);
-    }
 }

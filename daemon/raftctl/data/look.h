@@ -26,8 +26,18 @@ int look_at_dir(const void *data_dir, void *look);
 int look_load(struct store_offline *o, struct state *state);
 /* The rows as the store takes them. They point into `rows`; the caller frees the array. */
 struct store_row *look_store_rows(const struct state_rows *rows);
-/* For store_beginning: a membership with only `self`, a struct raft_member, in the new store. */
-struct blob *look_lone_membership(const void *self, const struct uuid *store);
+/* state_load_row() as a callback. */
+store_row_cb look_load_row;
+
+struct look_founding { /* the store of a new cluster */
+    const char *data_dir;
+    struct uuid cluster;
+    struct raft_member self; /* its only member */
+    struct state *state;
+    struct raft_point at; /* the log begins after it */
+};
+/* Makes it, as a child_job without an answer. */
+int look_found(const void *founding, void *answer);
 
 /* This node in the membership. NULL: it is not a member with this store. Borrowed. */
 const struct raft_member *look_member(const struct look *l);
@@ -35,8 +45,5 @@ const struct raft_member *look_member(const struct look *l);
 raft_index look_removed(const struct look *l);
 /* Does the log hold all entries, so that the state can be made from it? */
 bool look_is_whole_log(const struct look *l);
-
-/* Append the members: "1 (10.0.0.1:7400), 2 (10.0.0.2:7400)". */
-void look_put_members(const struct raft_membership *m, struct buf *out);
 
 #endif

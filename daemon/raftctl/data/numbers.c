@@ -15,9 +15,8 @@ struct numbers numbers_choose(const struct invocation *inv)
 {
     uint64_t ms = mono_wall_ms();
 
-    return (struct numbers){.revision =
-                                inv->set[OPT_REVISION] ? inv->number[OPT_REVISION] : ms * 1000,
-                            .term = inv->set[OPT_TERM] ? inv->number[OPT_TERM] : ms / 10};
+    return (struct numbers){.revision = options_number(inv, OPT_REVISION, ms * 1000),
+                            .term = options_number(inv, OPT_TERM, ms / 10)};
 }
 
 static int check(const char *name, uint64_t chosen, uint64_t stored, uint64_t max,

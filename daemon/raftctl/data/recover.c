@@ -14,7 +14,6 @@
 #include "raftctl/data/child.h"
 #include "raftctl/data/look.h"
 #include "raftctl/data/numbers.h"
-#include "raftctl/data/replay.h"
 #include "raftctl/data/target.h"
 
 struct survivor {
@@ -38,6 +37,16 @@ struct plan { /* the answer of the child */
 
 /* ---- Arguments ---- */
 
+static const struct survivor *listed(const struct asked *a, raft_id id)
+{
+    for (uint32_t i = 0; i < a->count; i++) {
+        if (a->members[i].id == id) {
+            return &a->members[i];
+        }
+    }
+    return NULL;
+}
+
 /* "3" or "3@10.0.0.3:7400" */
 static int add_member(struct asked *a, char *text, struct ctl_error *e)
 {
@@ -51,10 +60,8 @@ static int add_member(struct asked *a, char *text, struct ctl_error *e)
                         "and ID@HOST:PORT for one that has moved. raftctl check shows the ids",
                         number);
     }
-    for (uint32_t i = 0; i < a->count; i++) {
-        if (a->members[i].id == id) {
-            return ctl_fail(e, -RD_EUSAGE, "--members: node %" PRIu64 " is listed twice", id);
-        }
+    if (listed(a, (raft_id)id)) {
+        return ctl_fail(e, -RD_EUSAGE, "--members: node %" PRIu64 " is listed twice", id);
     }
     if (a->count == RAFT_VOTERS_MAX) {
         return ctl_fail(e, -RD_EUSAGE, "--members: a cluster has at most %d voters",
@@ -78,106 +85,85 @@ static int parse_members(const char *list, struct asked *a, struct ctl_error *e)
     return code;
 }
 
-/* ---- In the child ---- */
+/* ---- In the child: the plan ---- */
 
-static const struct survivor *listed(const struct asked *a, raft_id id)
+/* Appends "1 (10.0.0.1:7400), 2 (10.0.0.2:7400)", and returns `out`. `except` may be NULL. */
+static const char *put_members(const struct raft_membership *m,
+                               const struct raft_membership *except, struct buf *out)
 {
-    for (uint32_t i = 0; i < a->count; i++) {
-        if (a->members[i].id == id) {
-            return &a->members[i];
+    const char *between = "";
+
+    for (const struct raft_member *one = m->members; one < m->members + m->members_count; one++) {
+        if (!except || !membership_find(except, one->id)) {
+            buf_printf(out, "%s%" PRIu32 " (%s)", between, one->id, one->address);
+            between = ", ";
         }
     }
-    return NULL;
+    return buf_str(out);
 }
 
-static void refuse_member(const struct asked *a, struct plan *p)
+static int check_data(const struct asked *a, const struct look *l, struct ctl_error *e)
 {
-    const struct look *l = &p->look;
     raft_id id = l->found.id;
 
-    if (!l->has_membership) {
-        (void)ctl_fail(&p->refused, -RD_EUNCONFIGURED,
-                       "%s, the data of node %" PRIu32
-                       ", is in no cluster: recover from the data of a member",
-                       a->data_dir, id);
-    } else if (look_removed(l)) {
-        (void)ctl_fail(&p->refused, -RD_EREMOVED,
-                       "node %" PRIu32
-                       ", whose data is in %s, was removed from the cluster by entry "
-                       "%" PRIu64 ": recover from the data of a member",
-                       id, a->data_dir, look_removed(l));
-    } else {
-        (void)ctl_fail(&p->refused, -RD_EUNCONFIGURED,
-                       "node %" PRIu32
-                       ", whose data is in %s, is not in the newest membership it has "
-                       "(entry %" PRIu64 "): recover from the data of a member",
-                       id, a->data_dir, l->found.membership_index);
+    if (l->state_is_bad && !look_is_whole_log(l)) {
+        return ctl_fail(
+            e, -RD_EINVALID,
+            "the state on disk is damaged and the log does not hold all entries (raftctl "
+            "check says more): recover from another survivor, or restore a backup");
     }
+    if (look_member(l)) {
+        return 0;
+    }
+    if (!l->has_membership) {
+        return ctl_fail(e, -RD_EUNCONFIGURED,
+                        "%s, the data of node %" PRIu32
+                        ", is in no cluster: recover from the data of a member",
+                        a->data_dir, id);
+    }
+    if (look_removed(l)) {
+        return ctl_fail(e, -RD_EREMOVED,
+                        "node %" PRIu32 ", whose data is in %s, was removed from the cluster by "
+                        "entry %" PRIu64 ": recover from the data of a member",
+                        id, a->data_dir, look_removed(l));
+    }
+    return ctl_fail(e, -RD_EUNCONFIGURED,
+                    "node %" PRIu32 ", whose data is in %s, is not in the newest membership it "
+                    "has (entry %" PRIu64 "): recover from the data of a member",
+                    id, a->data_dir, l->found.membership_index);
 }
 
 /* Each node that is listed has to be a member, and this node has to be listed. */
-static void check_listed(const struct asked *a, struct plan *p)
+static int check_listed(const struct asked *a, const struct look *l, struct ctl_error *e)
 {
-    const struct look *l = &p->look;
-    struct buf members = BUF_INIT;
-
-    look_put_members(&l->membership, &members);
-    for (uint32_t i = 0; i < a->count && p->refused.code == 0; i++) {
-        const struct raft_member *member = membership_find(&l->membership, a->members[i].id);
+    for (const struct survivor *s = a->members; s < a->members + a->count; s++) {
+        const struct raft_member *member = membership_find(&l->membership, s->id);
         if (!member) {
-            (void)ctl_fail(&p->refused, -RD_ENOT_FOUND,
-                           "node %" PRIu32 " is not a member; the members are %s", a->members[i].id,
-                           buf_str(&members));
-        } else if (membership_is_invitation(&member->store)) {
-            (void)ctl_fail(&p->refused, -RD_EINVALID,
-                           "node %" PRIu32 " is only invited, so it cannot vote: leave it out of "
-                           "--members, and invite it again afterwards",
-                           member->id);
+            struct buf all = BUF_INIT;
+            (void)ctl_fail(e, -RD_ENOT_FOUND,
+                           "node %" PRIu32 " is not a member; the members are %s", s->id,
+                           put_members(&l->membership, NULL, &all));
+            buf_done(&all);
+            return e->code;
+        }
+        if (membership_is_invitation(&member->store)) {
+            return ctl_fail(e, -RD_EINVALID,
+                            "node %" PRIu32 " is only invited, so it cannot vote: leave it out of "
+                            "--members, and invite it again afterwards",
+                            member->id);
         }
     }
-    if (p->refused.code == 0 && !listed(a, l->found.id)) {
-        (void)ctl_fail(&p->refused, -RD_EINVALID,
-                       "--members has to list node %" PRIu32
-                       ", too, because its data becomes the data of the cluster",
-                       l->found.id);
+    if (!listed(a, l->found.id)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "--members has to list node %" PRIu32
+                        ", too, because its data becomes the data of the cluster",
+                        l->found.id);
     }
-    buf_done(&members);
-}
-
-static void check(const struct asked *a, struct plan *p)
-{
-    const struct look *l = &p->look;
-
-    if (l->state_is_bad && !look_is_whole_log(l)) {
-        (void)ctl_fail(
-            &p->refused, -RD_EINVALID,
-            "the state on disk is damaged and the log does not hold all entries (raftctl "
-            "check says more): recover from another survivor, or restore a backup");
-    } else if (!look_member(l)) {
-        refuse_member(a, p);
-    } else {
-        check_listed(a, p);
-    }
-}
-
-static void apply(struct plan *p, enum raft_change_kind kind, raft_id id)
-{
-    const struct raft_change change = {.kind = kind, .id = id};
-
-    membership_apply(&p->after, &change, p->after.index);
-}
-
-/* Addresses are set for each member alone, because two members may exchange theirs. */
-static void set_address(struct plan *p, raft_id id, const char *address)
-{
-    struct raft_membership *m = &p->after;
-    struct raft_member *member = &m->members[membership_find(m, id) - m->members];
-
-    memcpy(member->address, address, strlen(address) + 1);
+    return 0;
 }
 
 /* No two of the remaining members may have the same address. */
-static void check_addresses(struct plan *p)
+static int check_addresses(struct plan *p)
 {
     const struct raft_membership *m = &p->after;
 
@@ -191,29 +177,95 @@ static void check_addresses(struct plan *p)
             }
         }
     }
+    return p->refused.code;
 }
 
 /* The members that are listed become the voters. The others get a tombstone. */
-static void make_plan(const struct asked *a, struct plan *p)
+static int make_plan(const struct asked *a, struct plan *p)
 {
     const struct raft_membership *before = &p->look.membership;
-    raft_index index = p->look.found.last + 1;
+    struct raft_membership *m = &p->after;
 
-    p->after = *before;
-    p->after.index = index;
+    *m = *before;
+    m->index = p->look.found.last + 1;
     for (uint32_t i = 0; i < before->members_count; i++) {
-        raft_id id = before->members[i].id;
+        const raft_id id = before->members[i].id;
         const struct survivor *stays = listed(a, id);
-        if (!stays) {
-            apply(p, RAFT_CHANGE_REMOVE, id);
-        } else if (!membership_is_voter(&p->after, id)) {
-            apply(p, RAFT_CHANGE_PROMOTE, id);
+        const struct raft_change change = {.kind = stays ? RAFT_CHANGE_PROMOTE : RAFT_CHANGE_REMOVE,
+                                           .id = id};
+
+        if (!stays || !membership_is_voter(m, id)) {
+            membership_apply(m, &change, m->index);
         }
+        /* Addresses are set for each member alone, because two members may exchange theirs. */
         if (stays && stays->address[0]) {
-            set_address(p, id, stays->address);
+            struct raft_member *member = &m->members[membership_find(m, id) - m->members];
+            memcpy(member->address, stays->address, strlen(stays->address) + 1);
         }
     }
-    check_addresses(p);
+    return check_addresses(p);
+}
+
+/* ---- In the child: the state after all entries of the log, committed or not ---- */
+
+struct replay {
+    struct state *state;
+    struct state_rows rows; /* the changes to the rows on disk */
+    bool anew;              /* the rows on disk cannot be used, and `rows` has all */
+    struct ctl_error *error;
+};
+
+/* Applies the membership of the entry `m->index`. */
+static void replay_membership(struct replay *r, const struct raft_membership *m)
+{
+    for (uint32_t i = 0; i < m->tombstones_count; i++) {
+        if (m->tombstones[i].index == m->index) {
+            state_forget(r->state, m->tombstones[i].id, &r->rows);
+        }
+    }
+}
+
+static int apply_membership(struct replay *r, const struct raft_entry *entry)
+{
+    struct raft_membership *m = mem_zalloc(sizeof *m);
+    int code = membership_decode(entry->data->data, entry->data->size, entry->index, m);
+
+    if (code == 0) {
+        replay_membership(r, m);
+    }
+    mem_free(m);
+    return code;
+}
+
+static int apply_command(struct replay *r, const struct raft_entry *entry)
+{
+    struct state_command c;
+    struct state_result result;
+
+    if (state_command_decode(entry->data->data, entry->data->size, &c) ||
+        state_txn_version(c.txn, c.txn_size) == 0) {
+        return -RD_EINVALID;
+    }
+    state_apply(r->state, entry->index, entry->term, entry->data->data, entry->data->size, &result,
+                &r->rows, NULL);
+    return 0;
+}
+
+static int entry_cb(void *arg, const struct raft_entry *entry)
+{
+    struct replay *r = arg;
+    bool is_command = entry->type == RAFT_ENTRY_COMMAND;
+
+    if (entry->index <= state_index(r->state) || entry->type == RAFT_ENTRY_NOOP) {
+        return 0;
+    }
+    if (!entry->data || (is_command ? apply_command : apply_membership)(r, entry)) {
+        return ctl_fail(r->error, -RD_EINVALID,
+                        "this raftctl cannot read entry %" PRIu64
+                        ": use the version that wrote it, or a later one",
+                        entry->index);
+    }
+    return 0;
 }
 
 /* No entry can raise the revision, so the other survivors get the state as a snapshot. */
@@ -241,9 +293,12 @@ static int write_snapshot(struct store_offline *o, const struct asked *a, const 
 /* Without --force it only finds out whether the plan can be carried out. */
 static int carry_out(struct store_offline *o, const struct asked *a, struct plan *p)
 {
-    struct replay r;
-    int code = replay_log(&r, o, &p->look, &p->refused);
+    struct replay r = {.state = state_new(),
+                       .anew = p->look.state_is_bad || p->look.found.mark.at.index == 0,
+                       .error = &p->refused};
+    int code = r.anew ? 0 : look_load(o, r.state);
 
+    code = code ? code : store_offline_entries(o, entry_cb, &r);
     if (code == 0) {
         const struct numbers stored = {state_revision(r.state), p->look.found.term};
         code = numbers_check(&a->numbers, &stored, &p->refused);
@@ -251,7 +306,8 @@ static int carry_out(struct store_offline *o, const struct asked *a, struct plan
     if (code == 0 && a->force) {
         code = write_snapshot(o, a, p, &r);
     }
-    replay_done(&r);
+    state_free(r.state);
+    state_rows_done(&r.rows);
     return code;
 }
 
@@ -266,34 +322,15 @@ static int job(const void *arg, void *answer)
         return code;
     }
     code = look_at(o, &p->look);
-    if (code == 0) {
-        check(a, p);
-        code = p->refused.code;
-    }
-    if (code == 0) {
-        make_plan(a, p);
-        code = p->refused.code;
-    }
+    code = code ? code : check_data(a, &p->look, &p->refused);
+    code = code ? code : check_listed(a, &p->look, &p->refused);
+    code = code ? code : make_plan(a, p);
     code = code ? code : carry_out(o, a, p);
     store_offline_close(o);
     return code;
 }
 
 /* ---- What it says ---- */
-
-static void put_gone(const struct plan *p, struct buf *out)
-{
-    const struct raft_membership *before = &p->look.membership;
-    const char *between = "";
-
-    for (uint32_t i = 0; i < before->members_count; i++) {
-        const struct raft_member *m = &before->members[i];
-        if (!membership_find(&p->after, m->id)) {
-            buf_printf(out, "%s%" PRIu32 " (%s)", between, m->id, m->address);
-            between = ", ";
-        }
-    }
-}
 
 static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const struct plan *p,
                            struct ctl_error *e)
@@ -302,15 +339,14 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
     struct buf stay = BUF_INIT;
     struct buf gone = BUF_INIT;
 
-    look_put_members(&p->after, &stay);
-    put_gone(p, &gone);
+    (void)put_members(&p->look.membership, &p->after, &gone);
     ctl_note(ctl, "This would change %s, the data of node %" PRIu32 ":", a->data_dir, f->id);
     ctl_note(ctl,
              "  all entries in its log become committed: up to entry %" PRIu64 " of term %" PRIu64,
              f->last, f->last_term);
     ctl_note(ctl,
              "  entry %" PRIu64 " of term %" PRIu64 " makes these the voters, and all members: %s",
-             p->after.index, a->numbers.term, buf_str(&stay));
+             p->after.index, a->numbers.term, put_members(&p->after, NULL, &stay));
     ctl_note(ctl, "  the revision becomes %" PRIu64, a->numbers.revision);
     ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
@@ -343,30 +379,27 @@ static json_t *ids_json(const struct raft_membership *m)
     return list;
 }
 
-static int print(const struct ctl *ctl, const struct numbers *numbers, const struct plan *p,
+static int print(const struct ctl *ctl, const struct numbers *n, const struct plan *p,
                  struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        ctl_put_new_json(json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)numbers->term,
-                                   "members", ids_json(&p->after), "index",
-                                   (json_int_t)p->after.index, "revision",
-                                   (json_int_t)numbers->revision),
-                         &out);
-    } else {
-        buf_printf(&out,
-                   "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",
-                   p->after.index, numbers->term, numbers->revision);
-        look_put_members(&p->after, &out);
-        buf_put_str(&out, NUMBERS_EVICTED);
-        bool removed = p->after.members_count < p->look.membership.members_count;
-        buf_put_str(&out,
-                    removed
-                        ? "\nStart raftd on them, then add the others again, with empty "
-                          "data (raftctl invite and join; add-server if they were set up by hand)."
-                        : "\nStart raftd on them.");
+        return ctl_print_json(json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)n->term,
+                                        "members", ids_json(&p->after), "index",
+                                        (json_int_t)p->after.index, "revision",
+                                        (json_int_t)n->revision),
+                              e);
     }
+    buf_printf(&out,
+               "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",
+               p->after.index, n->term, n->revision);
+    (void)put_members(&p->after, NULL, &out);
+    buf_printf(&out, NUMBERS_EVICTED "\nStart raftd on them%s.",
+               p->after.members_count < p->look.membership.members_count
+                   ? ", then add the others again, with empty data (raftctl invite and join; "
+                     "add-server if they were set up by hand)"
+                   : "");
     return ctl_print_line(&out, e);
 }
 

@@ -30,20 +30,16 @@ static bool is_harmless(const struct look *l)
 }
 
 /* A reset that was interrupted is not checked again, because it was allowed when it began. */
-static int look_first(const struct asked *a, struct look *out)
-{
-    int code = look_at_dir(a->data_dir, out);
-
-    return code ? code : is_harmless(out) ? 0 : -RD_EWOULD_LOSE_QUORUM;
-}
-
 static int job(const void *arg, void *answer)
 {
     const struct asked *a = arg;
     struct outcome *out = answer;
     bool allowed = a->force || store_offline_is_half_reset(a->data_dir);
-    int code = allowed ? 0 : look_first(a, &out->look);
+    int code = allowed ? 0 : look_at_dir(a->data_dir, &out->look);
 
+    if (code == 0 && !allowed && !is_harmless(&out->look)) {
+        return -RD_EWOULD_LOSE_QUORUM;
+    }
     return code ? code : store_offline_reset(a->data_dir, &out->id);
 }
 
@@ -71,19 +67,15 @@ static int refuse_unforced(const struct asked *a, const struct look *l, struct c
 
 static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struct ctl_error *e)
 {
-    struct buf out = BUF_INIT;
-
     if (ctl->json) {
-        buf_put_str(&out, "{}");
-    } else {
-        buf_printf(
-            &out,
-            "%s: empty, a new store of node %" PRIu32
-            "\nAdd it to a cluster: raftctl invite on a member, and raftctl join here."
-            "\nIf it was set up without init or join: start raftd on it, then raftctl add-server.",
-            a->data_dir, id);
+        return ctl_printf(e, "{}\n");
     }
-    return ctl_print_line(&out, e);
+    return ctl_printf(
+        e,
+        "%s: empty, a new store of node %" PRIu32
+        "\nAdd it to a cluster: raftctl invite on a member, and raftctl join here."
+        "\nIf it was set up without init or join: start raftd on it, then raftctl add-server.\n",
+        a->data_dir, id);
 }
 
 static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_error *e)

@@ -33,18 +33,6 @@ static enum node_data_kind kind_of(const struct look *l)
                : DATA_MEMBER;
 }
 
-static int look_at_store(const char *data_dir, struct node_data *out)
-{
-    struct look *l = mem_zalloc(sizeof *l);
-    int code = look_at_dir(data_dir, l);
-
-    if (code == 0) {
-        *out = (struct node_data){.kind = kind_of(l), .id = l->found.id};
-    }
-    mem_free(l);
-    return code;
-}
-
 static int look_job(const void *data_dir, void *answer)
 {
     static const enum node_data_kind kinds[] = {[STORE_HOLDS_NOTHING] = DATA_NONE,
@@ -55,11 +43,17 @@ static int look_job(const void *data_dir, void *answer)
     enum store_holds holds;
     int code = store_offline_peek(data_dir, &holds);
 
-    if (code || holds == STORE_HOLDS_STORE) {
-        return code ? code : look_at_store(data_dir, out);
+    if (code == 0 && holds == STORE_HOLDS_STORE) {
+        struct look *l = mem_zalloc(sizeof *l);
+        code = look_at_dir(data_dir, l);
+        *out = code ? (struct node_data){0}
+                    : (struct node_data){.kind = kind_of(l), .id = l->found.id};
+        mem_free(l);
+    } else if (code == 0) {
+        *out =
+            (struct node_data){.kind = kinds[holds], .is_running = holds == STORE_HOLDS_USED_STORE};
     }
-    *out = (struct node_data){.kind = kinds[holds], .is_running = holds == STORE_HOLDS_USED_STORE};
-    return 0;
+    return code;
 }
 
 static int run(const char *data_dir, child_job *job, const void *arg, struct node_data *answer,
@@ -139,11 +133,6 @@ int node_data_discard(const char *data_dir, const struct node_data *seen, struct
 
 /* ---- Founding ---- */
 
-struct founding {
-    const char *data_dir;
-    struct raft_member self;
-};
-
 static struct state *first_state(void)
 {
     struct state *state = state_new();
@@ -161,38 +150,18 @@ static struct state *first_state(void)
     return state;
 }
 
-static int found_job(const void *arg, void *answer)
-{
-    const struct founding *f = arg;
-    struct state *state = first_state();
-    struct state_rows rows = {0};
-
-    (void)answer;
-    state_data_rows(state, &rows);
-    struct store_row *store_rows = look_store_rows(&rows);
-    struct store_beginning b = {
-        .id = f->self.id,
-        .mark = {.at = {.index = FOUNDED_INDEX, .term = FOUNDED_TERM, .membership_index = 1},
-                 .revision = state_revision(state),
-                 .digest = state_digest(state)},
-        .membership = look_lone_membership,
-        .arg = &f->self,
-        .format = state_level(state),
-        .rows = store_rows,
-        .rows_count = rows.count};
-    entropy_fill(&b.cluster, sizeof b.cluster);
-    memcpy(&b.mark.at.chain, b.cluster.bytes, sizeof b.mark.at.chain);
-    int code = store_offline_make(f->data_dir, &b);
-    mem_free(store_rows);
-    state_rows_done(&rows);
-    state_free(state);
-    return code;
-}
-
 int node_data_found(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e)
 {
-    struct founding f = {data_dir, {.id = id, .role = RAFT_VOTER, .session = 1}};
+    struct look_founding f = {
+        .data_dir = data_dir,
+        .self = {.id = id, .role = RAFT_VOTER, .session = 1},
+        .state = first_state(),
+        .at = {.index = FOUNDED_INDEX, .term = FOUNDED_TERM, .membership_index = 1}};
 
     (void)snprintf(f.self.address, sizeof f.self.address, "%s", address);
-    return run(data_dir, found_job, &f, NULL, e);
+    entropy_fill(&f.cluster, sizeof f.cluster);
+    memcpy(&f.at.chain, f.cluster.bytes, sizeof f.at.chain);
+    int code = run(data_dir, look_found, &f, NULL, e);
+    state_free(f.state);
+    return code;
 }
