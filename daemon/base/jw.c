@@ -12,6 +12,12 @@ struct jw jw_begin(struct buf *out)
     return (struct jw){.out = out, .comma = false};
 }
 
+struct jw jw_open(struct buf *out)
+{
+    buf_put_u8(out, '{');
+    return jw_begin(out);
+}
+
 struct jw jw_reopen(struct buf *out)
 {
     out->size--;

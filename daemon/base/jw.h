@@ -18,6 +18,7 @@ struct jw {
 };
 
 struct jw jw_begin(struct buf *out);
+struct jw jw_open(struct buf *out);   /* the same, and begins an object */
 struct jw jw_reopen(struct buf *out); /* adds to the object at its end, which has a field */
 void jw_object(struct jw *j, const char *key);
 void jw_object_end(struct jw *j);

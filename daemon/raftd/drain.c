@@ -4,9 +4,8 @@
 #include "base/log.h"
 #include "raftd/internal.h"
 
-static void answer_saved(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_saved(struct server *s, struct slot *slot)
 {
-    (void)answer;
     if (store_memo_has_failed(s->memos[MEMO_DRAINED].file)) {
         commands_reply_error(
             s, slot, -RD_ENO_SPACE,
@@ -23,7 +22,7 @@ void raftd_drain_saved(struct server *s)
 {
     for (struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
         if (slot->answer == answer_saved) {
-            answer_saved(s, slot, NULL);
+            answer_saved(s, slot);
         }
     }
 }

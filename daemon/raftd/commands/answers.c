@@ -42,7 +42,8 @@ void commands_reply_error(struct server *s, struct slot *slot, int code, const c
 static void run_answer(struct server *s, struct slot *slot, const struct node_answer *answer)
 {
     commands_text_reset(&s->json);
-    slot->answer(s, slot, answer);
+    slot->node_answer = answer;
+    slot->answer(s, slot);
 }
 
 /* ---- Requests that the node has finished ---- */

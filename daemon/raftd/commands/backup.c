@@ -19,9 +19,8 @@ static const char unreadable[] =
 
 /* The node has applied all writes that were acknowledged before the backup was asked for. From
  * here on commands_backups_turn() does the rest. */
-static void begin(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void begin(struct server *s, struct slot *slot)
 {
-    (void)answer;
     slot->backup->wanted = state_index(node_state(s->node));
     slot->backup->checkpoint_failures = s->checkpoint_failures;
     s->checkpoint_wanted = slot->backup->wanted; /* no earlier backup wants a later entry */
@@ -122,39 +121,31 @@ static void piece_begin(struct server *s, enum stream_kind kind)
     buf_put_u8(&s->json, (uint8_t)kind);
 }
 
+/* The origin is not part of the stream, so its bytes are not counted. Nor are those of the tail. */
 static void piece_end(struct server *s, struct slot *slot)
 {
+    const bool counts = s->json.data[0] == STREAM_HEAD || s->json.data[0] == STREAM_ROWS;
+
+    slot->backup->sent += counts ? s->json.size - 1 : 0;
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
-/* The origin is not part of the stream, so its bytes are not counted. */
-static void send_origin(struct server *s, struct slot *slot)
+static void send_beginning(struct server *s, struct slot *slot)
 {
-    struct stream_origin origin = {.node = s->config->node_id, .created_ms = mono_wall_ms()};
+    struct stream_origin origin = {
+        .node = s->config->node_id, .created_ms = mono_wall_ms(), .version = RAFTD_VERSION};
+    struct stream_head head;
     struct raft_view view;
 
     raft_view_get(node_raft(s->node), &view);
     origin.cluster = view.cluster;
-    (void)snprintf(origin.version, sizeof origin.version, "%s", RAFTD_VERSION);
     piece_begin(s, STREAM_ORIGIN);
     stream_put_origin(&s->json, &origin);
     piece_end(s, slot);
-}
-
-static void send_counted(struct server *s, struct slot *slot)
-{
-    slot->backup->sent += s->json.size - 1;
-    piece_end(s, slot);
-}
-
-static void send_head(struct server *s, struct slot *slot)
-{
-    struct stream_head head;
-
     node_mark_head(&slot->backup->mark, &head);
     piece_begin(s, STREAM_HEAD);
     stream_put_head(&s->json, &head);
-    send_counted(s, slot);
+    piece_end(s, slot);
 }
 
 static void open_rows(struct server *s, struct slot *slot)
@@ -167,8 +158,7 @@ static void open_rows(struct server *s, struct slot *slot)
         return;
     }
     b->began = b->moved = s->now;
-    send_origin(s, slot);
-    send_head(s, slot);
+    send_beginning(s, slot);
 }
 
 static void finish(struct server *s, struct slot *slot)
@@ -199,7 +189,7 @@ static void send_rows(struct server *s, struct slot *slot)
     }
     b->moved = s->now;
     if (s->json.size > 1) {
-        send_counted(s, slot);
+        piece_end(s, slot);
     }
     b->all_read = more == 0;
 }

@@ -23,12 +23,11 @@ static void tell_claim(struct server *s, const struct admin_call *call, const st
 
 /* ---- Which node leads ---- */
 
-static void answer_leader(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_leader(struct server *s, struct slot *slot)
 {
     const struct node_public *p = &s->view;
     const struct report_leader leader = show_leader(s, p);
 
-    (void)answer;
     if (p->leader == 0) {
         commands_reply_error(s, slot, -RD_ENO_LEADER,
                              p->reason[0] ? p->reason : "no leader is known");
@@ -38,9 +37,8 @@ static void answer_leader(struct server *s, struct slot *slot, const struct node
     commands_reply(s, slot, &s->json);
 }
 
-static void answer_is_leader(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_is_leader(struct server *s, struct slot *slot)
 {
-    (void)answer;
     tell_claim(s, slot->call, &s->view);
     report_is_leader(&s->json, &s->view);
     commands_reply(s, slot, &s->json);
@@ -48,12 +46,11 @@ static void answer_is_leader(struct server *s, struct slot *slot, const struct n
 
 /* ---- Holders ---- */
 
-static void answer_hold(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_hold(struct server *s, struct slot *slot)
 {
     struct node_public now = s->view;
     const struct uuid cluster = calls_cluster(&s->calls);
 
-    (void)answer;
     if (s->draining) { /* a new claim would have to be released before the process can stop */
         now.is_leader = false;
         now.lease_remaining_ms = 0;
@@ -124,9 +121,8 @@ static void send_view(struct server *s, const struct slot *slot)
 }
 
 /* The first line; commands_watchers_run() sends the next ones. */
-static void answer_watch(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_watch(struct server *s, struct slot *slot)
 {
-    (void)answer;
     (void)watch_differs(s);
     put_watch(s, &s->view);
     send_view(s, slot);

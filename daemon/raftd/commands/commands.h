@@ -25,9 +25,8 @@ struct slot_lock {     /* a request for the state of a lock */
 };
 
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
- * replies. `answer` is the node's; NULL if the node was not asked. `s->json` is empty. */
-typedef void commands_answer_fn(struct server *s, struct slot *slot,
-                                const struct node_answer *answer);
+ * replies. `s->json` is empty. */
+typedef void commands_answer_fn(struct server *s, struct slot *slot);
 /* Such a function as the detail of a command, and that of a call's command. */
 #define ANSWERED_BY(answer) (&(commands_answer_fn *const){answer})
 #define ANSWER_OF(call) (*(commands_answer_fn *const *)admin_call_detail(call))
@@ -36,13 +35,14 @@ struct slot {                   /* an open request that is not a call of the eng
     commands_answer_fn *answer; /* NULL: the slot is free */
     uint32_t generation;        /* a token of an earlier request does not find the slot */
     uint32_t next_free;
-    bool is_change;             /* of the membership or the leader */
-    bool is_view;               /* is answered even if the node reports an error */
-    bool is_watching;           /* watch: the first line was sent */
-    struct admin_call *call;    /* the client's request on the admin socket, */
-    struct monitor_call *web;   /* or over HTTP */
-    struct report_asked change; /* changes of the membership or the leader */
-    struct backup *backup;      /* backup; owned */
+    bool is_change;                        /* of the membership or the leader */
+    bool is_view;                          /* is answered even if the node reports an error */
+    bool is_watching;                      /* watch: the first line was sent */
+    struct admin_call *call;               /* the client's request on the admin socket, */
+    struct monitor_call *web;              /* or over HTTP */
+    struct report_asked change;            /* changes of the membership or the leader */
+    const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
+    struct backup *backup;                 /* backup; owned */
     struct slot_lock lock;
 };
 

@@ -23,15 +23,13 @@ static uint64_t mark_of(const struct server *s, const struct slot *slot, bool is
 }
 
 /* The answers of the slots: `s->json` has the state. */
-static void answer_once(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_once(struct server *s, struct slot *slot)
 {
-    (void)answer;
     commands_reply(s, slot, &s->json);
 }
 
-static void answer_more(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_more(struct server *s, struct slot *slot)
 {
-    (void)answer;
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
@@ -55,7 +53,7 @@ static void tell_all(void *server, void *client, const char *doubt)
             slot->lock.told = mark;
             commands_text_reset(&s->json);
             show_lock_state(s, slot->lock.name, doubt, &s->json);
-            slot->answer(s, slot, NULL);
+            slot->answer(s, slot);
         }
     }
 }

@@ -15,11 +15,10 @@ static uint64_t open_change(struct server *s, commands_answer_fn *answer, struct
     return token;
 }
 
-static void answer_bootstrap(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_bootstrap(struct server *s, struct slot *slot)
 {
     const struct uuid cluster = calls_cluster(&s->calls);
 
-    (void)answer;
     report_bootstrap(&s->json, &cluster);
     commands_reply(s, slot, &s->json);
 }
@@ -33,8 +32,10 @@ static void run_bootstrap(void *server, struct admin_call *call, struct admin_re
 
 /* ---- Changes ---- */
 
-static void answer_change(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_change(struct server *s, struct slot *slot)
 {
+    const struct node_answer *answer = slot->node_answer;
+
     if (answer->more) {
         report_progress(&s->json, &slot->change, answer->change);
         (void)admin_answer_more(slot->call, s->json.data, s->json.size);

@@ -1,18 +1,6 @@
 /* Open requests about the node and the cluster. A token finds its request until the request ends. */
 #include "raftd/commands/commands.h"
 
-static void backup_free(struct server *s, struct backup *b)
-{
-    if (!b) {
-        return;
-    }
-    if (b->snapshot) {
-        server_snapshot_close(s, b->snapshot);
-    }
-    raft_point_done(&b->mark.at);
-    mem_free(b);
-}
-
 static uint64_t token_of(const struct server *s, const struct slot *slot)
 {
     return (uint64_t)slot->generation << 32 | (uint64_t)(slot - s->slots + 1);
@@ -52,7 +40,13 @@ void commands_slot_close(struct server *s, struct slot *slot)
     s->backups -= slot->backup != NULL;
     s->lock_states.count -= slot->lock.name != NULL;
     blob_unref(slot->lock.name);
-    backup_free(s, slot->backup);
+    if (slot->backup) {
+        if (slot->backup->snapshot) {
+            server_snapshot_close(s, slot->backup->snapshot);
+        }
+        raft_point_done(&slot->backup->mark.at);
+        mem_free(slot->backup);
+    }
     *slot = (struct slot){.generation = slot->generation, .next_free = s->slots_free};
     s->slots_free = (uint32_t)(slot - s->slots + 1);
 }

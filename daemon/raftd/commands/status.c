@@ -6,11 +6,10 @@
 
 enum { PROGRESS_MS = 500 }; /* how long they wait for the leader's report */
 
-static void answer_status(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_status(struct server *s, struct slot *slot)
 {
     struct server_shown *shown = &s->shown;
 
-    (void)answer;
     if (shown->status.size == 0) {
         struct report_status status;
         show_status(s, &status);
@@ -21,11 +20,10 @@ static void answer_status(struct server *s, struct slot *slot, const struct node
     commands_reply(s, slot, &shown->status);
 }
 
-static void answer_members(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_members(struct server *s, struct slot *slot)
 {
     struct server_shown *shown = &s->shown;
 
-    (void)answer;
     if (shown->members.size == 0) {
         struct report_members members;
         show_members(s, &members);
@@ -71,7 +69,7 @@ static void ask_from_web(struct server *s, struct monitor_call *call, commands_a
     slot->web = call;
     slot->is_view = true;
     if (s->draining) { /* do not wait for the leader while stopping */
-        answer(s, slot, NULL);
+        answer(s, slot);
         commands_status_forget(s);
         return;
     }
@@ -107,9 +105,8 @@ static void answer_shared(struct server *s, struct slot *slot, struct buf *shown
     commands_reply(s, slot, shown);
 }
 
-static void answer_overview(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_overview(struct server *s, struct slot *slot)
 {
-    (void)answer;
     if (admin_call_may(slot->call, ADMIN_CHANGE)) {
         show_overview_all(s, &s->json);
         commands_reply(s, slot, &s->json);
@@ -118,9 +115,8 @@ static void answer_overview(struct server *s, struct slot *slot, const struct no
     }
 }
 
-static void answer_history(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void answer_history(struct server *s, struct slot *slot)
 {
-    (void)answer;
     answer_shared(s, slot, &s->shown.history, show_history);
 }
 

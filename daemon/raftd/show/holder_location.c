@@ -66,9 +66,8 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
                      struct buf *out)
 {
     struct standing now = standing_of(s, name, doubt);
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_bytes(&j, "lock", name->data, name->size);
     jw_str(&j, "state", now.state);
     jw_bool(&j, "is_leader", now.is_here);

@@ -111,12 +111,11 @@ void lock_changes_report(struct buf *out, const struct node *node,
     const struct state_line line = state_line(node_state(node), name.data, name.left);
     struct lock_change memory;
     const struct lock_log log = log_of(r, &memory);
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
     if (r && !r->log && lock_history_of(h, &line.first)) {
         memory = lock_history_last(r, &line.first);
     }
-    jw_object(&j, NULL);
     jw_bytes(&j, "name", name.data, name.left);
     jw_u64(&j, "now_ms", now_ms);
     jw_u64(&j, "since_ms", log.count ? log.changes[0].at_ms : now_ms);

@@ -14,12 +14,13 @@ struct metric {
 };
 
 /* A field of another type does not compile. */
-#define SIZE(value) _Generic(value, bool: sizeof(bool), uint32_t: 4, uint64_t: 8)
+#define SIZE(value) _Generic(value, bool: sizeof(bool), uint32_t: 4, uint64_t: 8, int64_t: 8)
 #define FIELD(type, field) offsetof(struct type, field), SIZE(((struct type *)0)->field)
 
 /* The ends of a row: a field of the view, a field of each member or lock, or a function of its own. */
 #define NUMBER(field) put_number, FIELD(metrics_view, field), 1
 #define SECONDS(field, per_second) put_seconds, FIELD(metrics_view, field), per_second
+#define EXPIRY(field) put_expiry, FIELD(metrics_view, status.tls.field), 1
 #define MEMBERS(field, divisor) put_members, FIELD(report_member, field), divisor
 #define LOCKS(field) put_locks, FIELD(lock_facts, field), 1
 #define JOBS(value, divisor) put_jobs, value, 0, divisor
@@ -133,17 +134,10 @@ static void put_answers(struct buf *out, const struct metric *m, const struct me
     }
 }
 
-static void put_cert_until(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_expiry(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     if (v->status.tls.is_on) {
-        buf_printf(out, "%s %" PRId64 "\n", m->name, v->status.tls.cert_until_s);
-    }
-}
-
-static void put_ca_until(struct buf *out, const struct metric *m, const struct metrics_view *v)
-{
-    if (v->status.tls.is_on) {
-        buf_printf(out, "%s %" PRId64 "\n", m->name, v->status.tls.ca_until_s);
+        buf_printf(out, "%s %" PRId64 "\n", m->name, (int64_t)field_of(m, v));
     }
 }
 
@@ -297,8 +291,8 @@ static const struct metric metrics[] = {
     {"raftd_state_max_bytes", GAUGE, "storage.state_max_bytes of this node, which counts while it leads.", NUMBER(status.state_max_bytes)},
     {"raftd_disk_free_bytes", GAUGE, "Free space on the file system of data_dir.", NUMBER(status.free_bytes)},
     {"raftd_disk_reserve_bytes", GAUGE, "Space reserved for the log and the state.", NUMBER(status.reserve_bytes)},
-    {"raftd_tls_certificate_expiry_timestamp_seconds", GAUGE, "When the certificate of this node expires; none without [tls].", BY(put_cert_until)},
-    {"raftd_tls_ca_expiry_timestamp_seconds", GAUGE, "When the first authority in tls.ca expires; none without [tls].", BY(put_ca_until)},
+    {"raftd_tls_certificate_expiry_timestamp_seconds", GAUGE, "When the certificate of this node expires; none without [tls].", EXPIRY(cert_until_s)},
+    {"raftd_tls_ca_expiry_timestamp_seconds", GAUGE, "When the first authority in tls.ca expires; none without [tls].", EXPIRY(ca_until_s)},
     {"raftd_watches", GAUGE, "Watch streams on the admin socket.", NUMBER(watches)},
     {"raftd_holders", GAUGE, "Clients (raftctl exec) that hold a claim to lead.", NUMBER(holders)},
     {"raftd_http_connections", GAUGE, "Open HTTP connections.", NUMBER(http.connections)},

@@ -65,12 +65,11 @@ void show_overview_all(struct server *s, struct buf *out)
 
 void show_locks(const struct server *s, bool has_rights, const struct blob *from, struct buf *out)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
     const struct lock_view locks = view_of(s, has_rights ? LOCK_LIST_ALL : public_access(s));
     struct node_public view;
 
     node_public_get(s->node, s->now, &view);
-    jw_object(&j, NULL);
     lock_list_put_page(&j, &locks, cursor_over(from ? from->data : NULL, from ? from->size : 0));
     jw_bool(&j, "leader_known", view.leader != 0);
     jw_object_end(&j);

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/jw.h"
-#include "base/units.h"
 
 static void put_known(struct jw *j, const char *key, uint64_t v)
 {
@@ -13,20 +12,18 @@ static void put_known(struct jw *j, const char *key, uint64_t v)
 
 static void put_uuid(struct jw *j, const char *key, const struct uuid *u)
 {
-    char text[UUID_TEXT_SIZE];
+    jw_str(j, key, uuid_is_set(u) ? UUID_TEXT(u) : NULL);
+}
 
-    uuid_text(u, text);
-    jw_str(j, key, uuid_is_set(u) ? text : NULL);
+/* An id or a term, where 0 stands for none. */
+static void put_nonzero(struct jw *j, const char *key, uint64_t v)
+{
+    jw_u64_or_null(j, key, v != 0, v);
 }
 
 const char *report_role_text(enum raft_role role)
 {
     return role == RAFT_VOTER ? "voter" : role == RAFT_LEARNER ? "learner" : NULL;
-}
-
-static void put_fence(struct jw *j, const struct node_public *p)
-{
-    put_known(j, "fence", p->fence ? p->fence : REPORT_UNKNOWN);
 }
 
 static void put_leader(struct jw *j, const struct node_public *p, const struct report_leader *l)
@@ -79,7 +76,7 @@ static void put_member(struct jw *j, const struct report_member *m)
     jw_bool(j, "connected", m->connected);
     jw_str_or_null(j, "trouble", m->trouble);
     jw_str_or_null(j, "version", m->version);
-    put_known(j, "protocol", m->protocol ? m->protocol : REPORT_UNKNOWN);
+    put_nonzero(j, "protocol", m->protocol);
     put_answers(j, m);
     jw_object_end(j);
 }
@@ -137,7 +134,7 @@ static void put_public(struct jw *j, const struct report_status *s)
     jw_str(j, "role", report_role_text(p->role));
     jw_str_or_null(j, "reason", p->reason);
     jw_u64(j, "term", p->term);
-    put_fence(j, p);
+    put_nonzero(j, "fence", p->fence);
     put_leader(j, p, &s->leader);
     jw_u64(j, "lease_remaining_ms", p->lease_remaining_ms);
     put_known(j, "leader_contact_ms", p->leader ? p->contact_ms : REPORT_UNKNOWN);
@@ -176,7 +173,7 @@ static void put_health(struct jw *j, const struct report_health *h)
     jw_str(j, "status", health_status_name(h->verdict.status));
     jw_str(j, "summary", h->line);
     jw_u64(j, "tolerates", h->verdict.tolerates);
-    put_known(j, "told_by", h->by ? h->by : REPORT_UNKNOWN);
+    put_nonzero(j, "told_by", h->by);
     put_known(j, "age_ms", h->age_ms);
     jw_object_end(j);
 }
@@ -252,9 +249,8 @@ static void put_process(struct jw *j, const struct report_status *s)
 
 void report_status(struct buf *out, const struct report_status *s)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_str(&j, "schema", REPORT_SCHEMA);
     jw_str(&j, "version", RAFTD_VERSION);
     put_identity(&j, s);
@@ -271,9 +267,8 @@ void report_status(struct buf *out, const struct report_status *s)
 
 void report_members(struct buf *out, const struct report_members *m)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_u64(&j, "index", m->index);
     jw_bool(&j, "pending", m->pending);
     put_member_list(&j, m);
@@ -296,8 +291,8 @@ static void put_changes(struct jw *j, const char *key, const struct leader_histo
         jw_object(j, NULL);
         jw_u64(j, "at_ms", change->at_ms);
         jw_u64(j, "term", change->term);
-        put_known(j, "leader", change->leader ? change->leader : REPORT_UNKNOWN);
-        put_known(j, "previous", change->previous ? change->previous : REPORT_UNKNOWN);
+        put_nonzero(j, "leader", change->leader);
+        put_nonzero(j, "previous", change->previous);
         jw_str(j, "cause", leader_history_word(change));
         jw_str(j, "reason", buf_str(&reason));
         put_known(j, "gap_ms", change->gap_ms);
@@ -309,9 +304,8 @@ static void put_changes(struct jw *j, const char *key, const struct leader_histo
 
 void report_history(struct buf *out, const struct leader_history *c, uint64_t now_ms)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_u64(&j, "now_ms", now_ms);
     jw_u64(&j, "since_ms", c->count ? leader_history_get(c, 0)->at_ms : now_ms);
     put_changes(&j, "changes", c, LEADER_HISTORY_MAX);
@@ -320,9 +314,8 @@ void report_history(struct buf *out, const struct leader_history *c, uint64_t no
 
 void report_overview(struct buf *out, const struct report_overview *o)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_u64(&j, "now_ms", o->now_ms);
     buf_put_str(out, ",\"status\":");
     report_status(out, o->status);
@@ -341,22 +334,20 @@ void report_overview(struct buf *out, const struct report_overview *o)
 
 void report_leader(struct buf *out, const struct node_public *p, const struct report_leader *l)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     put_leader(&j, p, l);
     jw_u64(&j, "term", p->term);
-    put_fence(&j, p);
+    put_nonzero(&j, "fence", p->fence);
     jw_object_end(&j);
 }
 
 void report_is_leader(struct buf *out, const struct node_public *p)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_bool(&j, "is_leader", p->is_leader);
-    put_fence(&j, p);
+    put_nonzero(&j, "fence", p->fence);
     jw_u64(&j, "lease_remaining_ms", p->lease_remaining_ms);
     jw_object_end(&j);
 }
@@ -364,12 +355,11 @@ void report_is_leader(struct buf *out, const struct node_public *p)
 void report_hold(struct buf *out, const struct node_public *p, raft_id self,
                  const struct uuid *cluster)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_bool(&j, "is_leader", p->is_leader);
     jw_u64(&j, "term", p->term);
-    put_fence(&j, p);
+    put_nonzero(&j, "fence", p->fence);
     jw_u64(&j, "lease_remaining_ms", p->lease_remaining_ms);
     jw_str_or_null(&j, "reason", p->reason);
     jw_u64(&j, "node", self);
@@ -379,14 +369,13 @@ void report_hold(struct buf *out, const struct node_public *p, raft_id self,
 
 void report_watch(struct buf *out, const struct node_public *p, const struct report_leader *l)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_str(&j, "state", node_state_text(p->state));
     jw_bool(&j, "is_leader", p->is_leader);
     jw_u64(&j, "term", p->term);
     put_leader(&j, p, l);
-    put_fence(&j, p);
+    put_nonzero(&j, "fence", p->fence);
     jw_u64(&j, "lease_remaining_ms", p->lease_remaining_ms);
     jw_str_or_null(&j, "reason", p->reason);
     jw_object_end(&j);
@@ -394,11 +383,10 @@ void report_watch(struct buf *out, const struct node_public *p, const struct rep
 
 void report_web(struct buf *out, const struct node_public *p, const struct report_web *w)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
     char etag[17];
 
     (void)snprintf(etag, sizeof etag, "%016" PRIx64, w->etag);
-    jw_object(&j, NULL);
     jw_str(&j, "schema", REPORT_SCHEMA);
     put_uuid(&j, "cluster_id", &w->cluster);
     jw_u64(&j, "node", w->self);
@@ -406,7 +394,7 @@ void report_web(struct buf *out, const struct node_public *p, const struct repor
     jw_bool(&j, "is_leader", p->is_leader);
     put_leader(&j, p, &w->leader);
     jw_u64(&j, "term", p->term);
-    put_fence(&j, p);
+    put_nonzero(&j, "fence", p->fence);
     jw_u64(&j, "lease_remaining_ms", p->lease_remaining_ms);
     put_known(&j, "leader_contact_ms", p->leader ? p->contact_ms : REPORT_UNKNOWN);
     jw_str(&j, "etag", etag);
@@ -419,18 +407,16 @@ void report_web(struct buf *out, const struct node_public *p, const struct repor
 
 void report_bootstrap(struct buf *out, const struct uuid *cluster)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     put_uuid(&j, "cluster_id", cluster);
     jw_object_end(&j);
 }
 
 void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_u64(&j, "index", index);
     jw_u64(&j, "revision", revision);
     jw_u64(&j, "bytes", bytes);
@@ -445,17 +431,15 @@ static void put_hand_over(struct jw *j, const struct peer_change_reply *done)
 
     jw_u64(j, "from", done->from);
     jw_u64(j, "to", done->to);
-    put_known(j, "term", begun_only ? REPORT_UNKNOWN : done->term);
-    put_known(j, "gap_ms",
-              begun_only || done->gap_ms == PEER_GAP_UNKNOWN ? REPORT_UNKNOWN : done->gap_ms);
+    put_nonzero(j, "term", done->term);
+    jw_u64_or_null(j, "gap_ms", !begun_only && done->gap_ms != PEER_GAP_UNKNOWN, done->gap_ms);
 }
 
 void report_change(struct buf *out, const struct report_asked *asked,
                    const struct peer_change_reply *done)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     if (asked->kind == PEER_CHANGE_TRANSFER) {
         put_hand_over(&j, done);
     } else if (asked->replaces) {
@@ -482,12 +466,11 @@ void report_progress(struct buf *out, const struct report_asked *asked,
                                         [PEER_CHANGE_COMMITTING] = "committing",
                                         [PEER_CHANGE_CATCHING_UP] = "catching_up",
                                         [PEER_CHANGE_HANDING_OVER] = "handing_over"};
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_object(&j, "progress");
     jw_str(&j, "step", steps[reply->step]);
-    put_known(&j, "id", asked->id ? asked->id : REPORT_UNKNOWN);
+    put_nonzero(&j, "id", asked->id);
     if (reply->step == PEER_CHANGE_CATCHING_UP) {
         jw_u64(&j, "match_index", reply->match);
         jw_u64(&j, "last_index", reply->last);

@@ -134,7 +134,6 @@ enum { PROCESS_VIEW_MS = 100 };
 static uint64_t resident_bytes(void)
 {
     char text[128];
-    unsigned long long size = 0;
     unsigned long long resident = 0;
     int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
 
@@ -144,10 +143,8 @@ static uint64_t resident_bytes(void)
     ssize_t n = read(fd, text, sizeof text - 1);
     (void)close(fd);
     text[n > 0 ? n : 0] = 0;
-    if (sscanf(text, "%llu %llu", &size, &resident) != 2) {
-        return 0;
-    }
-    return resident * (uint64_t)sysconf(_SC_PAGESIZE);
+    return sscanf(text, "%*s %llu", &resident) == 1 ? resident * (uint64_t)sysconf(_SC_PAGESIZE)
+                                                    : 0;
 }
 
 static uint64_t open_descriptors(void)
@@ -165,23 +162,19 @@ static uint64_t open_descriptors(void)
     return count > 3 ? count - 3 : 0; /* ".", ".." and the directory itself */
 }
 
-struct process_view {
-    mono_ms until; /* valid until then */
-    uint64_t rss_bytes, fds;
-};
-
 /* Cached, because counting descriptors takes 1 ms per thousand, and every local user may ask as
  * often as they like. */
-static const struct process_view *view_process(mono_ms now)
+static void view_process(mono_ms now, struct report_status *out)
 {
-    static struct process_view seen; /* one for the process, whatever the server */
+    static uint64_t rss_bytes, fds, until; /* once for the process, whatever the server */
 
-    if (now >= seen.until) {
-        seen = (struct process_view){.until = now + PROCESS_VIEW_MS,
-                                     .rss_bytes = resident_bytes(),
-                                     .fds = open_descriptors()};
+    if (now >= until) {
+        until = now + PROCESS_VIEW_MS;
+        rss_bytes = resident_bytes();
+        fds = open_descriptors();
     }
-    return &seen;
+    out->rss_bytes = rss_bytes;
+    out->fds = fds;
 }
 
 /* ---- Certificates ---- */
@@ -250,18 +243,7 @@ static void view_quota(const struct server *s, struct node_public *p)
 static void view_data(const struct server *s, struct report_status *out)
 {
     const struct state *state = node_state(s->node);
-
-    out->level = state_level(state);
-    out->keys = state_keys(state);
-    out->leases = state_leases(state);
-    out->key_watches = watch_count(state_watches(state));
-    out->history = state_history(state);
-    out->history_max_bytes = s->config->history_bytes;
-}
-
-static void view_raft(const struct server *s, struct report_status *out)
-{
-    const struct state *state = node_state(s->node);
+    struct lock_survey survey;
     struct raft_view view;
 
     raft_view_get(node_raft(s->node), &view);
@@ -273,7 +255,19 @@ static void view_raft(const struct server *s, struct report_status *out)
     out->revision = state_revision(state);
     out->digest_index = state_index(state);
     out->digest = state_digest(state);
-    show_members(s, &out->members);
+    out->level = state_level(state);
+    out->keys = state_keys(state);
+    out->leases = state_leases(state);
+    out->key_watches = watch_count(state_watches(state));
+    out->history = state_history(state);
+    out->history_max_bytes = s->config->history_bytes;
+
+    lock_survey_take(s->node, mono_wall_ms(), &survey);
+    out->locks = state_lines(state);
+    out->abandoned_locks = survey.abandoned;
+    out->flapping_locks = survey.flapping;
+    out->stuck_locks = survey.stuck;
+    out->no_standby_locks = survey.no_standby;
 }
 
 /* ---- The verdict ---- */
@@ -366,18 +360,6 @@ static void view_groups(const struct server *s, struct report_status *out)
     }
 }
 
-static void view_locks(const struct server *s, struct report_status *out)
-{
-    struct lock_survey survey;
-
-    lock_survey_take(s->node, mono_wall_ms(), &survey);
-    out->locks = state_lines(node_state(s->node));
-    out->abandoned_locks = survey.abandoned;
-    out->flapping_locks = survey.flapping;
-    out->stuck_locks = survey.stuck;
-    out->no_standby_locks = survey.no_standby;
-}
-
 static void view_addresses(const struct config_list *listen, const char **out)
 {
     _Static_assert((int)CONFIG_LIST_MAX <= (int)REPORT_LISTEN_MAX, "the list fits");
@@ -388,8 +370,6 @@ static void view_addresses(const struct config_list *listen, const char **out)
 
 void show_status(struct server *s, struct report_status *out)
 {
-    const struct process_view *process = view_process(s->now);
-
     *out = (struct report_status){.cluster_name = s->config->cluster_name,
                                   .id = s->config->node_id,
                                   .name = s->config->node_name,
@@ -400,20 +380,18 @@ void show_status(struct server *s, struct report_status *out)
                                   .drained = s->calls.is_drained,
                                   .store = s->info.store,
                                   .disk_format = s->info.format,
-                                  .rss_bytes = process->rss_bytes,
-                                  .fds = process->fds,
                                   .uptime_ms = s->now - s->started};
+    view_process(s->now, out);
     view_addresses(&s->config->http_listen, out->http);
     view_addresses(&s->config->api_listen, out->api);
     view_addresses(&s->config->dns_listen, out->dns);
     config_api_url(s->config, out->api_url, sizeof out->api_url);
     node_public_get(s->node, s->now, &out->public);
     out->leader = show_leader(s, &out->public);
-    view_raft(s, out);
+    show_members(s, &out->members);
     view_disk(s, out);
     view_quota(s, &out->public);
     view_data(s, out);
-    view_locks(s, out);
     view_groups(s, out);
     show_certs(s, &out->tls);
     view_verdict(s, out);

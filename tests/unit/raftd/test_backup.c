@@ -186,7 +186,7 @@ static void ask(struct server *s)
 static void read_ends(struct server *s, raft_index index)
 {
     fake.applied = index;
-    fake.slot.answer(s, &fake.slot, NULL);
+    fake.slot.answer(s, &fake.slot);
     assert_int_equal(s->checkpoint_wanted, index);
 }
 
