@@ -18,39 +18,6 @@ static int complain(const struct template *t, const char *what, const char *name
     return -1;
 }
 
-static void put_line(const struct template *t, const char *text, struct buf *out);
-
-static int put_one(const struct template *t, const struct template_list *l, const char *word,
-                   struct buf *out)
-{
-    struct buf full = BUF_INIT;
-
-    put_line(t, word, &full);
-    full.size--; /* its newline */
-    int code = l->put(buf_str(&full), out);
-    buf_done(&full);
-    return code ? complain(t, "there is nothing of the name", word) : 0;
-}
-
-/* "@name word@" alone on a line. */
-static int put_list(const struct template *t, char *tag, struct buf *out)
-{
-    size_t size = strlen(tag);
-
-    if (size == 0 || tag[size - 1] != '@') {
-        return complain(t, "a list ends with @:", tag);
-    }
-    tag[size - 1] = 0;
-    char *word = tag + strcspn(tag, " ");
-    word += *word ? (*word = 0, 1) : 0;
-    for (const struct template_list *l = t->lists; l->name; l++) {
-        if (strcmp(l->name, tag) == 0) {
-            return put_one(t, l, word, out);
-        }
-    }
-    return complain(t, "there is no list", tag);
-}
-
 /* The value of the name that `text` begins with, up to the next '@'. NULL: none. */
 static const char *value_of(const struct template *t, const char *text, size_t size)
 {
@@ -62,7 +29,7 @@ static const char *value_of(const struct template *t, const char *text, size_t s
     return NULL;
 }
 
-static void put_line(const struct template *t, const char *text, struct buf *out)
+static void put_text(const struct template *t, const char *text, struct buf *out)
 {
     while (*text) {
         size_t plain = strcspn(text, "@");
@@ -77,7 +44,31 @@ static void put_line(const struct template *t, const char *text, struct buf *out
             buf_put_u8(out, (uint8_t)*text++);
         }
     }
-    buf_put_u8(out, '\n');
+}
+
+/* "@name word@" alone on a line. */
+static int put_list(const struct template *t, char *tag, struct buf *out)
+{
+    const struct template_list *l = t->lists;
+    struct buf full = BUF_INIT;
+    size_t size = strlen(tag);
+
+    if (size == 0 || tag[size - 1] != '@') {
+        return complain(t, "a list ends with @:", tag);
+    }
+    tag[size - 1] = 0;
+    char *word = tag + strcspn(tag, " ");
+    word += *word ? (*word = 0, 1) : 0;
+    while (l->name && strcmp(l->name, tag) != 0) {
+        l++;
+    }
+    if (!l->name) {
+        return complain(t, "there is no list", tag);
+    }
+    put_text(t, word, &full);
+    int code = l->put(buf_str(&full), out);
+    buf_done(&full);
+    return code ? complain(t, "there is nothing of the name", word) : 0;
 }
 
 static int put_lines(struct template *t, FILE *in, struct buf *out)
@@ -91,7 +82,8 @@ static int put_lines(struct template *t, FILE *in, struct buf *out)
         if (line[0] == '@') {
             code = put_list(t, line + 1, out);
         } else {
-            put_line(t, line, out);
+            put_text(t, line, out);
+            buf_put_u8(out, '\n');
         }
     }
     return code;
