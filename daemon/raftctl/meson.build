@@ -34,7 +34,7 @@ raftctl_sources = files(
   'setup/authority.c', 'setup/certificate.c', 'setup/inquiry.c', 'setup/invitation.c', 'setup/pem.c', 'setup/secret.c',
   'setup/endpoint.c', 'setup/invite.c', 'setup/roster.c',
   'setup/conf_text.c', 'setup/details.c', 'setup/init.c', 'setup/join.c', 'setup/line_input.c', 'setup/next_step.c',
-  'setup/node_data.c', 'setup/renewal.c', 'setup/settings_plan.c', 'setup/site.c', 'setup/site_settings.c',
+  'setup/node_data.c', 'setup/renewal.c', 'setup/settings_plan.c', 'setup/site.c',
   'data/owner.c', 'data/place.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,

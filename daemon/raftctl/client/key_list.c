@@ -1,7 +1,6 @@
 #include "raftctl/client/key_list.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "raftctl/client/output.h"

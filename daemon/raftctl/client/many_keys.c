@@ -150,9 +150,8 @@ static int take_answer(void *arg, int failed, struct buf *text, struct ctl_error
 
 static void put_tally(const struct tally *t, struct buf *out)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_u64(&j, "deleted", t->count);
     jw_u64(&j, "revision", t->revision);
     if (t->released.size > 0) {

@@ -1,7 +1,6 @@
 #include "raftctl/data/commands.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"

@@ -65,9 +65,8 @@ json_t *follow_unreachable(const json_t *last, const char *reason)
 static json_t *lock_unreachable(const char *lock, const char *reason)
 {
     struct buf text = BUF_INIT;
-    struct jw j = jw_begin(&text);
+    struct jw j = jw_open(&text);
 
-    jw_object(&j, NULL);
     jw_bytes(&j, "lock", lock, strlen(lock));
     jw_str(&j, "state", "unreachable");
     jw_bool(&j, "is_leader", false);

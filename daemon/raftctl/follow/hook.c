@@ -1,7 +1,6 @@
 #include "raftctl/follow/hook.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>

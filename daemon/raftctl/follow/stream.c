@@ -1,7 +1,5 @@
 #include "raftctl/follow/stream.h"
 
-#include <inttypes.h>
-
 #include "base/human.h"
 #include "base/mono.h"
 #include "raftctl/client/call.h"

@@ -183,11 +183,18 @@ static int check_times(const struct authority *a, const char *key_path, struct c
     return 0;
 }
 
-static int take_key(struct authority *a, const struct buf *key, const char *key_path,
-                    struct ctl_error *e)
+static int take(struct authority *a, const char *ca_path, const struct buf *key,
+                const char *key_path, struct ctl_error *e)
 {
     bool has_password = false;
 
+    if (sk_X509_num(a->known) == 0) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "%s contains no certificate. Copy that file from another member", ca_path);
+    }
+    for (int i = 0; i < sk_X509_num(a->known); i++) {
+        pem_put_certificate(sk_X509_value(a->known, i), &a->trusted);
+    }
     a->key = pem_key(key, &has_password);
     if (has_password) {
         return ctl_fail(e, -RD_EINVALID,
@@ -200,23 +207,6 @@ static int take_key(struct authority *a, const struct buf *key, const char *key_
                         "%s contains no private key in PEM format. Give the key of the authority "
                         "with --ca-key",
                         key_path);
-    }
-    return 0;
-}
-
-static int take(struct authority *a, const char *ca_path, const struct buf *key,
-                const char *key_path, struct ctl_error *e)
-{
-    if (sk_X509_num(a->known) == 0) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "%s contains no certificate. Copy that file from another member", ca_path);
-    }
-    for (int i = 0; i < sk_X509_num(a->known); i++) {
-        pem_put_certificate(sk_X509_value(a->known, i), &a->trusted);
-    }
-    int code = take_key(a, key, key_path, e);
-    if (code) {
-        return code;
     }
     STACK_OF(X509) *beside = pem_certificates(key);
     rd_assert(X509_add_certs(a->known, beside, X509_ADD_FLAG_UP_REF) == 1);
@@ -414,22 +404,6 @@ static int make_node(const struct authority *a, const struct authority_request *
     return is_made ? 0 : fail_in_openssl("the certificate", e);
 }
 
-/* An operator's own authority may lack its root, have a weak key, or restrict the names. */
-static int check_accepted(const struct pem_node *node, struct ctl_error *e)
-{
-    struct buf why = BUF_INIT;
-    struct tls_context *x = pem_context(node, &why);
-    int code = x ? 0
-                 : ctl_fail(e, -RD_EINVALID,
-                            "members would refuse a certificate of this authority: %s. See \"Your "
-                            "own authority\" in docs/tls.md",
-                            buf_str(&why));
-
-    tls_context_unref(x);
-    buf_done(&why);
-    return code;
-}
-
 int authority_issue(const struct authority *a, const struct authority_request *request,
                     struct buf *cert, struct buf *key, struct ctl_error *e)
 {
@@ -439,5 +413,12 @@ int authority_issue(const struct authority *a, const struct authority_request *r
 
     code = code ? code : make_node(a, request, names, cert, key, e);
     GENERAL_NAMES_free(names);
-    return code ? code : check_accepted(&node, e);
+    /* An operator's own authority may lack its root, have a weak key, or restrict the names. */
+    if (code == 0 && !pem_is_usable(&node, e)) {
+        return ctl_fail(e, e->code,
+                        "members would refuse a certificate of this authority: %s. See \"Your "
+                        "own authority\" in docs/tls.md",
+                        e->message);
+    }
+    return code;
 }

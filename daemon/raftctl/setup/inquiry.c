@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "net/net.h"
 #include "raft/membership.h"
 #include "raftctl/client/output.h"
@@ -242,25 +241,18 @@ static void fill_hello(const struct invitation *in, struct peer_hello *hello)
 int inquiry_ask(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e)
 {
     const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
-    struct buf why = BUF_INIT;
-    struct tls_context *tls = pem_context(&node, &why);
+    struct tls_context *tls = pem_context(&node, e);
+    struct inquiry q = {.in = in, .began = mono_now_ms()};
     struct sigaction before;
 
     if (!tls) {
-        (void)ctl_fail(e, -RD_EINVALID, "the certificate cannot be used: %s", buf_str(&why));
-        buf_done(&why);
-        return -RD_EINVALID;
+        return ctl_fail(e, e->code, "the certificate cannot be used: %s", e->message);
     }
-    struct inquiry *q = mem_zalloc(sizeof *q);
-    q->in = in;
-    q->began = mono_now_ms();
-    fill_hello(in, &q->hello);
+    fill_hello(in, &q.hello);
     log_set_level(LOG_ERROR); /* the error has the reasons that net/ would log */
     (void)sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, &before);
-    ask(ctl, q, tls);
+    ask(ctl, &q, tls);
     (void)sigaction(SIGPIPE, &before, NULL);
-    int code = judge(q, e);
-    mem_free(q);
     tls_context_unref(tls);
-    return code;
+    return judge(&q, e);
 }

@@ -103,7 +103,6 @@ static int check(const struct invitation *in, struct ctl_error *e)
 {
     const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
     const char *field = wrong_field(in);
-    struct buf why = BUF_INIT;
 
     if (field) {
         return ctl_fail(e, -RD_EINVALID,
@@ -111,14 +110,11 @@ static int check(const struct invitation *in, struct ctl_error *e)
                         "or control characters, and an address is HOST:PORT",
                         field);
     }
-    struct tls_context *x = pem_context(&node, &why);
-    int code =
-        x ? 0
-          : ctl_fail(e, -RD_EINVALID, "the certificate in the line cannot be used: %s. " AGAIN,
-                     buf_str(&why));
-    tls_context_unref(x);
-    buf_done(&why);
-    return code;
+    if (!pem_is_usable(&node, e)) {
+        return ctl_fail(e, e->code, "the certificate in the line cannot be used: %s. " AGAIN,
+                        e->message);
+    }
+    return 0;
 }
 
 /* ---- Encoding ---- */

@@ -121,10 +121,13 @@ static int open_authority(struct invite *v, struct ctl_error *e)
     return authority_open(&files, &v->authority, e);
 }
 
-static int check_node(const struct invite *v, struct ctl_error *e)
+static int ask_node(struct invite *v, struct ctl_error *e)
 {
     const struct roster *r = &v->roster;
 
+    if (roster_ask(v->ctl, &v->roster, e)) {
+        return e->code;
+    }
     if (r->self != v->config.node_id || strcmp(r->cluster, v->config.cluster_name) != 0 ||
         !r->has_tls) {
         return ctl_fail(e, -RD_EWRONG_CLUSTER,
@@ -139,13 +142,6 @@ static int check_node(const struct invite *v, struct ctl_error *e)
                         r->cluster);
     }
     return 0;
-}
-
-static int ask_node(struct invite *v, struct ctl_error *e)
-{
-    int code = roster_ask(v->ctl, &v->roster, e);
-
-    return code ? code : check_node(v, e);
 }
 
 static bool is_voting(const struct roster_member *m)
@@ -435,14 +431,14 @@ static bool is_set_up_by_hand(const struct invite *v)
 static int make_line(struct invite *v, struct ctl_error *e)
 {
     const struct buf *trusted = authority_trusted(v->authority);
-    const struct authority_request request = {
-        .cluster = v->config.cluster_name,
-        .id = v->in.id,
-        .name = v->in.name,
-        .address = v->in.address,
-        .hosts = v->inv->set[OPT_HOST] ? v->inv->text[OPT_HOST] : NULL,
-        .is_by_hand = v->inv->set[OPT_RENEW] && is_set_up_by_hand(v),
-        .days = v->inv->set[OPT_DAYS] ? (uint32_t)v->inv->number[OPT_DAYS] : 0};
+    const struct authority_request request = {.cluster = v->config.cluster_name,
+                                              .id = v->in.id,
+                                              .name = v->in.name,
+                                              .address = v->in.address,
+                                              .hosts = v->inv->text[OPT_HOST],
+                                              .is_by_hand =
+                                                  v->inv->set[OPT_RENEW] && is_set_up_by_hand(v),
+                                              .days = (uint32_t)v->inv->number[OPT_DAYS]};
     int code = authority_issue(v->authority, &request, &v->in.cert, &v->in.key, e);
 
     memcpy(v->in.cluster, v->config.cluster_name, sizeof v->in.cluster);
@@ -554,9 +550,8 @@ static void protect_output(const struct invite *v)
 
 static void put_json(struct invite *v, struct buf *out)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_u64(&j, "id", v->in.id);
     jw_str_or_null(&j, "name", v->in.name);
     jw_str(&j, "address", v->in.address);

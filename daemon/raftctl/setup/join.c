@@ -66,14 +66,12 @@ static bool has_equal_files(const struct join *j)
     struct buf key = BUF_INIT, text = BUF_INIT;
     const struct pem_node own = {&j->cert, &key, &j->ca, j->in->cluster, j->in->id};
     struct ctl_error ignored;
-    struct tls_context *tls =
-        site_read(j->site->files[SITE_KEY], &key, NULL, &ignored) ? NULL : pem_context(&own, &text);
-    const bool has = tls && has_bytes(j, SITE_CA, &j->in->ca) &&
+    const bool has = site_read(j->site->files[SITE_KEY], &key, NULL, &ignored) == 0 &&
+                     pem_is_usable(&own, &ignored) && has_bytes(j, SITE_CA, &j->in->ca) &&
                      certificate_check_time(&j->cert, &ignored) == 0 &&
                      !certificate_lost_hosts(&j->cert, &j->in->cert, &text) &&
                      !certificate_lost_hosts(&j->in->cert, &j->cert, &text);
 
-    tls_context_unref(tls);
     secret_done(&key);
     buf_done(&text);
     return has;

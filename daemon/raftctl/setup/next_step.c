@@ -50,11 +50,10 @@ void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *
 
 static void put_json(const struct site *s, const struct next_step *n, struct buf *out)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
     struct buf start = BUF_INIT;
 
     next_step_put_start(s, &start);
-    jw_object(&j, NULL);
     jw_bool(&j, "changed", n->is_changed);
     jw_str(&j, "cluster", n->node->cluster);
     jw_u64(&j, "id", n->node->id);

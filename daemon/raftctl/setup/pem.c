@@ -101,22 +101,32 @@ struct pem_date pem_date(const ASN1_TIME *time)
     return date;
 }
 
-struct tls_context *pem_context(const struct pem_node *node, struct buf *why)
+struct tls_context *pem_context(const struct pem_node *node, struct ctl_error *e)
 {
     const struct tls_objects objects = {.chain = pem_certificates(node->cert),
                                         .key = pem_key(node->key, NULL),
                                         .ca = pem_certificates(node->ca),
                                         .cluster = node->cluster,
                                         .id = node->id};
-    struct tls_context *x = NULL;
+    const bool is_whole = objects.key && sk_X509_num(objects.chain) > 0;
+    struct buf why = BUF_INIT;
+    struct tls_context *x = is_whole ? tls_context_from(&objects, &why) : NULL;
 
-    if (objects.key && sk_X509_num(objects.chain) > 0) {
-        x = tls_context_from(&objects, why);
-    } else {
-        buf_put_str(why, "the certificate or its key is missing");
+    if (!x) {
+        (void)ctl_fail(e, -RD_EINVALID, "%s",
+                       is_whole ? buf_str(&why) : "the certificate or its key is missing");
     }
+    buf_done(&why);
     pem_free_certificates(objects.chain);
     pem_free_certificates(objects.ca);
     EVP_PKEY_free(objects.key);
     return x;
+}
+
+bool pem_is_usable(const struct pem_node *node, struct ctl_error *e)
+{
+    struct tls_context *x = pem_context(node, e);
+
+    tls_context_unref(x);
+    return x != NULL;
 }

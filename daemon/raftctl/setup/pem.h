@@ -31,7 +31,8 @@ struct pem_node { /* the contents of the three files of [tls] */
     uint32_t id;
 };
 
-/* NULL: raftd would refuse these files, and a phrase was appended to `why`. */
-struct tls_context *pem_context(const struct pem_node *node, struct buf *why);
+/* NULL: raftd would refuse these files, and the error has a phrase that says why. */
+struct tls_context *pem_context(const struct pem_node *node, struct ctl_error *e);
+bool pem_is_usable(const struct pem_node *node, struct ctl_error *e); /* the same, as a check */
 
 #endif

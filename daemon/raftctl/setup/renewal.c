@@ -157,8 +157,7 @@ static int print(const struct ctl *ctl, const struct renewal *r, struct ctl_erro
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        struct jw j = jw_begin(&out);
-        jw_object(&j, NULL);
+        struct jw j = jw_open(&out);
         jw_bool(&j, "renewed", true);
         jw_str(&j, "cluster", r->in->cluster);
         jw_u64(&j, "id", r->in->id);

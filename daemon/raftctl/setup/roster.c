@@ -112,11 +112,8 @@ struct roster_label roster_label(const struct roster_member *m)
 {
     struct roster_label label;
 
-    if (m->name[0]) {
-        (void)snprintf(label.text, sizeof label.text, "%s (node %" PRIu32 ")", m->name, m->id);
-    } else {
-        (void)snprintf(label.text, sizeof label.text, "node %" PRIu32, m->id);
-    }
+    (void)snprintf(label.text, sizeof label.text,
+                   m->name[0] ? "%s (node %" PRIu32 ")" : "%snode %" PRIu32, m->name, m->id);
     return label;
 }
 
