@@ -74,20 +74,22 @@ static void refuse_connection(int fd, uint32_t limit)
     (void)close(fd);
 }
 
-void admin_conn_accept(struct admin *a, int fd)
+bool admin_conn_accept(void *admin, int fd, const struct sockaddr *from)
 {
+    struct admin *a = admin;
     struct credentials who;
 
+    (void)from;
     if (credentials_get(fd, &who)) {
         (void)close(fd);
-        return;
+        return true;
     }
     bool may_change = credentials_allow(&who, &a->policy, ADMIN_CHANGE);
     uint32_t limit = limit_reached(a, &who, may_change);
     if (limit) {
         credentials_done(&who);
         refuse_connection(fd, limit);
-        return;
+        return true;
     }
     struct admin_conn *c = mem_zalloc(sizeof *c);
     c->admin = a;
@@ -107,6 +109,7 @@ void admin_conn_accept(struct admin *a, int fd)
     if (a->draining) {
         (void)shutdown(fd, SHUT_RD);
     }
+    return true;
 }
 
 void admin_conns_drain(struct admin *a)

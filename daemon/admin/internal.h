@@ -5,13 +5,12 @@
 #ifndef RAFTD_ADMIN_INTERNAL_H
 #define RAFTD_ADMIN_INTERNAL_H
 
-#include <event2/listener.h>
 #include <sys/queue.h>
 
 #include "admin/admin.h"
 #include "admin/credentials.h"
 #include "base/mono.h"
-#include "base/shortage.h"
+#include "net/listener.h"
 #include "net/unix_socket.h"
 
 enum {
@@ -26,7 +25,6 @@ enum {
      * connection is closed if its client reads nothing for ADMIN_CROWDED_MS. */
     ADMIN_STREAM_BYTES_MAX = 64 << 20,
     ADMIN_CROWDED_MS = 1000,
-    ADMIN_ACCEPTS_MAX = 64,     /* per turn; the others wait for the next turn */
     ADMIN_READ_SIZE = 64 << 10, /* one recv */
     /* from users without permission for changes, whose requests are small */
     ADMIN_ASK_FRAME_MAX = 16 << 10,
@@ -85,10 +83,7 @@ struct admin {
     struct event_base *base;
     struct admin_ops ops;
     struct credentials_policy policy;
-    struct evconnlistener *listener;
-    struct event *listener_retry; /* listens again after a lack of descriptors */
-    struct shortage shortage;
-    uint32_t accepted; /* in this turn */
+    struct listener *listener;
     bool draining;
     struct unix_socket_file file;
     LIST_HEAD(, admin_conn) conns;
@@ -130,7 +125,7 @@ void replies_flush(struct admin *a);
 
 /* ---- connection.c ---- */
 
-void admin_conn_accept(struct admin *a, int fd); /* takes the socket */
+listener_cb admin_conn_accept;
 /* After replies were sent: read again where a limit is no longer reached, and close connections
  * that are done. */
 void admin_conns_turn(struct admin *a);

@@ -1,12 +1,9 @@
 /* The socket file, and the listener that accepts clients. */
-#include <errno.h>
 #include <grp.h>
 #include <poll.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "admin/internal.h"
-#include "base/check.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -31,51 +28,9 @@ static bool find_group(const char *name, gid_t *out)
 
 /* ---- The listener ---- */
 
-static void accept_cb(struct evconnlistener *listener, evutil_socket_t fd, struct sockaddr *address,
-                      int size, void *arg)
-{
-    (void)address;
-    (void)size;
-    struct admin *a = arg;
-
-    shortage_over(&a->shortage, "admin");
-    admin_conn_accept(a, fd);
-    if (++a->accepted == ADMIN_ACCEPTS_MAX) {
-        (void)evconnlistener_disable(listener); /* else libevent accepts as long as clients wait */
-    }
-}
-
-/* While the listener is disabled for lack of descriptors, nothing is accepted. So the count
- * shows which of the two limits has disabled it. */
-static void listen_turn(struct admin *a)
-{
-    if (a->accepted == ADMIN_ACCEPTS_MAX) {
-        (void)evconnlistener_enable(a->listener);
-    }
-    a->accepted = 0;
-}
-
-static void retry_cb(evutil_socket_t fd, short what, void *arg)
-{
-    struct admin *a = arg;
-
-    (void)fd;
-    (void)what;
-    (void)evconnlistener_enable(a->listener);
-}
-
-/* Without descriptors the listener would stay readable, and the loop would spin. */
-static void accept_error_cb(struct evconnlistener *listener, void *arg)
-{
-    struct admin *a = arg;
-
-    shortage_note(&a->shortage, "admin", errno);
-    (void)evconnlistener_disable(listener);
-    (void)event_add(a->listener_retry, MONO_TIMEVAL(SHORTAGE_REST_MS));
-}
-
 static int open_listener(struct admin *a, const struct admin_config *config)
 {
+    static struct listener_kind kind = {.room = "admin", .backlog = 128};
     const struct unix_socket_config local = {.option = "[admin] socket",
                                              .path = config->socket_path,
                                              .mode = config->mode,
@@ -87,15 +42,14 @@ static int open_listener(struct admin *a, const struct admin_config *config)
     if (code) {
         return code;
     }
-    a->listener = evconnlistener_new(a->base, accept_cb, a,
-                                     LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 128, fd);
-    if (!a->listener) {
+    a->listener = listener_open(a->base, &kind, admin_conn_accept, a);
+    code = listener_add(a->listener, fd);
+    if (code) {
         log_error("admin", "cannot listen on the admin socket",
-                  LOG_STR("socket", config->socket_path), LOG_STR("why", err_text(-errno)));
-        (void)close(fd);
+                  LOG_STR("socket", config->socket_path), LOG_STR("why", err_text(code)));
         return -RD_ECONFIG;
     }
-    evconnlistener_set_error_cb(a->listener, accept_error_cb);
+    listener_start(a->listener);
     return 0;
 }
 
@@ -125,8 +79,6 @@ int admin_open(struct event_base *base, const struct admin_config *config,
     TAILQ_INIT(&a->dirty);
     TAILQ_INIT(&a->queue);
     a->read_buffer = mem_alloc(ADMIN_READ_SIZE);
-    a->listener_retry = evtimer_new(base, retry_cb, a);
-    rd_assert(a->listener_retry);
     set_policy(a, config->group);
     int code = open_listener(a, config);
     if (code) {
@@ -139,7 +91,6 @@ int admin_open(struct event_base *base, const struct admin_config *config,
 
 void admin_flush(struct admin *a)
 {
-    listen_turn(a);
     replies_flush(a);
     admin_conns_turn(a);
 }
@@ -153,7 +104,7 @@ void admin_drain(struct admin *a)
 
 bool admin_is_drained(const struct admin *a)
 {
-    struct pollfd waiting = {.fd = evconnlistener_get_fd(a->listener), .events = POLLIN};
+    struct pollfd waiting = {.fd = a->listener->fds[0], .events = POLLIN};
 
     return poll(&waiting, 1, 0) == 0 && admin_conns_are_drained(a);
 }
@@ -164,11 +115,8 @@ void admin_close(struct admin *a)
         return;
     }
     unix_socket_remove(&a->file);
-    if (a->listener) {
-        evconnlistener_free(a->listener);
-    }
+    listener_free(a->listener);
     admin_conns_free(a);
-    event_free(a->listener_retry);
     mem_free(a->read_buffer);
     mem_free(a);
 }

@@ -8,7 +8,6 @@
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
-#include <event2/listener.h>
 #include <sys/queue.h>
 #include <time.h>
 
@@ -21,7 +20,6 @@
 
 enum {
     HTTP_SWEEP_MS = 100,
-    HTTP_ACCEPTS_MAX = 64, /* per turn, so that many connections do not block the loop */
     HTTP_READ_MAX = 64 << 10,
     HTTP_WRITE_MAX = 256 << 10,                 /* of one connection in a turn */
     HTTP_READ_AHEAD_MAX = 2 * HTTP_HEADERS_MAX, /* bytes of pipelined requests */
@@ -83,12 +81,8 @@ struct http_server {
     struct event_base *base;
     struct http_server_config config; /* its addresses are not kept */
     struct unix_socket_file files[HTTP_LISTEN_MAX];
-    struct evconnlistener *listeners[HTTP_LISTEN_MAX * (LISTENER_SOCKETS_MAX + 1)];
-    uint32_t listeners_count;
-    uint32_t own_listeners; /* the first ones; the others are inherited */
-    uint32_t accepted;      /* connections since the last turn */
-    /* Index of the listener that is enabled first, modulo their number. */
-    uint32_t first_listener;
+    struct listener *listener;
+    int own_sockets;         /* its first ones; the others are inherited */
     struct tunnels *tunnels; /* NULL: no HTTPS */
     mono_ms now;             /* time of the turn */
     struct http_conns conns; /* oldest first */
@@ -136,12 +130,6 @@ void traffic_open(struct http_server *h, int fd, bool is_tcp); /* takes the desc
 
 /* sweep.c */
 void sweep_run(struct http_server *h);
-
-/* listen.c */
-int listen_open(struct http_server *h, const struct http_listen *listen);
-void listen_turn(struct http_server *h);
-void listen_stop(struct http_server *h);
-void listen_close(struct http_server *h);
 
 /* request.c */
 struct http_request *request_new(struct http_conn *c);

@@ -1,7 +1,6 @@
 #include "net/listener.h"
 
 #include <errno.h>
-#include <event2/event_struct.h>
 #include <event2/util.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -13,14 +12,9 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/shortage.h"
 #include "net/socket.h"
 
-enum {
-    LISTENER_BACKLOG = 128,
-    /* Per turn, so that a flood of connections does not block the loop. */
-    LISTENER_ACCEPTS_MAX = 64,
-};
+enum { LISTENER_BACKLOG = 128 };
 
 union listener_place {
     struct sockaddr any;
@@ -28,22 +22,10 @@ union listener_place {
     struct sockaddr_in6 in6;
 };
 
-struct listener {
-    int fds[LISTENER_SOCKETS_MAX];
-    struct event readable[LISTENER_SOCKETS_MAX];
-    int count;
-    bool is_held;
-    bool is_resting;
-    struct shortage shortage;
-    struct event rested;
-    listener_cb *cb;
-    void *arg;
-};
-
 static void listener_settle(struct listener *l)
 {
     for (int i = 0; i < l->count; i++) {
-        if (l->is_held || l->is_resting) {
+        if (l->is_held || evtimer_pending(&l->rest, NULL)) {
             (void)event_del(&l->readable[i]);
         } else {
             (void)event_add(&l->readable[i], NULL);
@@ -51,24 +33,34 @@ static void listener_settle(struct listener *l)
     }
 }
 
-/* Pauses for a while. The kernel keeps the connection in the backlog, and would report it
- * without end. */
-static void listener_rest(struct listener *l, int error)
+static void listener_rested(evutil_socket_t fd, short what, void *listener)
 {
-    shortage_note(&l->shortage, "net", error);
-    (void)event_add(&l->rested, MONO_TIMEVAL(SHORTAGE_REST_MS));
-    l->is_resting = true;
-    listener_settle(l);
-}
-
-static void listener_rested(evutil_socket_t fd, short what, void *arg)
-{
-    struct listener *l = arg;
-
     (void)fd;
     (void)what;
-    l->is_resting = false;
-    listener_settle(l);
+    listener_settle(listener);
+}
+
+/* After an error, the kernel keeps the connection in the backlog, and would report it without end. */
+void listener_accept(struct listener *l, int fd, int most)
+{
+    for (int i = 0; i < most; i++) {
+        struct sockaddr_storage from;
+        socklen_t size = sizeof from;
+        int accepted = accept4(fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (accepted >= 0) {
+            shortage_over(&l->kind->shortage, l->kind->room);
+            if (!l->cb(l->arg, accepted, (struct sockaddr *)&from)) {
+                return;
+            }
+        } else if (errno == EAGAIN) {
+            return;
+        } else if (errno != EINTR && errno != ECONNABORTED) {
+            shortage_note(&l->kind->shortage, l->kind->room, errno);
+            (void)event_add(&l->rest, MONO_TIMEVAL(SHORTAGE_REST_MS));
+            listener_settle(l);
+            return;
+        }
+    }
 }
 
 static void listener_readable(evutil_socket_t fd, short what, void *arg)
@@ -76,23 +68,7 @@ static void listener_readable(evutil_socket_t fd, short what, void *arg)
     struct listener *l = arg;
 
     (void)what;
-    for (int i = 0; i < LISTENER_ACCEPTS_MAX; i++) {
-        struct sockaddr_storage from;
-        socklen_t size = sizeof from;
-        int accepted = accept4(fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (accepted >= 0) {
-            shortage_over(&l->shortage, "net");
-            if (!l->cb(l->arg, accepted, (struct sockaddr *)&from)) {
-                return;
-            }
-        } else if (errno == EAGAIN) {
-            return;
-        } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            listener_rest(l, errno);
-            return;
-        }
-        /* Any other error is that of one connection, which ended before it was accepted. */
-    }
+    listener_accept(l, fd, l->count < LISTENER_ACCEPTS_MAX ? LISTENER_ACCEPTS_MAX / l->count : 1);
 }
 
 /* These two return 0, or -errno. */
@@ -156,22 +132,6 @@ static int look_up(const struct host_port *address, struct evutil_addrinfo **out
     return evutil_getaddrinfo(address->host, port, &hints, out);
 }
 
-static int listener_resolve(const struct host_port *address, const char *option,
-                            struct evutil_addrinfo **out)
-{
-    int code = look_up(address, out);
-
-    if (code) {
-        log_error("net",
-                  "cannot listen: the host cannot be resolved (yet), write an address of this "
-                  "machine or see to its resolver",
-                  LOG_STR("option", option), LOG_STR("host", address->host),
-                  LOG_STR("error", evutil_gai_strerror(code)));
-        return -RD_ENO_ADDRESS;
-    }
-    return 0;
-}
-
 /* Tells errors that may go away by themselves from those that need another configuration. */
 static int listener_refuse(const struct host_port *address, const char *option, int error)
 {
@@ -198,19 +158,19 @@ static int listener_refuse(const struct host_port *address, const char *option, 
     return reasons[i].code;
 }
 
-static void place_of(int fd, union listener_place *place)
+static union listener_place place_of(int fd)
 {
-    socklen_t size = sizeof *place;
+    union listener_place place = {.in6 = {0}};
+    socklen_t size = sizeof place;
 
-    memset(place, 0, sizeof *place);
-    rd_assert(getsockname(fd, &place->any, &size) == 0);
+    rd_assert(getsockname(fd, &place.any, &size) == 0);
+    return place;
 }
 
 static uint16_t port_of(int fd)
 {
-    union listener_place place;
+    const union listener_place place = place_of(fd);
 
-    place_of(fd, &place);
     return ntohs(place.any.sa_family == AF_INET6 ? place.in6.sin6_port : place.in.sin_port);
 }
 
@@ -254,10 +214,15 @@ static int bind_all(const struct host_port *address, const char *option, int typ
     struct evutil_addrinfo *list = NULL;
     int error = 0;
     int count = 0;
-    int code = listener_resolve(address, option, &list);
+    int code = look_up(address, &list);
 
     if (code) {
-        return code;
+        log_error("net",
+                  "cannot listen: the host cannot be resolved (yet), write an address of this "
+                  "machine or see to its resolver",
+                  LOG_STR("option", option), LOG_STR("host", address->host),
+                  LOG_STR("error", evutil_gai_strerror(code)));
+        return -RD_ENO_ADDRESS;
     }
     for (struct evutil_addrinfo *ai = list; ai && count < LISTENER_SOCKETS_MAX; ai = ai->ai_next) {
         if (count > 0) { /* use the port of the first socket */
@@ -296,25 +261,44 @@ int listener_bind_udp(const struct host_port *address, const char *option,
     return bind_all(address, option, SOCK_DGRAM, 0, fds);
 }
 
+struct listener *listener_open(struct event_base *base, struct listener_kind *kind, listener_cb *cb,
+                               void *arg)
+{
+    struct listener *l = mem_alloc(sizeof *l);
+
+    *l = (struct listener){.kind = kind, .cb = cb, .arg = arg};
+    rd_assert(!event_assign(&l->rest, base, -1, 0, listener_rested, l));
+    return l;
+}
+
+int listener_add(struct listener *l, int fd)
+{
+    if (listen(fd, l->kind->backlog)) {
+        int code = -errno;
+
+        (void)close(fd);
+        return code;
+    }
+    rd_assert(!event_assign(&l->readable[l->count], event_get_base(&l->rest), fd,
+                            EV_READ | EV_PERSIST, listener_readable, l));
+    l->fds[l->count++] = fd;
+    return 0;
+}
+
 int listener_new(struct event_base *base, const struct host_port *address, uint32_t user_timeout_ms,
                  listener_cb *cb, void *arg, struct listener **out)
 {
-    struct listener *l = mem_zalloc(sizeof *l);
-    int count = listener_bind(address, "[node] listen", user_timeout_ms, l->fds);
+    static struct listener_kind kind = {.room = "net", .backlog = LISTENER_BACKLOG};
+    int fds[LISTENER_SOCKETS_MAX];
+    int count = listener_bind(address, "[node] listen", user_timeout_ms, fds);
 
     if (count < 0) {
-        mem_free(l);
         return count;
     }
-    l->count = count;
-    l->cb = cb;
-    l->arg = arg;
+    *out = listener_open(base, &kind, cb, arg);
     for (int i = 0; i < count; i++) {
-        rd_assert(!event_assign(&l->readable[i], base, l->fds[i], EV_READ | EV_PERSIST,
-                                listener_readable, l));
+        rd_assert(listener_add(*out, fds[i]) == 0); /* it listens already */
     }
-    rd_assert(!event_assign(&l->rested, base, -1, 0, listener_rested, l));
-    *out = l;
     return 0;
 }
 
@@ -340,7 +324,7 @@ void listener_free(struct listener *l)
         (void)event_del(&l->readable[i]);
         (void)close(l->fds[i]);
     }
-    (void)event_del(&l->rested);
+    (void)event_del(&l->rest);
     mem_free(l);
 }
 
@@ -350,9 +334,8 @@ void listener_address(const struct listener *l, char *text, size_t size)
 
     text[0] = 0;
     for (int i = 0; i < l->count && used < size; i++) {
-        union listener_place place;
+        const union listener_place place = place_of(l->fds[i]);
         char host[NI_MAXHOST] = "";
-        place_of(l->fds[i], &place);
         (void)getnameinfo(&place.any, sizeof place, host, sizeof host, NULL, 0, NI_NUMERICHOST);
         bool is_six = place.any.sa_family == AF_INET6;
         used += (size_t)snprintf(text + used, size - used, is_six ? "%s[%s]:%u" : "%s%s:%u",
@@ -382,20 +365,14 @@ bool listener_would_be_local(const struct host_port *address)
     return is_local;
 }
 
-bool listener_socket_is_local(int fd)
-{
-    union listener_place place;
-
-    place_of(fd, &place);
-    return place.any.sa_family == AF_UNIX || is_loopback(&place);
-}
-
 bool listener_is_local(const struct listener *l)
 {
-    bool is_local = true;
-
     for (int i = 0; i < l->count; i++) {
-        is_local = is_local && listener_socket_is_local(l->fds[i]);
+        const union listener_place place = place_of(l->fds[i]);
+
+        if (place.any.sa_family != AF_UNIX && !is_loopback(&place)) {
+            return false;
+        }
     }
-    return is_local;
+    return true;
 }

@@ -1,22 +1,28 @@
-/* listener.h - listening TCP sockets, and the one that members connect to.
+/* listener.h - listening sockets, and the accepting of connections on them.
  *
  * If the process has no descriptors left, the listener pauses (shortage.h). Otherwise the loop
  * would spin, because it cannot accept the waiting connection.
  *
  * Threads:   loop thread only.
- * Ownership: accepted descriptors (non-blocking, close-on-exec, tuned) belong to the callback. */
+ * Ownership: accepted descriptors (non-blocking, close-on-exec) belong to the callback. */
 #ifndef RAFTD_NET_LISTENER_H
 #define RAFTD_NET_LISTENER_H
 
 #include <event2/event.h>
+#include <event2/event_struct.h>
 #include <stdbool.h>
 #include <sys/socket.h>
 
+#include "base/shortage.h"
 #include "base/units.h"
 
-struct listener;
-
-enum { LISTENER_SOCKETS_MAX = 8 };
+enum {
+    LISTENER_SOCKETS_MAX = 8, /* of one host name */
+    LISTENER_FDS_MAX = 72,
+    /* Per turn, so that a flood of connections does not block the loop. Each socket of a listener
+     * has an equal share, so a flood on one does not block the others. */
+    LISTENER_ACCEPTS_MAX = 64,
+};
 
 /* Opens listening TCP sockets (non-blocking, close-on-exec, tuned) on each address of this
  * machine that the host resolves to. Returns how many. Or, after one log line with the name of
@@ -31,21 +37,42 @@ int listener_bind_udp(const struct host_port *address, const char *option,
 /* False: accept no more in this pass of the loop. */
 typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);
 
-/* Binds and listens, but accepts nothing before listener_start(). 0, or an error as
- * listener_bind(). */
+struct listener_kind { /* its listeners report a shortage together */
+    const char *room;  /* in the log */
+    int backlog;
+    struct shortage shortage;
+};
+
+struct listener {
+    struct listener_kind *kind;
+    listener_cb *cb;
+    void *arg;
+    int fds[LISTENER_FDS_MAX];
+    struct event readable[LISTENER_FDS_MAX];
+    int count;
+    bool is_held;
+    struct event rest; /* pending during a pause */
+};
+
+/* It has no socket yet, and accepts nothing before listener_start(). */
+struct listener *listener_open(struct event_base *base, struct listener_kind *kind, listener_cb *cb,
+                               void *arg);
+/* Takes a bound, non-blocking socket, and listens on it. 0, or -errno: the socket is closed. */
+int listener_add(struct listener *l, int fd);
+/* The listener that members connect to. 0, or an error as listener_bind(). */
 int listener_new(struct event_base *base, const struct host_port *address, uint32_t user_timeout_ms,
                  listener_cb *cb, void *arg, struct listener **out);
 void listener_start(struct listener *l);
 /* Stops accepting, or goes on. New connections wait in the backlog meanwhile. Call it after
  * listener_start(). */
 void listener_hold(struct listener *l, bool is_held);
-void listener_free(struct listener *l); /* NULL is allowed */
+void listener_accept(struct listener *l, int fd, int most); /* those that wait now on this socket */
+void listener_free(struct listener *l);                     /* NULL is allowed */
 
 /* The addresses in numbers: "127.0.0.1:7400, [::1]:7400". */
 void listener_address(const struct listener *l, char *text, size_t size);
 /* Is it reachable from this host only? */
 bool listener_is_local(const struct listener *l);
-bool listener_socket_is_local(int fd);
 /* The same for an address that is not bound. Blocks while it resolves the host; false if that fails. */
 bool listener_would_be_local(const struct host_port *address);
 

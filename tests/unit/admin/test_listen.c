@@ -165,7 +165,7 @@ static void test_close_leaves_a_foreign_file(void **state)
 /* ---- New connections ---- */
 
 enum {
-    CROWD = 2 * ADMIN_ACCEPTS_MAX - 28
+    CROWD = 2 * LISTENER_ACCEPTS_MAX - 28
 }; /* fits the backlog, and is more than one turn accepts */
 
 static void crowd_open(struct fixture *f, struct client clients[CROWD])
@@ -191,7 +191,7 @@ static void test_a_turn_accepts_so_many(void **state)
 
     crowd_open(f, clients);
     fixture_turn(f);
-    assert_int_equal(f->admin->conns_ever, ADMIN_ACCEPTS_MAX);
+    assert_int_equal(f->admin->conns_ever, LISTENER_ACCEPTS_MAX);
     fixture_turn(f);
     assert_int_equal(f->admin->conns_ever, CROWD);
     crowd_close(clients);
@@ -210,8 +210,8 @@ static void test_a_rest_is_not_ended_by_a_turn(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
     fixture_turn(f);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &old), 0);
-    assert_true(evtimer_pending(f->admin->listener_retry, NULL));
-    for (int i = 0; i < 20 && evtimer_pending(f->admin->listener_retry, NULL); i++) {
+    assert_true(evtimer_pending(&f->admin->listener->rest, NULL));
+    for (int i = 0; i < 20 && evtimer_pending(&f->admin->listener->rest, NULL); i++) {
         assert_int_equal(f->admin->conns_ever, 0);
         fixture_turn(f);
     }

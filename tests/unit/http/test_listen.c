@@ -115,7 +115,7 @@ static void test_a_client_with_a_long_name(void **state)
 
 static void test_a_turn_accepts_a_limited_number(void **state)
 {
-    enum { COUNT = HTTP_ACCEPTS_MAX + 20 };
+    enum { COUNT = LISTENER_ACCEPTS_MAX + 20 };
     static struct client clients[COUNT];
     struct fixture *f = *state;
 
@@ -123,7 +123,7 @@ static void test_a_turn_accepts_a_limited_number(void **state)
         clients[i] = client_open(f);
     }
     fixture_turn(f);
-    assert_int_equal(fixture_stats(f).connections, HTTP_ACCEPTS_MAX);
+    assert_int_equal(fixture_stats(f).connections, LISTENER_ACCEPTS_MAX);
     fixture_turn(f);
     assert_int_equal(fixture_stats(f).connections, COUNT);
     for (size_t i = 0; i < COUNT; i++) {
@@ -134,7 +134,7 @@ static void test_a_turn_accepts_a_limited_number(void **state)
 /* The first listener always has more connections than a turn accepts. */
 static void test_many_connections_on_one_address_do_not_block_the_other(void **state)
 {
-    enum { MORE = HTTP_ACCEPTS_MAX, COUNT = 2 * HTTP_ACCEPTS_MAX - 1 };
+    enum { MORE = LISTENER_ACCEPTS_MAX, COUNT = 2 * LISTENER_ACCEPTS_MAX - 1 };
     static struct client flood[COUNT + MORE];
     struct fixture *f = *state;
     char path[sizeof f->path];

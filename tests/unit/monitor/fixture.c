@@ -267,7 +267,7 @@ struct client client_open_raw(struct fixture *f)
     } else {
         struct sockaddr_in at;
         socklen_t size = sizeof at;
-        assert_int_equal(getsockname(evconnlistener_get_fd(f->monitor->server->listeners[0]),
+        assert_int_equal(getsockname(f->monitor->server->listener->fds[0],
                                      (struct sockaddr *)(void *)&at, &size),
                          0);
         c.fd = raw_connect(ntohs(at.sin_port));
