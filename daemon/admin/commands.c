@@ -6,67 +6,49 @@
 #include "base/err.h"
 #include "base/log.h"
 
-/* ---- The tables ---- */
-
-/* The row after this one, in all tables; NULL: there is none. Begins with `table` 0 and NULL. */
-static const struct admin_command *next_row(const struct admin_ops *ops, size_t *table,
-                                            const struct admin_command *row)
-{
-    row = row ? row + 1 : ops->tables[*table];
-    while (row && !row->name) {
-        row = ops->tables[++*table];
-    }
-    return row;
-}
-
 static const struct admin_command *find(const struct admin_ops *ops, const char *name)
 {
-    const struct admin_command *row = NULL;
-    size_t table = 0;
-
-    do {
-        row = next_row(ops, &table, row);
-    } while (row && (row->name[0] != name[0] || strcmp(row->name, name) != 0));
-    return row;
+    for (const struct admin_command *const *table = ops->tables; *table; table++) {
+        for (const struct admin_command *row = *table; row->name; row++) {
+            if (row->name[0] == name[0] && strcmp(row->name, name) == 0) {
+                return row;
+            }
+        }
+    }
+    return NULL;
 }
 
 /* ---- Refusals ---- */
 
 static void refuse_unknown(struct admin_conn *c, const struct admin_request *r)
 {
-    const struct admin_command *row = NULL;
     struct buf text = BUF_INIT;
-    size_t table = 0;
 
     buf_put_str(&text, "unknown command '");
     for (const char *p = r->command; *p; p++) { /* these bytes may be printed on a terminal */
         buf_put_u8(&text, *p >= 0x20 && *p < 0x7f ? (uint8_t)*p : '?');
     }
     buf_put_str(&text, "': this raftd knows");
-    for (const char *comma = ""; (row = next_row(&c->admin->ops, &table, row)) != NULL;
-         comma = ",") {
-        buf_printf(&text, "%s %s", comma, row->name);
+    for (const struct admin_command *const *table = c->admin->ops.tables; *table; table++) {
+        for (const struct admin_command *row = *table; row->name; row++) {
+            buf_printf(&text, " %s,", row->name);
+        }
     }
+    text.size--; /* the last comma */
     admin_conn_reply(c, r->id, -RD_EINVALID, buf_str(&text));
     buf_done(&text);
-}
-
-static void audit(struct admin *a, const struct credentials *who, const char *command)
-{
-    uint64_t dropped;
-
-    if (admin_may_log(a, &dropped)) {
-        log_warning("admin", "refused a command", LOG_STR("command", command),
-                    LOG_U64("uid", who->uid), LOG_I64("pid", who->pid),
-                    LOG_U64("suppressed", dropped));
-    }
 }
 
 static void refuse_permission(struct admin_conn *c, const struct admin_request *r)
 {
     char text[192];
+    uint64_t dropped;
 
-    audit(c->admin, &c->who, r->command);
+    if (admin_may_log(c->admin, &dropped)) {
+        log_warning("admin", "refused a command", LOG_STR("command", r->command),
+                    LOG_U64("uid", c->who.uid), LOG_I64("pid", c->who.pid),
+                    LOG_U64("suppressed", dropped));
+    }
     (void)snprintf(
         text, sizeof text,
         "this command needs root, raftd's own user or a member of [admin] group; uid %u is "

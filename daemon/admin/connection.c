@@ -1,4 +1,6 @@
-/* Connections: accepted, drained and freed. */
+/* The socket, and its connections: accepted, drained and freed. */
+#include <grp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -6,8 +8,12 @@
 #include "admin/internal.h"
 #include "base/check.h"
 #include "base/err.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "call/calls.h"
+
+/* ---- Connections ---- */
 
 static bool is_answered(const struct admin_conn *c)
 {
@@ -20,10 +26,13 @@ static bool goes_on(const struct admin_conn *c)
     return c->admin->draining && c->watches_open + c->streams_open > 0;
 }
 
-void admin_conns_turn(struct admin *a)
+/* After the replies, it reads again where a limit is no longer reached, and closes connections that
+ * are done. */
+void admin_flush(struct admin *a)
 {
     struct admin_conn *c;
 
+    replies_flush(a);
     if (a->conns_paused == 0 && a->conns_input_ended == 0) {
         return;
     }
@@ -74,7 +83,7 @@ static void refuse_connection(int fd, uint32_t limit)
     (void)close(fd);
 }
 
-bool admin_conn_accept(void *admin, int fd, const struct sockaddr *from)
+static bool accepted(void *admin, int fd, const struct sockaddr *from)
 {
     struct admin *a = admin;
     struct credentials who;
@@ -112,10 +121,12 @@ bool admin_conn_accept(void *admin, int fd, const struct sockaddr *from)
     return true;
 }
 
-void admin_conns_drain(struct admin *a)
+void admin_drain(struct admin *a)
 {
     struct admin_conn *c;
 
+    a->draining = true;
+    unix_socket_remove(&a->file); /* clients that are connecting are still accepted */
     LIST_FOREACH (c, &a->conns, link) {
         c->spared = a->ops.holds(a->ops.server, c->number);
         if (!c->spared) {
@@ -142,8 +153,9 @@ void admin_drop_slow_streams(struct admin *a)
     }
 }
 
-bool admin_conns_are_drained(const struct admin *a)
+bool admin_is_drained(const struct admin *a)
 {
+    struct pollfd waiting = {.fd = a->listener->fds[0], .events = POLLIN};
     const struct admin_conn *c;
 
     LIST_FOREACH (c, &a->conns, link) {
@@ -151,7 +163,7 @@ bool admin_conns_are_drained(const struct admin *a)
             return false;
         }
     }
-    return true;
+    return poll(&waiting, 1, 0) == 0;
 }
 
 static void conn_free(struct admin_conn *c)
@@ -199,16 +211,106 @@ void admin_reap(struct admin *a)
     }
 }
 
-void admin_conns_free(struct admin *a)
+/* ---- The socket ---- */
+
+/* A name goes before a number, as for chgrp. */
+static bool find_group(const char *name, gid_t *out)
 {
-    struct admin_conn *c;
+    char space[16384];
+    struct group entry;
+    struct group *found = NULL;
+    uint64_t number = 0;
+
+    if (getgrnam_r(name, &entry, space, sizeof space, &found) == 0 && found) {
+        number = entry.gr_gid;
+    } else if (units_parse_number(name, 0, UINT32_MAX - 1, &number)) {
+        return false;
+    }
+    *out = (gid_t)number;
+    return true;
+}
+
+static int open_listener(struct admin *a, const struct admin_config *config)
+{
+    static struct listener_kind kind = {.room = "admin", .backlog = 128};
+    const struct unix_socket_config local = {.option = "[admin] socket",
+                                             .path = config->socket_path,
+                                             .mode = config->mode,
+                                             .group_set = a->policy.group_set,
+                                             .group = a->policy.group};
+    int fd = -1;
+    int code = unix_socket_bind(&local, &a->file, &fd);
+
+    if (code) {
+        return code;
+    }
+    a->listener = listener_open(a->base, &kind, accepted, a);
+    code = listener_add(a->listener, fd);
+    if (code) {
+        log_error("admin", "cannot listen on the admin socket",
+                  LOG_STR("socket", config->socket_path), LOG_STR("why", err_text(code)));
+        return -RD_ECONFIG;
+    }
+    listener_start(a->listener);
+    return 0;
+}
+
+static void set_policy(struct admin *a, const char *group)
+{
+    a->policy.daemon_uid = geteuid();
+    if (!*group) {
+        return;
+    }
+    a->policy.group_set = find_group(group, &a->policy.group);
+    if (!a->policy.group_set) {
+        log_warning("admin",
+                    "the group of [admin] does not exist: only root and raftd's own user may "
+                    "change things",
+                    LOG_STR("group", group));
+    }
+}
+
+int admin_open(struct event_base *base, const struct admin_config *config,
+               const struct admin_ops *ops, struct admin **out)
+{
+    struct admin *a = mem_zalloc(sizeof *a);
+    a->base = base;
+    a->ops = *ops;
+    LIST_INIT(&a->conns);
+    LIST_INIT(&a->calls_free);
+    TAILQ_INIT(&a->dirty);
+    TAILQ_INIT(&a->queue);
+    set_policy(a, config->group);
+    int code = open_listener(a, config);
+    if (code) {
+        admin_close(a);
+        return code;
+    }
+    *out = a;
+    return 0;
+}
+
+void admin_close(struct admin *a)
+{
     struct admin_call *call;
 
-    while ((c = LIST_FIRST(&a->conns)) != NULL) {
-        conn_free(c);
+    if (!a) {
+        return;
+    }
+    unix_socket_remove(&a->file);
+    listener_free(a->listener);
+    while (!LIST_EMPTY(&a->conns)) {
+        conn_free(LIST_FIRST(&a->conns));
     }
     while ((call = LIST_FIRST(&a->calls_free)) != NULL) {
         LIST_REMOVE(call, link);
         mem_free(call);
     }
+    mem_free(a);
+}
+
+bool admin_group(const struct admin *a, gid_t *out)
+{
+    *out = a->policy.group;
+    return a->policy.group_set;
 }

@@ -54,14 +54,9 @@ static bool is_in_group(const struct credentials *c, gid_t group)
 bool credentials_allow(const struct credentials *c, const struct credentials_policy *policy,
                        enum admin_permission wanted)
 {
-    switch (wanted) {
-    case ADMIN_ASK:
-        return true;
-    case ADMIN_CHANGE:
-        return c->uid == 0 || c->uid == policy->daemon_uid ||
-               (policy->group_set && is_in_group(c, policy->group));
-    case ADMIN_DENY:
-    default:
-        return false;
+    if (wanted != ADMIN_CHANGE) {
+        return wanted == ADMIN_ASK;
     }
+    return c->uid == 0 || c->uid == policy->daemon_uid ||
+           (policy->group_set && is_in_group(c, policy->group));
 }

@@ -103,7 +103,7 @@ struct admin {
         uint32_t lines;
         uint64_t dropped; /* lines suppressed since the last one */
     } log;
-    uint8_t *read_buffer;
+    uint8_t read_buffer[ADMIN_READ_SIZE];
 };
 
 /* ---- replies.c ---- */
@@ -122,16 +122,6 @@ bool admin_is_crowded(const struct admin *a); /* see ADMIN_STREAM_BYTES_MAX */
 bool admin_may_log(struct admin *a, uint64_t *dropped);
 void replies_write_cb(evutil_socket_t fd, short what, void *conn); /* the socket can take more */
 void replies_flush(struct admin *a);
-
-/* ---- connection.c ---- */
-
-listener_cb admin_conn_accept;
-/* After replies were sent: read again where a limit is no longer reached, and close connections
- * that are done. */
-void admin_conns_turn(struct admin *a);
-void admin_conns_drain(struct admin *a); /* clients can send nothing more */
-bool admin_conns_are_drained(const struct admin *a);
-void admin_conns_free(struct admin *a);
 
 /* requests.c: the socket is readable. Reads, and does nothing else. */
 void requests_read_cb(evutil_socket_t fd, short what, void *conn);

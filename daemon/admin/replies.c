@@ -12,6 +12,13 @@
 
 /* ---- Calls ---- */
 
+static uint32_t *count_of(struct admin_conn *c, enum admin_kind kind)
+{
+    return kind == ADMIN_WATCH    ? &c->watches_open
+           : kind == ADMIN_STREAM ? &c->streams_open
+                                  : &c->calls_open;
+}
+
 struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind)
 {
     struct admin *a = c->admin;
@@ -24,14 +31,8 @@ struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin
     }
     *call = (struct admin_call){.conn = c, .id = id, .kind = kind};
     LIST_INSERT_HEAD(&c->calls, call, link);
-    if (kind == ADMIN_WATCH) {
-        c->watches_open++;
-    } else if (kind == ADMIN_STREAM) {
-        c->streams_open++;
-    } else {
-        c->calls_open++;
-        a->calls_open++;
-    }
+    *count_of(c, kind) += 1;
+    a->calls_open += count_of(c, kind) == &c->calls_open;
     return call;
 }
 
@@ -42,14 +43,8 @@ void admin_call_close(struct admin_call *call)
 
     LIST_REMOVE(call, link);
     c->waits_for = c->waits_for == call ? NULL : c->waits_for;
-    if (call->kind == ADMIN_WATCH) {
-        c->watches_open--;
-    } else if (call->kind == ADMIN_STREAM) {
-        c->streams_open--;
-    } else {
-        c->calls_open--;
-        a->calls_open--;
-    }
+    *count_of(c, call->kind) -= 1;
+    a->calls_open -= count_of(c, call->kind) == &c->calls_open;
     LIST_INSERT_HEAD(&a->calls_free, call, link);
 }
 
@@ -285,9 +280,8 @@ void replies_flush(struct admin *a)
     while ((c = TAILQ_FIRST(&a->dirty)) != NULL) {
         TAILQ_REMOVE(&a->dirty, c, dirty_link);
         c->dirty = false;
-        if (c->doomed || c->blocked) {
-            continue;
+        if (!c->doomed && !c->blocked) {
+            conn_send(c);
         }
-        conn_send(c);
     }
 }

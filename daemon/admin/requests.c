@@ -55,14 +55,12 @@ static void conn_request(struct admin_conn *c, const struct frame *frame)
     int code = admin_request_decode(frame, &request);
     if (code == -RD_ETOO_LARGE) {
         admin_conn_reply(c, request.id, code, request.text);
-        return;
-    }
-    if (code) {
+    } else if (code) {
         admin_conn_end(c, -RD_EINVALID, "the request cannot be decoded");
-        return;
+    } else {
+        admin_command_run(c, &request);
+        admin_request_done(&request);
     }
-    admin_command_run(c, &request);
-    admin_request_done(&request);
 }
 
 /* Frees the space of a large frame when it is no longer needed. */
@@ -206,16 +204,12 @@ void requests_read_cb(evutil_socket_t fd, short what, void *arg)
         return;
     }
     ssize_t n = recv(fd, a->read_buffer, ADMIN_READ_SIZE, 0);
-    if (n == 0) {
+    if (n > 0) {
+        buf_put(&c->in, a->read_buffer, (size_t)n);
+        conn_enqueue(c);
+    } else if (n == 0) {
         conn_input_ended(c);
-        return;
+    } else if (errno != EAGAIN && errno != EINTR) {
+        admin_conn_doom(c);
     }
-    if (n < 0) {
-        if (errno != EAGAIN && errno != EINTR) {
-            admin_conn_doom(c);
-        }
-        return;
-    }
-    buf_put(&c->in, a->read_buffer, (size_t)n);
-    conn_enqueue(c);
 }
