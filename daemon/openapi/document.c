@@ -1,140 +1,236 @@
-/* raftd-openapi: prints the OpenAPI document of each port, as the C source behind documents.h. */
+/* raftd-openapi: prints the OpenAPI document of each port, as the C source behind documents.h.
+ *
+ * In json_pack(), a value with `*` is left out if it is NULL. */
 #include <ctype.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "http/server.h"
 #include "openapi/port.h"
-#include "openapi/schema_json.h"
+
+static void set(json_t *object, const char *key, json_t *value)
+{
+    rd_assert(json_object_set_new(object, key, value) == 0);
+}
+
+static void append(json_t *array, json_t *value)
+{
+    rd_assert(json_array_append_new(array, value) == 0);
+}
+
+/* Adds the members of `more`, and frees it. */
+static json_t *join(json_t *object, json_t *more)
+{
+    rd_assert(json_object_update(object, more) == 0);
+    json_decref(more);
+    return object;
+}
+
+static json_t *unless_empty(json_t *value)
+{
+    if (json_array_size(value) + json_object_size(value) > 0) {
+        return value;
+    }
+    json_decref(value);
+    return NULL;
+}
+
+static json_t *flag(bool is_set)
+{
+    return is_set ? json_true() : NULL;
+}
+
+/* ---- Schemas, in the dialect of OpenAPI 3.0 ---- */
+
+static json_t *reference(const char *section, const char *name)
+{
+    return json_pack("{s:s+++}", "$ref", "#/components/", section, "/", name);
+}
+
+/* Its name in the object `parent`, which is "" at the top. NULL: it is in another object. */
+static const char *name_in(const char *parent, const struct flat_field *f)
+{
+    size_t size = strlen(parent);
+
+    if (size && (strncmp(f->name, parent, size) != 0 || f->name[size] != '.')) {
+        return NULL;
+    }
+    const char *name = f->name + size + (size > 0);
+    return strchr(name, '.') ? NULL : name;
+}
+
+static json_t *object_of(const struct fields *all, const char *parent);
+
+static json_t *type_of(const struct fields *all, const struct flat_field *f)
+{
+    static const char *const fixed[] = {
+        [F_INTEGER] = "{\"type\":\"integer\",\"format\":\"int64\"}",
+        [F_STRING] = "{\"type\":\"string\"}",
+        [F_BOOLEAN] = "{\"type\":\"boolean\"}",
+        [F_BYTES] = "{\"type\":\"string\",\"format\":\"byte\"}",
+        [F_KEY] =
+            ("{\"oneOf\":[{\"type\":\"string\"},{\"type\":\"object\",\"required\":[\"key_base64\"],"
+             "\"properties\":{\"key_base64\":{\"type\":\"string\",\"format\":\"byte\","
+             "\"description\":\"A key that is not UTF-8.\"}}}]}"),
+        [F_NAMES] = "{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\"}}"};
+    unsigned type = f->type & F_TYPE;
+    char value[SCHEMA_WORD_SIZE];
+
+    if (type == F_OBJECT) { /* $ref allows no description beside it, and allOf no null */
+        rd_assert(!f->of || !(f->type & F_NULL));
+        return f->of ? json_pack("{s:[o]}", "allOf", reference("schemas", f->of))
+                     : object_of(all, f->name);
+    }
+    json_t *values = json_array();
+    for (const char *words = f->of; schema_next_word(&words, value);) {
+        append(values, json_string(value));
+    }
+    return join(json_loads(fixed[type], 0, NULL),
+                json_pack("{s:o*}", "enum", unless_empty(values)));
+}
+
+static json_t *nullable(json_t *type, bool is_nullable)
+{
+    return join(type, json_pack("{s:o*}", "nullable", flag(is_nullable)));
+}
+
+static json_t *list_of(const struct fields *all, const struct flat_field *f)
+{
+    return json_pack("{s:s, s:o}", "type", "array", "items",
+                     (f->type & F_TYPE) == F_OBJECT && f->of
+                         ? reference("schemas", f->of)
+                         : nullable(type_of(all, f), f->type & F_NULL_ITEMS));
+}
+
+static json_t *object_of(const struct fields *all, const char *parent)
+{
+    json_t *required = json_array(), *properties = json_object();
+
+    for (const struct flat_field *f = all->items; f < all->items + all->count; f++) {
+        const char *name = name_in(parent, f);
+
+        if (name && !(f->type & F_ABSENT)) {
+            append(required, json_string(name));
+        }
+        if (name) {
+            json_t *type =
+                nullable((f->type & F_LIST ? list_of : type_of)(all, f), f->type & F_NULL);
+
+            set(properties, name, join(json_pack("{s:s}", "description", f->help), type));
+        }
+    }
+    return json_pack("{s:s, s:o*, s:o}", "type", "object", "required", unless_empty(required),
+                     "properties", properties);
+}
+
+static json_t *schemas_of(const struct port *port)
+{
+    const struct schemas used = port_schemas(port);
+    json_t *schemas = json_object();
+    struct fields all;
+
+    for (size_t i = 0; i < used.count; i++) {
+        json_t *schema = json_pack("{s:s}", "description", used.items[i]->help);
+
+        schema_fields(used.items[i], &all);
+        set(schemas, used.items[i]->name,
+            join(join(schema, object_of(&all, "")),
+                 json_pack("{s:o*}", "additionalProperties", flag(all.count == 0))));
+    }
+    return schemas;
+}
 
 /* ---- Bodies ---- */
 
-static void put_plain(struct jw *j, const char *type, const char *help)
+static void add_plain(json_t *content, const char *type, json_t *help)
 {
-    jw_object(j, type);
-    jw_object(j, "schema");
-    jw_str(j, "type", "string");
-    if (strncmp(type, "text/", strlen("text/")) != 0) {
-        jw_str(j, "format", "binary");
-    }
-    if (help) {
-        jw_str(j, "description", help);
-    }
-    jw_object_end(j);
-    jw_object_end(j);
+    bool is_text = strncmp(type, "text/", strlen("text/")) == 0;
+
+    set(content, type,
+        json_pack("{s:{s:s, s:s*, s:o*}}", "schema", "type", "string", "format",
+                  is_text ? NULL : "binary", "description", help));
 }
 
-/* Writes nothing if the forms name no schema. */
-static void put_json(struct jw *j, const char *type, const char *forms)
+/* Adds nothing if the forms name no schema. */
+static void add_json(json_t *content, const char *type, const char *forms)
 {
     char form[SCHEMA_WORD_SIZE];
-    struct schemas found = {0};
+    json_t *found = json_array();
 
     while (schema_next_word(&forms, form)) {
-        found.items[found.count] = port_schema(form);
-        found.count += port_schema(form) != NULL;
-    }
-    if (found.count == 0) {
-        return;
-    }
-    jw_object(j, type);
-    if (found.count == 1) {
-        schema_put_reference(j, "schema", "schemas", found.items[0]->name);
-    } else { /* not oneOf: objects are open, so an answer may fit several */
-        jw_object(j, "schema");
-        jw_array(j, "anyOf");
-        for (size_t i = 0; i < found.count; i++) {
-            schema_put_reference(j, NULL, "schemas", found.items[i]->name);
+        if (port_schema(form)) {
+            append(found, reference("schemas", form));
         }
-        jw_array_end(j);
-        jw_object_end(j);
     }
-    jw_object_end(j);
+    if (json_array_size(found) == 1) {
+        set(content, type, json_pack("{s:O}", "schema", json_array_get(found, 0)));
+    } else if (json_array_size(found) > 1) { /* not oneOf: an answer may fit several open objects */
+        set(content, type, json_pack("{s:{s:O}}", "schema", "anyOf", found));
+    }
+    json_decref(found);
 }
 
-static void put_content(struct jw *j, const struct port *port, const struct http_outcome *outcome)
+static json_t *content_of(const struct port *port, const struct http_outcome *outcome)
 {
     char form[SCHEMA_WORD_SIZE];
+    json_t *content = json_object();
 
-    if (!outcome->forms[0] && !outcome->lines) {
-        return;
-    }
-    jw_object(j, "content");
-    put_json(j, HTTP_TYPE_JSON, outcome->forms);
+    add_json(content, HTTP_TYPE_JSON, outcome->forms);
     for (const char *forms = outcome->forms; schema_next_word(&forms, form);) {
         if (!port_schema(form)) {
-            put_plain(j, form, NULL);
+            add_plain(content, form, NULL);
         }
     }
     if (outcome->lines) {
-        struct buf help = BUF_INIT;
-
-        buf_printf(&help,
-                   "Server-Sent Events, unless Accept has " HTTP_TYPE_NDJSON ". The schema of that "
-                   "type describes each of its lines, and the data of each event. %s",
-                   port->events);
-        put_json(j, HTTP_TYPE_NDJSON, outcome->lines);
-        put_plain(j, HTTP_TYPE_EVENTS, buf_str(&help));
-        buf_done(&help);
+        add_json(content, HTTP_TYPE_NDJSON, outcome->lines);
+        add_plain(content, HTTP_TYPE_EVENTS,
+                  json_sprintf("Server-Sent Events, unless Accept has " HTTP_TYPE_NDJSON
+                               ". The schema of that type describes each of its lines, and the "
+                               "data of each event. %s",
+                               port->events));
     }
-    jw_object_end(j);
+    return unless_empty(content);
 }
 
 /* Generators take the first type, and text is the easiest one to use. */
-static void put_request_body(struct jw *j, const char *what)
+static json_t *request_body(const char *what)
 {
-    struct buf help = BUF_INIT;
+    json_t *content = json_object();
 
-    buf_printf(&help,
-               "The body is %s: up to 1 MiB, stored as it is. raftd ignores the Content-Type.",
-               what);
-    jw_object(j, "requestBody");
-    jw_str(j, "description", buf_str(&help));
-    jw_object(j, "content");
-    put_plain(j, "text/plain", NULL);
-    put_plain(j, "application/octet-stream", NULL);
-    jw_object_end(j);
-    jw_object_end(j);
-    buf_done(&help);
+    add_plain(content, "text/plain", NULL);
+    add_plain(content, "application/octet-stream", NULL);
+    return json_pack("{s:s++, s:o}", "description", "The body is ", what,
+                     ": up to 1 MiB, stored as it is. raftd ignores the Content-Type.", "content",
+                     content);
 }
 
 /* ---- Answers ---- */
 
-static void put_response(struct jw *j, const struct port *port, const char *key,
-                         const struct http_outcome *outcome, bool has_etag)
+static json_t *response(const struct port *port, const struct http_outcome *outcome, bool has_etag)
 {
-    jw_object(j, key);
-    jw_str(j, "description", outcome->help);
-    if (has_etag) {
-        jw_object(j, "headers");
-        jw_object(j, "ETag");
-        jw_str(j, "description", port->etag);
-        jw_object(j, "schema");
-        jw_str(j, "type", "string");
-        jw_object_end(j);
-        jw_object_end(j);
-        jw_object_end(j);
-    }
-    put_content(j, port, outcome);
-    jw_object_end(j);
+    json_t *headers = has_etag ? json_pack("{s:{s:s, s:{s:s}}}", "ETag", "description", port->etag,
+                                           "schema", "type", "string")
+                               : NULL;
+
+    return json_pack("{s:s, s:o*, s:o*}", "description", outcome->help, "headers", headers,
+                     "content", content_of(port, outcome));
 }
 
-static void put_responses(struct jw *j, const struct port *port, const struct http_operation *o)
+static json_t *responses_of(const struct port *port, const struct http_operation *o)
 {
-    char status[16], shared[32];
+    json_t *responses = json_object();
+    char shared[32];
 
-    jw_object(j, "responses");
     for (const struct http_outcome *outcome = o->outcomes; outcome->status; outcome++) {
-        (void)snprintf(status, sizeof status, "%d", outcome->status);
-        (void)snprintf(shared, sizeof shared, "Error%s", status);
-        if (outcome->help) {
-            put_response(j, port, status, outcome, o->has_etag && outcome->status < 400);
-        } else {
-            schema_put_reference(j, status, "responses", shared);
-        }
+        (void)snprintf(shared, sizeof shared, "Error%d", outcome->status);
+        set(responses, shared + strlen("Error"),
+            outcome->help ? response(port, outcome, o->has_etag && outcome->status < 400)
+                          : reference("responses", shared));
     }
-    schema_put_reference(j, "default", "responses", "OtherError");
-    jw_object_end(j);
+    set(responses, "default", reference("responses", "OtherError"));
+    return responses;
 }
 
 static bool has_status(const struct port *port, int status)
@@ -151,170 +247,117 @@ static bool has_status(const struct port *port, int status)
     return false;
 }
 
-/* One response for each status, with a line for each of its codes. */
-static void put_errors(struct jw *j, const struct port *port)
+/* One response for each status, with a line for each of its codes. A further line replaces it. */
+static json_t *errors_of(const struct port *port)
 {
     struct http_outcome outcome = {.forms = port->failure, .help = port->other_errors};
-    struct http_error error, next;
+    json_t *responses = json_pack("{s:o}", "OtherError", response(port, &outcome, false));
+    struct http_error error;
     struct buf help = BUF_INIT;
     char name[32];
 
-    jw_object(j, "responses");
-    put_response(j, port, "OtherError", &outcome, false);
     for (size_t i = 0; port->error_at && port->error_at(i, &error); i++) {
-        if (!has_status(port, error.status)) {
-            continue;
-        }
+        (void)snprintf(name, sizeof name, "Error%d", error.status);
+        help.size = json_object_get(responses, name) ? help.size : 0;
         buf_printf(&help, "%s- `%s`: %s", help.size ? "\n" : "", error.code, error.help);
-        if (!port->error_at(i + 1, &next) || next.status != error.status) {
-            (void)snprintf(name, sizeof name, "Error%d", error.status);
-            outcome.help = buf_str(&help);
-            put_response(j, port, name, &outcome, false);
-            help.size = 0;
+        outcome.help = buf_str(&help);
+        if (has_status(port, error.status)) {
+            set(responses, name, response(port, &outcome, false));
         }
     }
-    jw_object_end(j);
     buf_done(&help);
+    return responses;
 }
 
 /* ---- Operations ---- */
 
-static void put_parameter(struct jw *j, const struct http_parameter *p)
+static json_t *parameter(const struct http_parameter *p)
 {
     static const char *const places[] = {
         [HTTP_IN_QUERY] = "query", [HTTP_IN_PATH] = "path", [HTTP_IN_HEADER] = "header"};
-    static const char *const types[] = {
-        [HTTP_STRING] = "string", [HTTP_INTEGER] = "integer", [HTTP_FLAG] = "boolean"};
+    static const char *const schemas[] = {
+        [HTTP_STRING] = "{\"type\":\"string\"}",
+        [HTTP_INTEGER] = "{\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0}",
+        [HTTP_FLAG] = "{\"type\":\"boolean\"}"};
 
-    jw_object(j, NULL);
-    jw_str(j, "name", p->name);
-    jw_str(j, "in", places[p->place]);
-    jw_str(j, "description", p->help);
-    jw_flag(j, "required", p->is_required);
-    jw_object(j, "schema");
-    jw_str(j, "type", types[p->type]);
-    if (p->type == HTTP_INTEGER) {
-        jw_str(j, "format", "int64");
-        jw_u64(j, "minimum", 0);
-    }
-    jw_object_end(j);
-    jw_object_end(j);
+    return json_pack("{s:s, s:s, s:s, s:o*, s:o}", "name", p->name, "in", places[p->place],
+                     "description", p->help, "required", flag(p->is_required), "schema",
+                     json_loads(schemas[p->type], 0, NULL));
 }
 
-static void put_operation(struct jw *j, const struct port *port, const struct http_operation *o)
+static json_t *operation(const struct port *port, const struct http_operation *o)
 {
     const char *more = strstr(o->help, ". ");
-    char verb[8] = "";
+    size_t summary = more ? (size_t)(more - o->help) : strlen(o->help) - 1;
+    json_t *parameters = json_array();
 
-    for (size_t i = 0; o->verb[i]; i++) {
-        verb[i] = (char)tolower(o->verb[i]);
-    }
-    jw_object(j, verb);
-    jw_str(j, "operationId", o->id);
-    jw_strn(j, "summary", o->help, more ? (size_t)(more - o->help) : strlen(o->help) - 1);
-    jw_str(j, "description", o->help);
-    if (o->is_public) {
-        jw_array(j, "security");
-        jw_array_end(j);
-    }
-    jw_array(j, "parameters");
     for (const struct http_parameter *p = o->parameters; p->name; p++) {
-        put_parameter(j, p);
+        append(parameters, parameter(p));
     }
-    jw_array_end(j);
-    if (o->body) {
-        put_request_body(j, o->body);
-    }
-    put_responses(j, port, o);
-    jw_object_end(j);
+    return json_pack("{s:s, s:s%, s:s, s:o*, s:o, s:o*, s:o}", "operationId", o->id, "summary",
+                     o->help, summary, "description", o->help, "security",
+                     o->is_public ? json_array() : NULL, "parameters", parameters, "requestBody",
+                     o->body ? request_body(o->body) : NULL, "responses", responses_of(port, o));
 }
 
-/* The index of the first operation with this path. */
-static size_t first_with(const struct port *port, const char *path)
+static json_t *paths_of(const struct port *port)
 {
-    struct http_operation o;
-    size_t index = 0;
-
-    while (port->operation_at(index, &o) && strcmp(o.path, path) != 0) {
-        index++;
-    }
-    return index;
-}
-
-static void put_path(struct jw *j, const struct port *port, const struct http_operation *first)
-{
-    const struct http_parameter *argument = first->parameters;
-    struct buf path = BUF_INIT;
+    json_t *paths = json_object();
     struct http_operation o;
 
-    if (argument->place == HTTP_IN_PATH) {
-        buf_printf(&path, "%.*s/{%s}", (int)(strrchr(first->path, '/') - first->path), first->path,
-                   argument->name);
-    } else {
-        buf_put_str(&path, first->path);
-    }
-    jw_object(j, buf_str(&path));
     for (size_t i = 0; port->operation_at(i, &o); i++) {
-        if (strcmp(o.path, first->path) == 0) {
-            put_operation(j, port, &o);
+        char verb[8] = "";
+
+        for (size_t k = 0; o.verb[k]; k++) {
+            verb[k] = (char)tolower(o.verb[k]);
         }
+        if (o.parameters->place == HTTP_IN_PATH) {
+            char *last = strrchr(o.path, '/');
+
+            (void)snprintf(last, sizeof o.path - (size_t)(last - o.path), "/{%s}",
+                           o.parameters->name);
+        }
+        if (!json_object_get(paths, o.path)) {
+            set(paths, o.path, json_object());
+        }
+        set(json_object_get(paths, o.path), verb, operation(port, &o));
     }
-    jw_object_end(j);
-    buf_done(&path);
+    return paths;
 }
 
 /* ---- The document ---- */
 
-/* `{}` says that a port may have no users. */
-#define SECURITY "{\"basic\":[]},{\"token\":[]},{}"
-#define SECURITY_SCHEMES                                                                           \
-    "\"securitySchemes\":{"                                                                        \
-    "\"basic\":{\"type\":\"http\",\"scheme\":\"basic\",\"description\":"                           \
-    "\"The name of a user, and the secret that `raftctl new-user` has printed.\"},"                \
-    "\"token\":{\"type\":\"http\",\"scheme\":\"bearer\",\"description\":"                          \
-    "\"The `token` that POST /v3/auth/authenticate returns for a JSON object with `name` and "     \
-    "`password`. It is valid on every member until the user's secret changes.\"}}"
-
-static void put_components(struct jw *j, const struct port *port)
+static json_t *security_schemes(void)
 {
-    const struct schemas schemas = port_schemas(port);
-
-    jw_object(j, "components");
-    jw_object(j, "schemas");
-    for (size_t i = 0; i < schemas.count; i++) {
-        schema_put(j, schemas.items[i]);
-    }
-    jw_object_end(j);
-    put_errors(j, port);
-    buf_put_str(j->out, port->has_users ? "," SECURITY_SCHEMES : "");
-    jw_object_end(j);
+    return json_pack(
+        "{s:{s:s, s:s, s:s}, s:{s:s, s:s, s:s}}", "basic", "type", "http", "scheme", "basic",
+        "description", "The name of a user, and the secret that `raftctl new-user` has printed.",
+        "token", "type", "http", "scheme", "bearer", "description",
+        "The `token` that POST /v3/auth/authenticate returns for a JSON object with `name` and "
+        "`password`. It is valid on every member until the user's secret changes.");
 }
 
-static void put_document(struct buf *out, const struct port *port)
+static json_t *document_of(const struct port *port)
 {
-    struct jw j = jw_begin(out);
-    struct http_operation o;
+    json_t *info = json_pack("{s:s, s:s, s:s}", "title", port->title, "version", RAFTD_VERSION,
+                             "description", port->help);
+    json_t *servers = json_pack("[{s:s, s:s}]", "url", "/", "description",
+                                "The port that has served this document.");
+    /* `{}` says that a port may have no users. */
+    json_t *security = json_pack(port->has_users ? "[{s:[]}, {s:[]}, {}]" : "[]", "basic", "token");
+    json_t *components =
+        json_pack("{s:o, s:o, s:o*}", "schemas", schemas_of(port), "responses", errors_of(port),
+                  "securitySchemes", port->has_users ? security_schemes() : NULL);
 
-    jw_object(&j, NULL);
-    jw_str(&j, "openapi", "3.0.3");
-    jw_object(&j, "info");
-    jw_str(&j, "title", port->title);
-    jw_str(&j, "version", RAFTD_VERSION);
-    jw_str(&j, "description", port->help);
-    jw_object_end(&j);
-    buf_put_str(out, ",\"servers\":[{\"url\":\"/\",\"description\":\"The port that has served this "
-                     "document.\"}]");
-    buf_printf(out, ",\"security\":[%s]", port->has_users ? SECURITY : "");
-    jw_object(&j, "paths");
-    for (size_t i = 0; port->operation_at(i, &o); i++) {
-        if (first_with(port, o.path) == i) {
-            put_path(&j, port, &o);
-        }
-    }
-    jw_object_end(&j);
-    put_components(&j, port);
-    jw_object_end(&j);
-    buf_put_u8(out, '\n');
+    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "openapi", "3.0.3", "info", info, "servers",
+                     servers, "security", security, "paths", paths_of(port), "components",
+                     components);
+}
+
+static int put(const char *text, size_t size, void *buf)
+{
+    buf_put(buf, text, size);
+    return 0;
 }
 
 int main(void)
@@ -322,8 +365,11 @@ int main(void)
     (void)puts("#include \"openapi/documents.h\"");
     for (const struct port *port = ports; port->name; port++) {
         struct buf json = BUF_INIT;
+        json_t *document = document_of(port);
 
-        put_document(&json, port);
+        rd_assert(json_dump_callback(document, put, &json, JSON_COMPACT) == 0);
+        json_decref(document);
+        buf_put_u8(&json, '\n');
         (void)printf("static const uint8_t %s[] = {", port->name);
         for (size_t i = 0; i < json.size; i++) {
             (void)printf("%s%u,", i % 32 ? "" : "\n", json.data[i]);
