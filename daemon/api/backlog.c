@@ -27,21 +27,16 @@ bool backlog_is_empty(const struct backlog *b)
     return STAILQ_EMPTY(&b->items);
 }
 
-static void *copy_of(struct pool *pool, const void *from, size_t size)
-{
-    return size ? memcpy(pool_alloc(pool, size), from, size) : NULL;
-}
-
 static const ProtobufCMessage *keep(struct pool *pool, const ProtobufCMessage *message)
 {
     const ProtobufCMessageDescriptor *type = message->descriptor;
-    void *copy = copy_of(pool, message, type->sizeof_message);
+    void *copy = pool_dup(pool, message, type->sizeof_message);
 
     for (const ProtobufCFieldDescriptor *f = type->fields; f < type->fields + type->n_fields; f++) {
         if (f->type == PROTOBUF_C_TYPE_BYTES && f->label != PROTOBUF_C_LABEL_REPEATED) {
             ProtobufCBinaryData *bytes = (void *)((char *)copy + f->offset);
 
-            bytes->data = copy_of(pool, bytes->data, bytes->len);
+            bytes->data = pool_dup(pool, bytes->data, bytes->len);
         }
     }
     return copy;

@@ -58,20 +58,14 @@ static void remove_parts(ProtobufCMessage *m, field *f)
     }
 }
 
-static ProtobufCMessage *copy_of(struct pool *pool, const ProtobufCMessage *m)
-{
-    size_t size = m->descriptor->sizeof_message;
-
-    return memcpy(pool_alloc(pool, size), m, size);
-}
-
 static void enter(struct walk *w, const ProtobufCMessage *m)
 {
     field *fields = m->descriptor->fields;
     struct level *level = pool_alloc(&w->pool, sizeof *level);
-    ProtobufCMessage *bare = copy_of(&w->pool, m);
+    ProtobufCMessage *bare = pool_dup(&w->pool, m, m->descriptor->sizeof_message);
 
-    *level = (struct level){w->level, copy_of(&w->pool, m), fields, 0};
+    *level =
+        (struct level){w->level, pool_dup(&w->pool, m, m->descriptor->sizeof_message), fields, 0};
     w->level = level;
     for (field *f = fields; f < fields + m->descriptor->n_fields; f++) {
         if (count_parts(bare, f) > 0) {

@@ -187,7 +187,7 @@ static struct attached attached_by(const struct call *call)
 
 static void check_leases(struct call *call)
 {
-    if (!call_failed(call) && is_allowed(call, !attached_by(call).any_forbidden, lease_of_other)) {
+    if (is_allowed(call, !attached_by(call).any_forbidden, lease_of_other)) {
         call->if_allowed(call);
     }
 }

@@ -386,9 +386,22 @@ void call_write(struct call *call, struct blob *txn, call_step *next)
     call->is_hopeless = call->is_hopeless && !(releases && call->calls->is_behind);
 }
 
-void call_read(struct call *call, call_step *next)
+void call_try_read(struct call *call, call_step *next)
 {
     ask_if_led(call, ASK_READ, next);
+}
+
+static void after_read(struct call *call)
+{
+    if (!call_failed(call)) {
+        call->if_read(call);
+    }
+}
+
+void call_read(struct call *call, call_step *next)
+{
+    call->if_read = next;
+    call_try_read(call, after_read);
 }
 
 void call_transfer(struct call *call, raft_id successor, call_step *next)

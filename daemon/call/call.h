@@ -145,6 +145,7 @@ struct call {
 
     void *own; /* call_own() */
     call_step *own_done;
+    call_step *if_read;            /* call_read() */
     call_step *if_allowed;         /* call_check_leases() */
     struct contestant *contestant; /* contestant_begin() */
     struct call_watch *watches;
@@ -258,7 +259,8 @@ extern const char call_too_many_watches[];
 
 /* `next` finds the answer in the call. call_write() takes the transaction. */
 void call_write(struct call *call, struct blob *txn, call_step *next);
-void call_read(struct call *call, call_step *next);
+void call_read(struct call *call, call_step *next); /* a failure ends the call instead */
+void call_try_read(struct call *call, call_step *next);
 void call_transfer(struct call *call, raft_id successor, call_step *next); /* of the leadership */
 void call_ask(struct call *call, enum call_ask ask, mono_ms deadline, call_step *next);
 

@@ -4,6 +4,7 @@
 #define RAFTD_CALL_CALLS_H
 
 #include "call/call.h"
+#include "node/node.h"
 
 /* Each lane gets this much of each half of a turn. A step may take 100,000 keys or a megabyte, so
  * the number of steps alone would not protect the heartbeats. */
@@ -46,5 +47,9 @@ mono_ms calls_due(struct calls *calls); /* UINT64_MAX: no time is set */
  * The second one is for after calls_run(), and the sink is not used again. */
 void calls_abandon(struct call *call);
 void calls_drop(struct call *call);
+
+/* The sentences for refusals that the node or the state reports only with numbers. */
+void refusal_explain(const struct node_answer *answer, char *text, size_t text_size); /* never "" */
+void refusal_no_lease(uint64_t id, char *text, size_t text_size);
 
 #endif

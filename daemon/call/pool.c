@@ -65,11 +65,24 @@ void *pool_list(struct pool *p, size_t count)
     return pool_array(p, count, sizeof(void *));
 }
 
+void *pool_dup(struct pool *p, const void *data, size_t size)
+{
+    return size ? memcpy(pool_alloc(p, size), data, size) : NULL;
+}
+
 char *pool_text(struct pool *p, const char *text)
 {
-    size_t size = strlen(text) + 1;
+    return pool_dup(p, text, strlen(text) + 1);
+}
 
-    return memcpy(pool_alloc(p, size), text, size);
+void *pool_grow(struct pool *p, void *items, uint32_t count, uint32_t *capacity, size_t size)
+{
+    if (count < *capacity) {
+        return items;
+    }
+    *capacity = 2 * count + 1;
+    void *larger = pool_alloc(p, *capacity * size);
+    return count ? memcpy(larger, items, count * size) : larger;
 }
 
 void pool_defer(struct pool *p, void (*release)(void *thing), void *thing)

@@ -54,9 +54,6 @@ static void reply_members(struct call *call)
     Etcd__MemberListResponse answer = ETCD__MEMBER_LIST_RESPONSE__INIT;
     struct peer_hello own;
 
-    if (etcd_failed(call)) {
-        return;
-    }
     node_hello_get(call->calls->config.node, &own);
     answer.header = etcd_header(call, 0);
     answer.members = pool_list(&call->calls->scratch, m->members_count);

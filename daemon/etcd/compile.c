@@ -38,17 +38,6 @@ struct compiler {
     uint32_t writes_count, writes_capacity;
 };
 
-/* As mem_grow(). */
-static void *grow(struct pool *pool, void *items, uint32_t count, uint32_t *capacity, size_t size)
-{
-    if (count < *capacity) {
-        return items;
-    }
-    *capacity = 2 * count + 1;
-    void *larger = pool_alloc(pool, *capacity * size);
-    return count ? memcpy(larger, items, count * size) : larger;
-}
-
 /* ---- Bounds ---- */
 
 enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
@@ -194,8 +183,8 @@ static enum etcd_failure set_keys(struct compiler *c, ProtobufCBinaryData key,
     to->end = keys.end;
     to->end_size = keys.end_size;
     if (to->type != STATE_OP_RANGE) {
-        c->writes =
-            grow(c->in->pool, c->writes, c->writes_count, &c->writes_capacity, sizeof *c->writes);
+        c->writes = pool_grow(c->in->pool, c->writes, c->writes_count, &c->writes_capacity,
+                              sizeof *c->writes);
         c->writes[c->writes_count++] = (struct write){keys, c->at, to->type == STATE_OP_PUT};
     }
     return failure;
@@ -206,10 +195,9 @@ static uint64_t or_zero(int64_t number)
     return number > 0 ? (uint64_t)number : 0;
 }
 
-static enum etcd_failure compile_range(struct compiler *c, const Etcd__RequestOp *op,
+static enum etcd_failure compile_range(struct compiler *c, const Etcd__RangeRequest *r,
                                        struct state_op *to)
 {
-    const Etcd__RangeRequest *r = op->request_range;
     bool has_no_keys = r->count_only || r->max_mod_revision < 0 || r->max_create_revision < 0;
     bool descends = r->sort_order == ETCD__RANGE_REQUEST__SORT_ORDER__DESCEND;
 
@@ -228,11 +216,9 @@ static enum etcd_failure compile_range(struct compiler *c, const Etcd__RequestOp
     return set_keys(c, r->key, r->range_end, to);
 }
 
-static enum etcd_failure compile_put(struct compiler *c, const Etcd__RequestOp *op,
+static enum etcd_failure compile_put(struct compiler *c, const Etcd__PutRequest *r,
                                      struct state_op *to)
 {
-    const Etcd__PutRequest *r = op->request_put;
-
     *to = (struct state_op){.type = STATE_OP_PUT,
                             .flags = (uint8_t)((r->prev_kv ? STATE_PREVIOUS : 0) |
                                                (r->ignore_value ? STATE_IGNORE_VALUE : 0) |
@@ -255,10 +241,9 @@ static enum etcd_failure compile_put(struct compiler *c, const Etcd__RequestOp *
     return r->lease < 0 ? ETCD_NO_LEASE : ETCD_OK;
 }
 
-static enum etcd_failure compile_delete(struct compiler *c, const Etcd__RequestOp *op,
+static enum etcd_failure compile_delete(struct compiler *c, const Etcd__DeleteRangeRequest *r,
                                         struct state_op *to)
 {
-    const Etcd__DeleteRangeRequest *r = op->request_delete_range;
     bool in_parts = c->in->in_parts && r->range_end.len > 0;
 
     *to = (struct state_op){
@@ -303,12 +288,10 @@ static enum etcd_failure cut_delete(struct compiler *c, const Etcd__RequestOp *o
 }
 
 /* Its failure counts at its place among the operations, as in etcd. */
-static enum etcd_failure compile_nested(struct compiler *c, const Etcd__RequestOp *op,
-                                        struct state_op *to)
+static enum etcd_failure compile_nested(struct compiler *c, struct state_op *to)
 {
     const struct nested *child = &c->txns[c->txns[c->at.txn].next_child++];
 
-    (void)op;
     *to = (struct state_op){
         .type = STATE_OP_TXN, .value = child->encoded, .value_size = child->encoded_size};
     return child->failure;
@@ -317,15 +300,18 @@ static enum etcd_failure compile_nested(struct compiler *c, const Etcd__RequestO
 static enum etcd_failure compile_op(struct compiler *c, const Etcd__RequestOp *op,
                                     struct state_op *to)
 {
-    static enum etcd_failure (*const compilers[])(struct compiler *, const Etcd__RequestOp *,
-                                                  struct state_op *) = {
-        [ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE] = compile_range,
-        [ETCD__REQUEST_OP__REQUEST_REQUEST_PUT] = compile_put,
-        [ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE] = compile_delete,
-        [ETCD__REQUEST_OP__REQUEST_REQUEST_TXN] = compile_nested,
-    };
-
-    return op->request_case ? compilers[op->request_case](c, op, to) : ETCD_KEY_NOT_FOUND;
+    switch ((int)op->request_case) {
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return compile_range(c, op->request_range, to);
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_PUT:
+        return compile_put(c, op->request_put, to);
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return compile_delete(c, op->request_delete_range, to);
+    case ETCD__REQUEST_OP__REQUEST_REQUEST_TXN:
+        return compile_nested(c, to);
+    default:
+        return ETCD_KEY_NOT_FOUND;
+    }
 }
 
 /* ---- Transactions ---- */
@@ -338,7 +324,7 @@ static const Etcd__RequestOp *op_at(const Etcd__TxnRequest *r, size_t number)
 static void list(struct compiler *c, const Etcd__TxnRequest *request, struct branch in,
                  uint32_t depth)
 {
-    c->txns = grow(c->in->pool, c->txns, c->txns_count, &c->txns_capacity, sizeof *c->txns);
+    c->txns = pool_grow(c->in->pool, c->txns, c->txns_count, &c->txns_capacity, sizeof *c->txns);
     c->txns[c->txns_count++] = (struct nested){.request = request, .in = in, .depth = depth};
 }
 
@@ -414,7 +400,7 @@ static enum etcd_failure store(struct compiler *c, const struct state_txn *txn, 
         return ETCD_TOO_LARGE;
     }
     if (to != c->txns) {
-        to->encoded = memcpy(pool_alloc(c->in->pool, bytes->size), bytes->data, bytes->size);
+        to->encoded = pool_dup(c->in->pool, bytes->data, bytes->size);
         to->encoded_size = (uint32_t)bytes->size;
     }
     return ETCD_OK;
@@ -473,24 +459,6 @@ static bool has_duplicate(const struct compiler *c)
     return false;
 }
 
-static enum etcd_failure compile_all(struct compiler *c)
-{
-    for (uint32_t i = 0; i < c->txns_count; i++) {
-        enum etcd_failure failure = list_children(c, i);
-
-        if (failure) {
-            return failure;
-        }
-    }
-    for (uint32_t i = c->txns_count; i-- > 0;) {
-        c->txns[i].failure = encode(c, i);
-    }
-    if (c->elements > STATE_ELEMENTS_MAX) {
-        return ETCD_TOO_MANY_OPS;
-    }
-    return c->txns[0].failure || !has_duplicate(c) ? c->txns[0].failure : ETCD_DUPLICATE_KEY;
-}
-
 enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
                               struct compiled *out)
 {
@@ -498,10 +466,19 @@ enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct comp
 
     *out = (struct compiled){0};
     list(&c, request, (struct branch){0}, 1);
-    enum etcd_failure failure = compile_all(&c);
-    if (!failure) {
-        out->writes = c.writes_count > 0;
-        out->is_serializable = c.ranges > 0 && c.serializable == c.ranges;
+    for (uint32_t i = 0; i < c.txns_count; i++) {
+        enum etcd_failure failure = list_children(&c, i);
+        if (failure) {
+            return failure;
+        }
     }
-    return failure;
+    for (uint32_t i = c.txns_count; i-- > 0;) {
+        c.txns[i].failure = encode(&c, i);
+    }
+    out->writes = c.writes_count > 0;
+    out->is_serializable = c.ranges > 0 && c.serializable == c.ranges;
+    if (c.elements > STATE_ELEMENTS_MAX) {
+        return ETCD_TOO_MANY_OPS;
+    }
+    return c.txns[0].failure || !has_duplicate(&c) ? c.txns[0].failure : ETCD_DUPLICATE_KEY;
 }

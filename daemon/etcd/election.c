@@ -161,9 +161,7 @@ static const ProtobufCMessage *answer_holder(struct call *call, struct state_kv 
 static void reply_holder(struct call *call)
 {
     struct state_kv holder;
-    int code = call->code
-                   ? call->code
-                   : contest_holder(&call->contestant->contest, call_state(call), 0, &holder);
+    int code = contest_holder(&call->contestant->contest, call_state(call), 0, &holder);
 
     if (code) {
         call_end(call, &(struct call_error){.code = code,
@@ -245,7 +243,7 @@ static void caught_up(struct call *call)
 
 static void catch_up(struct call *call)
 {
-    call_read(call, caught_up);
+    call_try_read(call, caught_up);
 }
 
 void etcd_observe(struct call *call)

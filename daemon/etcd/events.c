@@ -1,4 +1,4 @@
-#include "etcd/events.h"
+#include "etcd/watchers.h"
 
 enum { MESSAGE_BYTES = 1 << 20, KV_BYTES = 64 }; /* the second: at most, without key and value */
 

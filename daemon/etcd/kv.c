@@ -217,9 +217,6 @@ static void read_now(struct call *call)
     const struct kv_call *own = call->own;
     struct state_answer found = {0};
 
-    if (etcd_failed(call)) {
-        return;
-    }
     state_read(call_state(call), own->read, own->read_size, &call->result, &found);
     call->code = call->result.code;
     if (call->code == -RD_EFUTURE && !own->has_read) {
@@ -303,28 +300,7 @@ static void write_if_allowed(struct call *call)
 
 static void write_soon(struct call *call)
 {
-    if (!etcd_failed(call)) {
-        call_sleep(call, call->calls->now + REVOCATION_LEAD_MS, write_if_allowed);
-    }
-}
-
-static void start_write(struct call *call, const struct buf *txn, bool needs_contest)
-{
-    call->txn = blob_copy(txn->data, txn->size);
-    if (needs_contest) {
-        call_read(call, write_soon);
-    } else {
-        write_if_allowed(call);
-    }
-}
-
-static void start_read(struct call *call, const struct buf *txn, bool is_serializable)
-{
-    struct kv_call *own = call->own;
-
-    own->read = memcpy(pool_alloc(call_request_pool(call), txn->size), txn->data, txn->size);
-    own->read_size = txn->size;
-    (is_serializable ? read_now : read_when_current)(call);
+    call_sleep(call, call->calls->now + REVOCATION_LEAD_MS, write_if_allowed);
 }
 
 static void compile_and_run(struct call *call)
@@ -340,9 +316,6 @@ static void compile_and_run(struct call *call)
                                        .txn = call_text(call)};
     struct compiled compiled;
 
-    if (own->has_read && etcd_failed(call)) {
-        return;
-    }
     single.n_success = 1;
     single.success = &op;
     enum etcd_failure failure =
@@ -356,9 +329,16 @@ static void compile_and_run(struct call *call)
         own->has_read = true;
         call_read(call, compile_and_run);
     } else if (compiled.writes) {
-        start_write(call, in.txn, compiled.needs_contest);
+        call->txn = blob_copy(in.txn->data, in.txn->size);
+        if (compiled.needs_contest) {
+            call_read(call, write_soon);
+        } else {
+            write_if_allowed(call);
+        }
     } else {
-        start_read(call, in.txn, compiled.is_serializable);
+        own->read = pool_dup(call_request_pool(call), in.txn->data, in.txn->size);
+        own->read_size = in.txn->size;
+        (compiled.is_serializable ? read_now : read_when_current)(call);
     }
 }
 
@@ -404,9 +384,6 @@ static void compact_now(struct call *call)
     const Etcd__CompactionRequest *request = call_request(call);
     struct etcd_context *context = call->entrance->context;
 
-    if (etcd_failed(call)) {
-        return;
-    }
     call->result.revision = state_revision(call_state(call));
     if (request->revision <= context->compacted) {
         etcd_fail(call, ETCD_COMPACTED);

@@ -44,9 +44,7 @@ void etcd_grant(struct call *call)
 
 static void revoke_now(struct call *call)
 {
-    if (!etcd_failed(call)) {
-        call_revoke(call, false, LOCK_END_RELEASED, etcd_reply_header);
-    }
+    call_revoke(call, false, LOCK_END_RELEASED, etcd_reply_header);
 }
 
 void etcd_revoke(struct call *call)
@@ -155,7 +153,7 @@ static void reply_time(struct call *call)
     uint64_t ms = call->time.remaining_ms;
     bool wants_keys = request->keys && call->time.ttl_s;
 
-    if (etcd_failed(call) || !call_may_use_lease(call)) {
+    if (!call_may_use_lease(call)) {
         return;
     }
     if (wants_keys) {
@@ -197,9 +195,8 @@ static void reply_list(struct call *call)
     const struct state *state = call_state(call);
     Etcd__LeaseLeasesResponse answer = ETCD__LEASE_LEASES_RESPONSE__INIT;
 
-    call->code =
-        call->code || state_leases(state) <= STATE_EXAMINED_MAX ? call->code : -RD_ETOO_LARGE;
-    if (etcd_failed(call)) {
+    if (state_leases(state) > STATE_EXAMINED_MAX) {
+        etcd_fail(call, ETCD_TOO_LARGE);
         return;
     }
     answer.header = etcd_header_now(call);

@@ -49,9 +49,7 @@ ProtobufCBinaryData etcd_bytes(const uint8_t *data, size_t size)
 
 ProtobufCBinaryData etcd_copy(struct call *call, const uint8_t *data, size_t size)
 {
-    uint8_t *copy = pool_alloc(&call->calls->scratch, size);
-
-    return (ProtobufCBinaryData){size, size ? memcpy(copy, data, size) : NULL};
+    return (ProtobufCBinaryData){size, pool_dup(&call->calls->scratch, data, size)};
 }
 
 Etcd__KeyValue *etcd_kv(struct call *call, struct state_kv kv)

@@ -5,7 +5,7 @@
 #include "base/err.h"
 #include "call/calls.h"
 #include "etcd/compile.h"
-#include "etcd/events.h"
+#include "etcd/watchers.h"
 
 enum { NOTICE_MS = 600000, EARLY_AGAIN_MS = 100, NO_WATCH = -1 };
 #define NO_CEILING UINT64_MAX

@@ -30,9 +30,6 @@ static void reply_key(struct call *call)
     const struct blob *key = native_request(call)->key;
     struct state_kv kv;
 
-    if (call_failed(call)) {
-        return;
-    }
     if (!state_get(call_state(call), key->data, key->size, &kv)) {
         call_fail(call, -RD_ENOT_FOUND, "there is no such key");
         return;
@@ -53,9 +50,6 @@ void native_get(struct call *call)
 
 static void reply_list(struct call *call)
 {
-    if (call_failed(call)) {
-        return;
-    }
     if (native_report_list(call_text(call), call_state(call), native_request(call))) {
         call_fail(call, -RD_ETOO_LARGE,
                   "the list does not fit into one reply (7 MiB): give a prefix, --limit or "
@@ -103,12 +97,9 @@ static void written(struct call *call)
     if (call_failed(call)) {
         return;
     }
-    uint64_t previous = native_of(call)->previous_lease;
-    if (native_request(call)->lease) {
-        native_report_put_leased(call_text(call), call_state(call), call->lease, previous,
-                                 &call->result);
-    } else if (is_put(call)) {
-        native_report_put(call_text(call), previous, &call->result);
+    if (is_put(call)) {
+        native_report_put(call_text(call), call_state(call), native_request(call)->lease,
+                          native_of(call)->previous_lease, &call->result);
     } else {
         native_report_del(call_text(call), &call->result);
     }
@@ -137,11 +128,9 @@ static void write_now(struct call *call)
     call_check_leases(call, write_txn);
 }
 
-static void write_after_tags(struct call *call)
+static void write_if_admitted(struct call *call)
 {
-    if (!call_failed(call)) {
-        native_write_unless(call, objects, write_now);
-    }
+    native_write_unless(call, objects, write_now);
 }
 
 /* The state chooses among several revisions of If-Match, so it must not lag. */
@@ -152,9 +141,9 @@ static void write_key(struct call *call)
 
     if (may_use_keys(call, false) && (!lock || contestant_begin(call, lock->data, lock->size))) {
         if (conditions && conditions->match.count > 1) {
-            call_read(call, write_after_tags);
+            call_read(call, write_if_admitted);
         } else {
-            native_write_unless(call, objects, write_now);
+            write_if_admitted(call);
         }
     }
 }

@@ -3,8 +3,8 @@
 
 #include "base/err.h"
 #include "call/access.h"
+#include "call/calls.h"
 #include "call/contestant.h"
-#include "call/refusal.h"
 #include "native/handlers.h"
 #include "native/report.h"
 #include "native/request.h"
@@ -47,7 +47,7 @@ void native_add_lease(struct call *call)
 
 static void ask_leader(struct call *call)
 {
-    if (!call_failed(call) && call_may_use_lease(call)) {
+    if (call_may_use_lease(call)) {
         call_ask(call, call->method->run == native_renew ? ASK_RENEW : ASK_TIME,
                  call_deadline(call), reply_lease);
     }
@@ -144,9 +144,6 @@ static void revoke_now(struct call *call)
     struct native *own = native_of(call);
     bool yields = r->yields && !call->user;
 
-    if (call_failed(call)) {
-        return;
-    }
     own->marks = own_count(call_state(call), call->lease);
     state_each_leased(call_state(call), call->lease, look_for_holder, &(struct search){call, 0});
     own->told = state_index(call_state(call));
@@ -212,7 +209,7 @@ static void ask_times(struct call *call)
     call->leases = ids;
     call->leases_count =
         native_report_leases_from(call_state(call), native_request(call)->after + 1, ids);
-    if (call->code || call->leases_count == 0) {
+    if (call->leases_count == 0) {
         reply_page(call);
     } else {
         call_ask(call, ASK_TIME, call_deadline(call), reply_page);

@@ -115,7 +115,7 @@ void native_unlock(struct call *call)
 static void entered(struct call *call)
 {
     if (!call_failed(call)) {
-        native_report_put(call_text(call), 0, &call->result);
+        native_report_put(call_text(call), call_state(call), 0, 0, &call->result);
         native_reply(call);
     }
 }
@@ -205,7 +205,6 @@ static void plan_marks(struct call *call, uint32_t flags)
 static void reply_standing(struct call *call)
 {
     const struct uuid cluster = calls_cluster(call->calls);
-    char cluster_text[UUID_TEXT_SIZE];
     struct raft_view view;
     struct state_kv own;
 
@@ -220,12 +219,11 @@ static void reply_standing(struct call *call)
     const struct state_kv holder = holder_of(call);
     struct jw json = put_holder(call, &holder);
     raft_view_get(node_raft(call->calls->config.node), &view);
-    uuid_text(&cluster, cluster_text);
     jw_bool(&json, "holds", holder.lease == call->lease);
     jw_u64(&json, "lease_remaining_ms", call->time.ttl_s * 1000);
     jw_u64(&json, "term", view.term);
     jw_u64(&json, "node", call->calls->config.id);
-    jw_str(&json, "cluster_id", cluster_text);
+    jw_str(&json, "cluster_id", UUID_TEXT(&cluster));
     native_put_standing(call, &own, &holder, &json);
     jw_object_end(&json);
     plan_marks(call, 0);
@@ -234,9 +232,7 @@ static void reply_standing(struct call *call)
 
 static void renew(struct call *call)
 {
-    if (!call_failed(call)) {
-        call_ask(call, ASK_RENEW, call_deadline(call), reply_standing);
-    }
+    call_ask(call, ASK_RENEW, call_deadline(call), reply_standing);
 }
 
 /* The read comes first, because the answer says which contestant holds the lock now. */
@@ -270,10 +266,8 @@ void native_note(struct call *call)
 
 static void reply_holder(struct call *call)
 {
-    if (call_failed(call)) {
-        return;
-    }
     const struct state_kv holder = holder_of(call);
+
     if (holder.lease) {
         struct jw json = put_holder(call, &holder);
 
@@ -325,7 +319,7 @@ static uint64_t news_of(const struct call *call, const struct state_kv *holder, 
  * that it learns of its own marks, and of the loss of its key, before the next renewal. */
 static void follow(struct call *call)
 {
-    if (call_failed(call) || call_blocks(call, follow)) {
+    if (call_blocks(call, follow)) {
         return;
     }
     const struct state_kv holder = holder_of(call);
@@ -399,7 +393,7 @@ static void evict_now(struct call *call)
     struct admin_request *r = native_request(call);
     struct state_kv holder;
 
-    if (call_failed(call) || !native_find_holder(call, &holder)) {
+    if (!native_find_holder(call, &holder)) {
         return;
     }
     call->lease = holder.lease;

@@ -349,7 +349,9 @@ static void ask_holder(struct call *call, const struct line *line, const struct 
 static void marked(struct call *call)
 {
     call->code = call->code == -RD_ENO_LEASE ? 0 : call->code;
-    look(call);
+    if (!call_failed(call)) {
+        look(call);
+    }
 }
 
 /* The mark wakes the contestant, and it renews its lease. So the holder is not stopped for one that
@@ -417,7 +419,7 @@ static void look(struct call *call)
     const struct admin_request *r = native_request(call);
     struct line line;
 
-    if (call_failed(call) || !read_line(call, &line)) {
+    if (!read_line(call, &line)) {
         return;
     }
     uint64_t first = move_of(call)->fence;
@@ -454,9 +456,6 @@ static void name_member(struct call *call)
     struct admin_request *r = native_request(call);
     const struct node *node = node_of(call);
 
-    if (call_failed(call)) {
-        return;
-    }
     r->member_id = r->text[0] ? node_member_named(node, r->text) : r->member_id;
     if (r->text[0] && !r->member_id) {
         node_name_refusal(node, r->text, call->why);

@@ -72,13 +72,8 @@ void run_put(struct jw *j, const char *key, const struct state *state, const str
     jw_str(j, "state", result.state);
     jw_u64_or_null(j, "last_success_ms", result.success_ms != 0, result.success_ms);
     jw_u64(j, "failures", result.failures);
-    if (r->phase == RUN_BEGUN) {
-        jw_null(j, "status");
-        jw_null(j, "took_ms");
-    } else {
-        jw_u64(j, "status", r->status);
-        jw_u64(j, "took_ms", r->took_ms);
-    }
+    jw_u64_or_null(j, "status", r->phase != RUN_BEGUN, r->status);
+    jw_u64_or_null(j, "took_ms", r->phase != RUN_BEGUN, r->took_ms);
     jw_object_end(j);
 }
 
@@ -107,9 +102,6 @@ void run_list_fill(struct run_list *l)
 /* True: the call has ended. */
 static bool lacks_record(struct call *call)
 {
-    if (call_failed(call)) {
-        return true;
-    }
     if (record_of(call).revision) {
         return false;
     }
@@ -147,10 +139,8 @@ static bool list_run(void *listing, const struct run_record *r)
 
 static void reply_all(struct call *call)
 {
-    if (call_failed(call)) {
-        return;
-    }
     struct listing l = {.call = call, .json = jw_begin(call_text(call))};
+
     jw_object(&l.json, NULL);
     jw_array(&l.json, "runs");
     runs_each(call_state(call), list_run, &l);
@@ -301,9 +291,6 @@ static void decide(struct call *call)
     const struct admin_request *r = native_request(call);
     struct run_times next;
 
-    if (call_failed(call)) {
-        return;
-    }
     if (!node_hides_own_keys(call->calls->config.node)) {
         call_fail(call, -RD_EINVALID,
                   "a member runs an earlier version of raftd, which would list the record of the "

@@ -22,7 +22,8 @@ void native_report_lease_id(struct jw *j, const char *field, uint64_t lease)
 
 /* ---- Writes ---- */
 
-static struct jw begin_put(struct buf *out, uint64_t previous_lease, const struct state_result *r)
+void native_report_put(struct buf *out, const struct state *state, uint64_t lease,
+                       uint64_t previous_lease, const struct state_result *r)
 {
     struct jw j = jw_begin(out);
 
@@ -33,13 +34,12 @@ static struct jw begin_put(struct buf *out, uint64_t previous_lease, const struc
     if (previous_lease) {
         native_report_lease_id(&j, "previous_lease", previous_lease);
     }
-    return j;
-}
+    if (lease) {
+        const struct state_lease *found = state_lease(state, lease); /* it may have ended since */
 
-void native_report_put(struct buf *out, uint64_t previous_lease, const struct state_result *r)
-{
-    struct jw j = begin_put(out, previous_lease, r);
-
+        native_report_lease_id(&j, "lease", lease);
+        jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);
+    }
     jw_object_end(&j);
 }
 
@@ -47,17 +47,6 @@ void native_report_del(struct buf *out, const struct state_result *r)
 {
     buf_printf(out, "{\"deleted\":%" PRIu32 ",\"revision\":%" PRIu64 ",\"index\":%" PRIu64 "}",
                r->deleted, r->revision, r->index);
-}
-
-void native_report_put_leased(struct buf *out, const struct state *state, uint64_t lease,
-                              uint64_t previous_lease, const struct state_result *r)
-{
-    const struct state_lease *found = state_lease(state, lease); /* it may have ended since */
-    struct jw j = begin_put(out, previous_lease, r);
-
-    native_report_lease_id(&j, "lease", lease);
-    jw_u64(&j, "ttl_ms", found ? found->ttl_s * 1000 : 0);
-    jw_object_end(&j);
 }
 
 void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r)
@@ -182,11 +171,6 @@ void native_report_events(struct buf *out, const struct watch_event *events, uin
     jw_array_end(&j);
     jw_u64(&j, "revision", revision);
     jw_object_end(&j);
-}
-
-void native_report_compacted(struct buf *out, uint64_t oldest)
-{
-    buf_printf(out, "{\"oldest_revision\":%" PRIu64 "}", oldest);
 }
 
 /* ---- Keys and values ---- */

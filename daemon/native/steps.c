@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/jw.h"
 #include "call/access.h"
-#include "call/refusal.h"
+#include "call/calls.h"
 #include "native/handlers.h"
 
 struct native *native_of(const struct call *call)
@@ -65,7 +65,7 @@ void native_reply_released(struct call *call)
 
 static void write_after_read(struct call *call)
 {
-    if (call->code || native_of(call)->objects(call)) {
+    if (native_of(call)->objects(call)) {
         (void)call_failed(call);
     } else {
         native_of(call)->write(call);

@@ -20,7 +20,7 @@ static void refuse_compacted(struct call *call)
                    "the watch needs revision %" PRIu64 ", but the history of this node begins at "
                    "%" PRIu64 ": list the keys again, and watch --after the revision of that list",
                    watch_revision(call->watches->open) + 1, oldest);
-    native_report_compacted(json, oldest);
+    buf_printf(json, "{\"oldest_revision\":%" PRIu64 "}", oldest);
     call->entrance->watches_cancelled++;
     call_end(call,
              &(struct call_error){.code = -RD_ECOMPACTED, .why = call->why, .json = buf_str(json)});
@@ -105,7 +105,7 @@ static void begin(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
-    if (call_failed(call) || (!r->after_set && !open_watch(call))) {
+    if (!r->after_set && !open_watch(call)) {
         return;
     }
     if (is_ahead(call)) {

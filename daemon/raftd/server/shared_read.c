@@ -15,9 +15,7 @@ struct shared_read_waiter {
 
 static void reply(struct call *call)
 {
-    if (!call_failed(call)) {
-        call_reply(call, NULL);
-    }
+    call_reply(call, NULL);
 }
 
 static void run(struct call *call)

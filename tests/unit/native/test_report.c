@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "call/refusal.h"
+#include "call/calls.h"
 #include "native/report.h"
 
 static void expect(struct buf *out, const char *text)
@@ -162,7 +162,7 @@ static void test_results_of_writes(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    native_report_put(&out, 0, &r);
+    native_report_put(&out, NULL, 0, 0, &r);
     expect(&out, "{\"revision\":12,\"index\":40,\"term\":7}");
     native_report_del(&out, &r);
     expect(&out, "{\"deleted\":1,\"revision\":12,\"index\":40}");
