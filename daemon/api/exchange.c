@@ -2,13 +2,28 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "api/json.h"
-#include "api/v1_errors.h"
 #include "base/jw.h"
 #include "call/calls.h"
 
+#define JSON_RESULT_BEGIN "{\"result\":" /* around a message of a stream */
+#define JSON_RESULT_END "}\n"
+
 enum { BODY_KEPT_MAX = 256 << 10 };
+
+/* The values of a message count up to here, because only the message may still keep them. With more,
+ * one large answer would make the server crowded. */
+enum { VALUES_COUNTED = 1 << 20 };
+
+struct backlog_item {
+    STAILQ_ENTRY(backlog_item) link;
+    struct pool pool; /* has the item too */
+    struct transcoder json;
+    size_t size, memory;
+    bool is_stream, has_begun;
+};
 
 struct exchange *exchange_new(struct exchange_shared *shared, struct http_request *request)
 {
@@ -16,7 +31,7 @@ struct exchange *exchange_new(struct exchange_shared *shared, struct http_reques
 
     *x = (struct exchange){
         .shared = shared, .request = request, .status = 200, .body = &shared->body};
-    backlog_init(&x->backlog);
+    STAILQ_INIT(&x->backlog);
     return x;
 }
 
@@ -28,12 +43,28 @@ static void clear_body(struct exchange *x)
     }
 }
 
+static bool has_backlog(const struct exchange *x)
+{
+    return !STAILQ_EMPTY(&x->backlog);
+}
+
+static void drop_first(struct exchange *x)
+{
+    struct backlog_item *item = STAILQ_FIRST(&x->backlog);
+
+    STAILQ_REMOVE_HEAD(&x->backlog, link);
+    x->backlog_memory -= item->memory;
+    pool_done(&item->pool);
+}
+
 static void exchange_free(struct exchange *x)
 {
-    if (!backlog_is_empty(&x->backlog)) {
+    if (has_backlog(x)) {
         TAILQ_REMOVE(&x->shared->sending, x, link);
-        backlog_done(&x->backlog);
         buf_done(&x->last);
+    }
+    while (has_backlog(x)) {
+        drop_first(x);
     }
     clear_body(x);
     mem_cache_give(&x->shared->blocks, x);
@@ -69,7 +100,7 @@ void exchange_put(struct exchange *x, const char *type)
 
 void exchange_reply(struct exchange *x)
 {
-    if (!backlog_is_empty(&x->backlog) && !http_is_gone(x->request)) {
+    if (has_backlog(x) && !http_is_gone(x->request)) {
         x->has_ended = true;
         x->call = NULL;
         buf_put(&x->last, x->body->data, x->body->size);
@@ -112,7 +143,7 @@ bool exchange_has_room(void *exchange)
     if (x->call && x->call->contestant && http_has_ended(x->request)) {
         return false;
     }
-    return backlog_is_empty(&x->backlog) && http_unsent(x->request) < HTTP_UNREAD_MAX &&
+    return !has_backlog(x) && http_unsent(x->request) < HTTP_UNREAD_MAX &&
            !http_server_is_crowded(x->shared->server);
 }
 
@@ -123,12 +154,49 @@ bool exchange_fits(void *exchange, size_t size)
 
 /* ---- Large messages ---- */
 
+static const ProtobufCMessage *keep(struct pool *pool, const ProtobufCMessage *message)
+{
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    void *copy = pool_dup(pool, message, type->sizeof_message);
+
+    for (const ProtobufCFieldDescriptor *f = type->fields; f < type->fields + type->n_fields; f++) {
+        if (f->type == PROTOBUF_C_TYPE_BYTES && f->label != PROTOBUF_C_LABEL_REPEATED) {
+            ProtobufCBinaryData *bytes = (void *)((char *)copy + f->offset);
+
+            bytes->data = pool_dup(pool, bytes->data, bytes->len);
+        }
+    }
+    return copy;
+}
+
+/* Takes `parts`, which has all of the message but its outermost struct. */
+static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, bool is_stream,
+                           struct pool *parts)
+{
+    struct backlog_item *item = pool_alloc(parts, sizeof *item);
+    size_t size = transcode_size(message);
+
+    *item = (struct backlog_item){
+        .pool = pool_take(parts),
+        .size = size + (is_stream ? strlen(JSON_RESULT_BEGIN JSON_RESULT_END) : 0),
+        .is_stream = is_stream};
+    item->pool.spare = NULL; /* it may outlive the engine */
+    transcoder_begin(&item->json, keep(&item->pool, message));
+    item->memory = item->pool.size + (size < VALUES_COUNTED ? size : VALUES_COUNTED);
+    STAILQ_INSERT_TAIL(&x->backlog, item, link);
+    x->backlog_memory += item->memory;
+    http_set_backlog(x->request, x->backlog_memory);
+    if (!is_stream) {
+        http_reply_begin(x->request, HTTP_TYPE_JSON, size);
+    }
+}
+
 /* Appends a small message to the body. False: it went to the backlog, and the body is empty. */
 static bool encode(struct exchange *x, const ProtobufCMessage *message, bool is_stream)
 {
     struct transcoder json;
 
-    if (backlog_is_empty(&x->backlog)) {
+    if (!has_backlog(x)) {
         transcoder_begin(&json, message);
         if (transcoder_write(&json, x->body, HTTP_UNREAD_MAX)) {
             return true;
@@ -137,7 +205,7 @@ static bool encode(struct exchange *x, const ProtobufCMessage *message, bool is_
     }
     clear_body(x);
     x->is_streaming = true;
-    backlog_add(&x->backlog, x->request, message, is_stream, &x->shared->calls->scratch);
+    add_to_backlog(x, message, is_stream, &x->shared->calls->scratch);
     return false;
 }
 
@@ -149,8 +217,23 @@ static bool can_send(const struct exchange *x)
 static void send_more(struct exchange *x)
 {
     TAILQ_REMOVE(&x->shared->sending, x, link);
-    backlog_send(&x->backlog, x->request, x->body);
-    if (!backlog_is_empty(&x->backlog)) {
+    while (has_backlog(x) && can_send(x)) {
+        struct backlog_item *item = STAILQ_FIRST(&x->backlog);
+
+        if (item->is_stream && !item->has_begun) {
+            item->has_begun = true;
+            http_stream_announce(x->request, item->size);
+            buf_put_str(x->body, JSON_RESULT_BEGIN);
+        }
+        if (transcoder_write(&item->json, x->body, HTTP_UNREAD_MAX)) {
+            buf_put_str(x->body, item->is_stream ? JSON_RESULT_END : "");
+            drop_first(x);
+        }
+        http_stream_put(x->request, x->body);
+        x->body->size = 0;
+    }
+    http_set_backlog(x->request, x->backlog_memory);
+    if (has_backlog(x)) {
         TAILQ_INSERT_TAIL(&x->shared->sending, x, link);
     } else if (x->has_ended) {
         buf_put(x->body, x->last.data, x->last.size);
@@ -274,17 +357,6 @@ const struct sink exchange_v3 = {v3_message,        v3_end,       exchange_cut, 
 
 enum { V2_NO_KEY = 100, V2_UNAUTHORIZED = 110, V2_INVALID = 209, V2_UNAVAILABLE = 300 };
 
-static void put_v2_node(struct jw *json, const Etcd__KeyValue *kv)
-{
-    jw_str(json, "action", "get");
-    jw_object(json, "node");
-    jw_strn(json, "key", kv->key.data, kv->key.len);
-    jw_strn(json, "value", kv->value.data, kv->value.len);
-    jw_i64(json, "modifiedIndex", kv->mod_revision);
-    jw_i64(json, "createdIndex", kv->create_revision);
-    jw_object_end(json);
-}
-
 static void put_v2_range(struct exchange *x, const Etcd__RangeResponse *range)
 {
     const Etcd__RangeRequest *request = call_request(x->call);
@@ -295,7 +367,15 @@ static void put_v2_range(struct exchange *x, const Etcd__RangeResponse *range)
     http_put_header(x->request, "X-Etcd-Index", index);
     jw_object(&json, NULL);
     if (range->n_kvs > 0) {
-        put_v2_node(&json, range->kvs[0]);
+        const Etcd__KeyValue *kv = range->kvs[0];
+
+        jw_str(&json, "action", "get");
+        jw_object(&json, "node");
+        jw_strn(&json, "key", kv->key.data, kv->key.len);
+        jw_strn(&json, "value", kv->value.data, kv->value.len);
+        jw_i64(&json, "modifiedIndex", kv->mod_revision);
+        jw_i64(&json, "createdIndex", kv->create_revision);
+        jw_object_end(&json);
     } else {
         x->status = 404;
         jw_u64(&json, "errorCode", V2_NO_KEY);

@@ -4,8 +4,9 @@
 #define RAFTD_API_EXCHANGE_H
 
 #include "api/api.h"
-#include "api/backlog.h"
 #include "etcd/etcd.h"
+#include "http/server.h"
+#include "native/native.h"
 
 TAILQ_HEAD(exchanges, exchange);
 
@@ -32,7 +33,10 @@ struct exchange {
     bool has_precondition;  /* its if_revision comes from a header */
     int status;
     struct buf *body; /* the shared one. It is empty between the calls of a sink */
-    struct backlog backlog;
+    /* Messages that are encoded as JSON only as fast as their client reads. A client sees no
+     * difference: an answer has its Content-Length, and a message of a stream is one chunk. */
+    STAILQ_HEAD(, backlog_item) backlog;
+    size_t backlog_memory;
     bool has_ended;  /* its call has, and the backlog is still being sent */
     struct buf last; /* follows the backlog */
 };
@@ -57,5 +61,17 @@ void exchange_reply(struct exchange *x); /* sends status and body, or ends the s
 void exchange_count(struct api_stats *stats, const struct call_error *error);
 /* Appends the error as the body of a call without a stream. Returns the status. */
 int exchange_put_error(struct etcd_status error, struct buf *out);
+
+/* v1_errors.c: the statuses and codes of errors under /v1/. */
+int v1_error_status(int code);
+const char *v1_error_name(int code); /* as a client gets it */
+
+/* headers.c: the headers that change what a write means. Each is honoured or refused, because a
+ * write that ignored it would overwrite a value, or store a part of one.
+ *
+ * Checks a POST, PUT or DELETE, and passes all other requests. If-Match and If-None-Match become
+ * conditions of `conditional`. If that is NULL, If-Match and `If-None-Match: *` are refused.
+ * Returns 0, or -RD_EINVALID with the reason appended to `why`. */
+int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "api/headers.h"
+#include "api/exchange.h"
 #include "api/json.h"
 #include "api/v1.h"
 #include "base/err.h"
@@ -168,9 +168,12 @@ static void serve_v1(struct gateway *g, struct exchange *x)
     }
 }
 
-static void serve_v3(struct gateway *g, struct exchange *x)
+static void serve_etcd(struct gateway *g, struct exchange *x)
 {
-    if (x->method->method.run) {
+    if (!x->method) {
+        x->method = etcd_find("kv/range");
+        start(g, x, &exchange_v2, read_v2);
+    } else if (x->method->method.run) {
         start(g, x, &exchange_v3, read_v3);
     } else {
         exchange_v3.end(x, NULL,
@@ -179,43 +182,27 @@ static void serve_v3(struct gateway *g, struct exchange *x)
     }
 }
 
-static void serve_v2(struct gateway *g, struct exchange *x)
-{
-    x->method = etcd_find("kv/range");
-    start(g, x, &exchange_v2, read_v2);
-}
-
-static void serve_version(struct gateway *g, struct exchange *x)
-{
-    (void)g;
-    buf_put_str(x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
-                         "\",\"raftd\":\"" RAFTD_VERSION "\"}");
-    exchange_reply(x);
-}
-
-static void serve_health(struct gateway *g, struct exchange *x)
-{
-    bool is_healthy = etcd_is_healthy(g->entrance->calls);
-
-    buf_printf(x->body, "{\"health\":\"%s\"}", is_healthy ? "true" : "false");
-    x->status = is_healthy ? 200 : 503;
-    exchange_reply(x);
-}
-
-typedef void path_server(struct gateway *g, struct exchange *x);
-
-static path_server *server_of(const struct exchange *x)
+static void serve_probe(const struct gateway *g, struct exchange *x)
 {
     const char *path = http_path(x->request);
-
-    if (x->method || after(V2_KEYS "/", path)) {
-        return x->method ? serve_v3 : serve_v2;
-    }
-    if (strcmp(path, "/version") == 0) {
-        return serve_version;
-    }
     bool is_haproxy = http_method(x->request) == HTTP_OPTIONS && strcmp(path, "/") == 0;
-    return is_haproxy || strcmp(path, "/health") == 0 ? serve_health : NULL;
+    bool is_health = is_haproxy || strcmp(path, "/health") == 0;
+
+    if (!is_health && strcmp(path, "/version") != 0) {
+        refuse(x, &exchange_v3, ETCD_NO_PATH);
+        return;
+    }
+    if (!has_verb(x, HTTP_GET)) {
+        return;
+    }
+    if (is_health) {
+        x->status = etcd_is_healthy(g->entrance->calls) ? 200 : 503;
+        buf_printf(x->body, "{\"health\":\"%s\"}", x->status == 200 ? "true" : "false");
+    } else {
+        buf_put_str(x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
+                             "\",\"raftd\":\"" RAFTD_VERSION "\"}");
+    }
+    exchange_reply(x);
 }
 
 static void serve(struct gateway *g, struct exchange *x)
@@ -227,16 +214,15 @@ static void serve(struct gateway *g, struct exchange *x)
     if (v1_send_document(x)) {
         return;
     }
-    path_server *server = server_of(x);
     bool is_v1 = after(V1_PATHS, http_path(x->request));
     if (is_from_browser(x->request)) {
         refuse(x, is_v1 ? &exchange_v1 : &exchange_v3, ETCD_BROWSER);
     } else if (is_v1) {
         serve_v1(g, x);
-    } else if (!server) {
-        refuse(x, &exchange_v3, ETCD_NO_PATH);
+    } else if (!x->method && !after(V2_KEYS "/", http_path(x->request))) {
+        serve_probe(g, x);
     } else if (has_verb(x, x->method ? HTTP_POST : HTTP_GET)) {
-        server(g, x);
+        serve_etcd(g, x);
     }
 }
 

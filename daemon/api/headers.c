@@ -1,4 +1,4 @@
-#include "api/headers.h"
+#include "api/exchange.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -96,12 +96,9 @@ static bool is_whole(const char *range, size_t size)
 
 static bool overrides_method(const struct http_field *h, enum http_method method)
 {
-    static const char *const verbs[] = {
-        [HTTP_POST] = "POST", [HTTP_PUT] = "PUT", [HTTP_DELETE] = "DELETE"};
-
     return (is_named(h, "X-HTTP-Method-Override") || is_named(h, "X-HTTP-Method") ||
             is_named(h, "X-Method-Override")) &&
-           strcasecmp(h->value, verbs[method]) != 0;
+           strcasecmp(h->value, http_verbs[method]) != 0;
 }
 
 /* ---- A request ---- */

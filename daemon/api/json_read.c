@@ -36,11 +36,10 @@ static char *text_of(struct pool *pool, const struct token *value)
     return memcpy(text, value->text, value->size);
 }
 
-static bool read_number(struct reader *r, const field *f, const struct token *value, void *to)
+static bool read_number(struct reader *r, const struct token *value, void *to)
 {
     uint64_t number;
 
-    (void)f;
     if (value->type != TOKEN_STRING && value->type != TOKEN_INTEGER) {
         return false;
     }
@@ -53,21 +52,13 @@ static bool read_number(struct reader *r, const field *f, const struct token *va
     return true;
 }
 
-static bool read_bool(struct reader *r, const field *f, const struct token *value, void *to)
-{
-    (void)r;
-    (void)f;
-    *(protobuf_c_boolean *)to = value->type == TOKEN_TRUE;
-    return value->type == TOKEN_TRUE || value->type == TOKEN_FALSE;
-}
-
 static bool read_enum(struct reader *r, const field *f, const struct token *value, void *to)
 {
     const ProtobufCEnumDescriptor *type = f->descriptor;
     const char *name = value->type == TOKEN_STRING ? text_of(&r->work, value) : NULL;
     uint64_t number = 0;
 
-    if (!name && !read_number(r, f, value, &number)) {
+    if (!name && !read_number(r, value, &number)) {
         return false;
     }
     for (const ProtobufCEnumValue *v = type->values; v < type->values + type->n_values; v++) {
@@ -77,27 +68,6 @@ static bool read_enum(struct reader *r, const field *f, const struct token *valu
         }
     }
     return false;
-}
-
-static bool read_string(struct reader *r, const field *f, const struct token *value, void *to)
-{
-    (void)f;
-    if (value->type == TOKEN_STRING) {
-        *(char **)to = text_of(r->pool, value);
-    }
-    return value->type == TOKEN_STRING;
-}
-
-static bool read_bytes(struct reader *r, const field *f, const struct token *value, void *to)
-{
-    ProtobufCBinaryData *bytes = to;
-
-    (void)f;
-    if (value->type != TOKEN_STRING) {
-        return false;
-    }
-    bytes->data = pool_alloc(r->pool, base64_decoded_max(value->size));
-    return base64_decode_to(value->text, value->size, bytes->data, &bytes->len);
 }
 
 static void *read_later(struct reader *r, const ProtobufCMessageDescriptor *type,
@@ -110,24 +80,39 @@ static void *read_later(struct reader *r, const ProtobufCMessageDescriptor *type
     return u->message;
 }
 
-static bool read_message(struct reader *r, const field *f, const struct token *value, void *to)
+static bool read_value(struct reader *r, const field *f, const struct token *value, void *to)
 {
-    *(void **)to = read_later(r, f->descriptor, value, r->depth + 1);
-    return value->type == TOKEN_OBJECT;
+    ProtobufCBinaryData *bytes = to;
+    const bool is_string = value->type == TOKEN_STRING;
+
+    switch ((int)f->type) {
+    case PROTOBUF_C_TYPE_BOOL:
+        *(protobuf_c_boolean *)to = value->type == TOKEN_TRUE;
+        return value->type == TOKEN_TRUE || value->type == TOKEN_FALSE;
+    case PROTOBUF_C_TYPE_ENUM:
+        return read_enum(r, f, value, to);
+    case PROTOBUF_C_TYPE_STRING:
+        *(char **)to = is_string ? text_of(r->pool, value) : NULL;
+        return is_string;
+    case PROTOBUF_C_TYPE_BYTES:
+        bytes->data = is_string ? pool_alloc(r->pool, base64_decoded_max(value->size)) : NULL;
+        return is_string && base64_decode_to(value->text, value->size, bytes->data, &bytes->len);
+    case PROTOBUF_C_TYPE_MESSAGE:
+        *(void **)to = read_later(r, f->descriptor, value, r->depth + 1);
+        return value->type == TOKEN_OBJECT;
+    default:
+        rd_assert(f->type == PROTOBUF_C_TYPE_INT64 || f->type == PROTOBUF_C_TYPE_UINT64);
+        return read_number(r, value, to);
+    }
 }
 
-static const struct kind {
-    const char *name;
-    bool (*read)(struct reader *r, const field *f, const struct token *value, void *to);
-} kinds[] = {
-    [PROTOBUF_C_TYPE_INT64] = {"a whole number", read_number},
-    [PROTOBUF_C_TYPE_UINT64] = {"a whole number", read_number},
-    [PROTOBUF_C_TYPE_BOOL] = {"true or false", read_bool},
-    [PROTOBUF_C_TYPE_ENUM] = {"a name or number of its enum", read_enum},
-    [PROTOBUF_C_TYPE_STRING] = {"a string", read_string},
-    [PROTOBUF_C_TYPE_BYTES] = {"a string in base64", read_bytes},
-    [PROTOBUF_C_TYPE_MESSAGE] = {"an object", read_message},
-};
+static const char *const expected[] = {[PROTOBUF_C_TYPE_INT64] = "a whole number",
+                                       [PROTOBUF_C_TYPE_UINT64] = "a whole number",
+                                       [PROTOBUF_C_TYPE_BOOL] = "true or false",
+                                       [PROTOBUF_C_TYPE_ENUM] = "a name or number of its enum",
+                                       [PROTOBUF_C_TYPE_STRING] = "a string",
+                                       [PROTOBUF_C_TYPE_BYTES] = "a string in base64",
+                                       [PROTOBUF_C_TYPE_MESSAGE] = "an object"};
 
 /* ---- Messages ---- */
 
@@ -148,14 +133,13 @@ static bool is_name_of(const field *f, const struct token *name)
 
 static bool read_field(struct reader *r, const field *f, const struct token *value, char *message)
 {
-    const struct kind *kind = &kinds[f->type];
     size_t size = transcode_size_of(f);
 
     if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
         memcpy(message + f->quantifier_offset, &f->id, sizeof f->id);
     }
     if (f->label != PROTOBUF_C_LABEL_REPEATED) {
-        return kind->read(r, f, value, message + f->offset);
+        return read_value(r, f, value, message + f->offset);
     }
     if (value->type != TOKEN_ARRAY) {
         return false;
@@ -164,7 +148,7 @@ static bool read_field(struct reader *r, const field *f, const struct token *val
     memcpy(message + f->offset, &to, sizeof to);
     memcpy(message + f->quantifier_offset, &value->size, sizeof value->size);
     for (const struct token *item = value + 1; item < value + value->span; item += item->span) {
-        if (!kind->read(r, f, item, to)) {
+        if (!read_value(r, f, item, to)) {
             return false;
         }
         to += size;
@@ -198,7 +182,7 @@ static int read_fields(struct reader *r, const struct unread *u)
             buf_printf(r->why, "the field \"%s\" of %s has to be %s%s", f->name, type->short_name,
                        f->label == PROTOBUF_C_LABEL_REPEATED ? "an array in which each item is "
                                                              : "",
-                       kinds[f->type].name);
+                       expected[f->type]);
             return -RD_EINVALID;
         }
     }
@@ -232,26 +216,17 @@ static int read_next(struct reader *r, struct scan *s, const ProtobufCMessageDes
     return code;
 }
 
-/* The list has room for a power of two. */
-static void **add_item(struct messages *m)
-{
-    if ((m->count & (m->count - 1)) == 0) {
-        void **items = pool_list(&m->pool, m->count ? 2 * m->count : 1);
-
-        m->items = m->count ? memcpy(items, m->items, m->count * sizeof *items) : items;
-    }
-    return &m->items[m->count++];
-}
-
 int transcode_in(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
                  struct messages *out, struct buf *why)
 {
     struct reader r = {.pool = &out->pool, .work.spare = out->pool.spare, .why = why};
     struct scan s = {.text = text, .pool = &r.work, .values_left = TRANSCODE_VALUES_MAX};
+    uint32_t capacity = 0;
     int code = 0;
 
     while (code == 0 && out->count < count_max && (out->count == 0 || scan_has_more(&s))) {
-        code = read_next(&r, &s, type, add_item(out));
+        out->items = pool_grow(&out->pool, out->items, out->count, &capacity, sizeof *out->items);
+        code = read_next(&r, &s, type, &out->items[out->count++]);
     }
     if (code == 0 && scan_has_more(&s)) {
         buf_printf(why,

@@ -43,11 +43,17 @@ static void put_text(struct buf *out, const char *text)
     out->size += size;
 }
 
-static void write_number(struct transcoder *t, const field *f, const void *from, struct buf *out)
+static void put_quoted(struct buf *out, const char *text)
+{
+    put(out, '"');
+    put_text(out, text);
+    put(out, '"');
+}
+
+static void write_number(const field *f, const void *from, struct buf *out)
 {
     uint64_t number = *(const uint64_t *)from;
 
-    (void)t;
     put(out, '"');
     if (f->type == PROTOBUF_C_TYPE_INT64 && (int64_t)number < 0) {
         put(out, '-');
@@ -55,30 +61,6 @@ static void write_number(struct transcoder *t, const field *f, const void *from,
     }
     out->size += number_format(number, (char *)out->data + out->size);
     put(out, '"');
-}
-
-static void write_bool(struct transcoder *t, const field *f, const void *from, struct buf *out)
-{
-    (void)t;
-    (void)f;
-    put_text(out, *(const protobuf_c_boolean *)from ? "true" : "false");
-}
-
-static void write_enum(struct transcoder *t, const field *f, const void *from, struct buf *out)
-{
-    (void)t;
-    put(out, '"');
-    put_text(out, protobuf_c_enum_descriptor_get_value(f->descriptor, *(const int *)from)->name);
-    put(out, '"');
-}
-
-static void write_string(struct transcoder *t, const field *f, const void *from, struct buf *out)
-{
-    struct jw json = jw_begin(out);
-
-    (void)t;
-    (void)f;
-    jw_str(&json, NULL, *(char *const *)from);
 }
 
 static void write_piece(struct transcoder *t, struct buf *out)
@@ -91,35 +73,40 @@ static void write_piece(struct transcoder *t, struct buf *out)
     }
 }
 
-static void write_bytes(struct transcoder *t, const field *f, const void *from, struct buf *out)
+static void write_value(struct transcoder *t, const field *f, const void *from, struct buf *out)
 {
     const ProtobufCBinaryData *bytes = from;
+    struct jw json;
 
-    (void)f;
-    put(out, '"');
-    if (t->only_counts) {
-        t->left_out += base64_encoded_size(bytes->len);
-    } else {
-        t->bytes = cursor_over(bytes->data, bytes->len);
+    switch ((int)f->type) {
+    case PROTOBUF_C_TYPE_BOOL:
+        put_text(out, *(const protobuf_c_boolean *)from ? "true" : "false");
+        break;
+    case PROTOBUF_C_TYPE_ENUM:
+        put_quoted(out,
+                   protobuf_c_enum_descriptor_get_value(f->descriptor, *(const int *)from)->name);
+        break;
+    case PROTOBUF_C_TYPE_STRING:
+        json = jw_begin(out);
+        jw_str(&json, NULL, *(char *const *)from);
+        break;
+    case PROTOBUF_C_TYPE_BYTES:
+        put(out, '"');
+        t->left_out += t->only_counts ? base64_encoded_size(bytes->len) : 0;
+        t->bytes = cursor_over(bytes->data, t->only_counts ? 0 : bytes->len);
+        write_piece(t, out);
+        break;
+    case PROTOBUF_C_TYPE_MESSAGE:
+        rd_assert(t->depth < TRANSCODE_LEVELS);
+        t->stack[t->depth++] = (struct transcoder_place){.message = *(void *const *)from};
+        t->sign = 0;
+        put(out, '{');
+        break;
+    default:
+        rd_assert(f->type == PROTOBUF_C_TYPE_INT64 || f->type == PROTOBUF_C_TYPE_UINT64);
+        write_number(f, from, out);
     }
-    write_piece(t, out);
 }
-
-static void write_message(struct transcoder *t, const field *f, const void *from, struct buf *out)
-{
-    (void)f;
-    rd_assert(t->depth < TRANSCODE_LEVELS);
-    t->stack[t->depth++] = (struct transcoder_place){.message = *(void *const *)from};
-    t->sign = 0;
-    put(out, '{');
-}
-
-static void (*const writers[])(struct transcoder *, const field *, const void *, struct buf *) = {
-    [PROTOBUF_C_TYPE_INT64] = write_number,    [PROTOBUF_C_TYPE_UINT64] = write_number,
-    [PROTOBUF_C_TYPE_BOOL] = write_bool,       [PROTOBUF_C_TYPE_ENUM] = write_enum,
-    [PROTOBUF_C_TYPE_STRING] = write_string,   [PROTOBUF_C_TYPE_BYTES] = write_bytes,
-    [PROTOBUF_C_TYPE_MESSAGE] = write_message,
-};
 
 /* ---- Messages ---- */
 
@@ -188,9 +175,7 @@ static void write_next(struct transcoder *t, struct buf *out)
     }
     t->sign = ',';
     if (at->item == 0) {
-        put(out, '"');
-        put_text(out, f->name);
-        put(out, '"');
+        put_quoted(out, f->name);
         put(out, ':');
     }
     if (f->label != PROTOBUF_C_LABEL_REPEATED) {
@@ -201,7 +186,7 @@ static void write_next(struct transcoder *t, struct buf *out)
         }
         value = *(char *const *)value + at->item++ * transcode_size_of(f);
     }
-    writers[f->type](t, f, value, out);
+    write_value(t, f, value, out);
 }
 
 void transcoder_begin(struct transcoder *t, const ProtobufCMessage *message)

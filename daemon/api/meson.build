@@ -1,6 +1,6 @@
 # From the bottom to the top: a file calls only files before it (scripts/check-circles).
 api_lib = static_library('api',
-  'json_scan.c', 'json_write.c', 'json_read.c', 'users.c', 'headers.c', 'backlog.c',
+  'json_scan.c', 'json_write.c', 'json_read.c', 'users.c', 'headers.c',
   'v1_errors.c', 'exchange.c', 'v1_reply.c', 'v1_query.c', 'v1_routes.c',
   'heap.c', 'grpc_decode.c', 'grpc_encode.c', 'grpc_rpc.c', 'grpc_reply.c', 'grpc_request.c', 'grpc_session.c', 'grpc.c',
   'gateway.c', 'api.c',

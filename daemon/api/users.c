@@ -96,38 +96,22 @@ static const char *add_line(struct users *users, char *line, size_t size)
     return NULL;
 }
 
-/* False: the file has ended. */
-static bool read_line(FILE *file, struct buf *line)
-{
-    int c;
-
-    if (feof(file) || ferror(file)) {
-        return false;
-    }
-    line->size = 0;
-    while ((c = fgetc(file)) != EOF && c != '\n') {
-        buf_put_u8(line, (uint8_t)c);
-    }
-    (void)buf_str(line);
-    return c != EOF || line->size > 0;
-}
-
 int users_load(const char *path, struct buf *errors, struct users **out)
 {
     FILE *file = open_private(path, errors);
     const char *wrong = NULL;
-    struct buf line = BUF_INIT;
-    size_t number = 0;
+    char *line = NULL;
+    size_t capacity = 0, number = 0;
 
     if (!file) {
         return -RD_ECONFIG;
     }
     struct users *users = mem_zalloc(sizeof *users);
-    for (; !wrong && read_line(file, &line); number++) {
-        wrong = add_line(users, (char *)line.data, line.size);
+    for (ssize_t size; !wrong && (size = getline(&line, &capacity, file)) >= 0; number++) {
+        wrong = add_line(users, line, (size_t)size);
     }
-    wrong = ferror(file) ? "the rest of the file cannot be read" : wrong;
-    buf_done(&line);
+    wrong = ferror(file) || (!wrong && !feof(file)) ? "the rest of the file cannot be read" : wrong;
+    mem_free(line);
     (void)fclose(file);
     if (wrong) {
         buf_printf(errors, "%s:%zu: %s\n", path, number, wrong);

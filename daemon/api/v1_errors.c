@@ -1,4 +1,4 @@
-#include "api/v1_errors.h"
+#include "api/exchange.h"
 
 #include "api/api.h"
 #include "base/err.h"

@@ -1,8 +1,8 @@
 /* The sink of the paths under /v1/. A stream has Server-Sent Events, or lines of JSON. */
 #include <inttypes.h>
 
+#include "api/exchange.h"
 #include "api/v1.h"
-#include "api/v1_errors.h"
 #include "base/err.h"
 #include "base/number.h"
 #include "native/native.h"
@@ -66,13 +66,6 @@ static void put_changes(struct exchange *x, const struct native_news *news)
     }
 }
 
-static void put_holder(struct exchange *x, const struct native_news *news)
-{
-    begin_event(x, "holder", 0);
-    buf_put(x->body, news->holder->data, news->holder->size);
-    end_event(x);
-}
-
 /* Without data, an EventSource takes the id and gives its application no event. */
 static void put_heartbeat(struct exchange *x, const struct native_news *news)
 {
@@ -90,10 +83,6 @@ static void put_heartbeat(struct exchange *x, const struct native_news *news)
 /* A stream does not begin before it has news, so that a first error gets its own status. */
 static void message(void *exchange, const void *message)
 {
-    static void (*const writers[])(struct exchange *, const struct native_news *) = {
-        [NATIVE_NEWS_CHANGES] = put_changes,
-        [NATIVE_NEWS_HOLDER] = put_holder,
-        [NATIVE_NEWS_NOTHING] = put_heartbeat};
     const struct native_news *news = message;
     struct exchange *x = exchange;
 
@@ -101,7 +90,15 @@ static void message(void *exchange, const void *message)
     if (news->topic == NATIVE_NEWS_BEGUN) {
         return;
     }
-    writers[news->topic](x, news);
+    if (news->topic == NATIVE_NEWS_CHANGES) {
+        put_changes(x, news);
+    } else if (news->topic == NATIVE_NEWS_HOLDER) {
+        begin_event(x, "holder", 0);
+        buf_put(x->body, news->holder->data, news->holder->size);
+        end_event(x);
+    } else {
+        put_heartbeat(x, news);
+    }
     exchange_put(x, x->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS);
 }
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/headers.h"
+#include "api/exchange.h"
 #include "api/v1.h"
 #include "api/v1_query.h"
 #include "base/check.h"
@@ -43,9 +43,6 @@ static const struct {
      "The id of the last event that the client has. It replaces `after`.", HTTP_IN_HEADER, false}},
 };
 /* clang-format on */
-
-static const char *const verbs[] = {
-    [HTTP_GET] = "GET", [HTTP_POST] = "POST", [HTTP_PUT] = "PUT", [HTTP_DELETE] = "DELETE"};
 
 struct route {
     enum http_method verb;
@@ -200,7 +197,7 @@ bool api_operation_at(size_t index, struct http_operation *out)
         return false;
     }
     const struct route *route = &routes[index];
-    *out = (struct http_operation){.verb = verbs[route->verb],
+    *out = (struct http_operation){.verb = http_verbs[route->verb],
                                    .id = route->id,
                                    .help = route->help,
                                    .body = route->body,
@@ -272,7 +269,7 @@ bool v1_refuse_verb(struct exchange *x)
 
     for (const struct route *route = routes; route < routes + ROUTES; route++) {
         if (argument_of(route, x->request) && route->argument != NAME_WATCHED) {
-            buf_printf(&allowed, "%s%s", allowed.size ? ", " : "", verbs[route->verb]);
+            buf_printf(&allowed, "%s%s", allowed.size ? ", " : "", http_verbs[route->verb]);
         }
     }
     if (allowed.size == 0) {

@@ -175,16 +175,3 @@ void *http_connection_memory(struct http_conn *c, size_t size)
     }
     return c->memory;
 }
-
-void http_conn_peer(const struct http_conn *c, char text[SOCKET_TEXT_SIZE])
-{
-    struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
-    socklen_t size = sizeof from;
-
-    (void)getpeername(c->fd, (struct sockaddr *)&from, &size);
-    if (from.ss_family == AF_UNIX) {
-        memcpy(text, "unix", sizeof "unix");
-    } else {
-        socket_text((struct sockaddr *)&from, text, NULL);
-    }
-}

@@ -75,7 +75,7 @@ void http_log_wrong_secret(const struct http_conn *c, const char *user)
     uint32_t suppressed;
 
     if (c && log_limit_allows(&c->http->secrets_limit, row, mono_now_ms(), &suppressed)) {
-        http_conn_peer(c, peer);
+        socket_peer(c->fd, peer, NULL);
         log_warning("api", "a client has sent a wrong secret or token",
                     LOG_STR("user", user ? user : "(unknown)"), LOG_STR("address", peer),
                     LOG_U64("suppressed", suppressed));
@@ -89,7 +89,7 @@ static void refuse_protocol(struct http_conn *c, bool is_tls)
     uint32_t suppressed;
 
     if (log_limit_allows(&c->http->protocols_limit, 1 + is_tls, mono_now_ms(), &suppressed)) {
-        http_conn_peer(c, peer);
+        socket_peer(c->fd, peer, NULL);
         log_warning("http",
                     is_tls ? "refused a client that speaks TLS on a port without TLS"
                            : "refused a client that speaks HTTP/2 or gRPC on the [http] port",
@@ -121,12 +121,9 @@ static void choose_protocol(struct http_conn *c, const struct cursor *in)
 
 static enum http_method method_of(const char *name)
 {
-    static const char *const names[] = {
-        [HTTP_GET] = "GET",   [HTTP_HEAD] = "HEAD", [HTTP_OPTIONS] = "OPTIONS",
-        [HTTP_POST] = "POST", [HTTP_PUT] = "PUT",   [HTTP_DELETE] = "DELETE"};
     enum http_method method = HTTP_DELETE;
 
-    while (method != HTTP_OTHER && strcmp(names[method], name) != 0) {
+    while (method != HTTP_OTHER && strcmp(http_verbs[method], name) != 0) {
         method--;
     }
     return method;

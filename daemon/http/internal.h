@@ -117,7 +117,6 @@ ssize_t http_conn_send(struct http_conn *c); /* some unsent bytes: how many, or 
 void http_conn_put(struct http_conn *c, const void *data, size_t size);
 void http_conn_reserve(struct http_conn *c, size_t size); /* before several http_conn_put() */
 void http_conn_buffer_little(struct http_conn *c);
-void http_conn_peer(const struct http_conn *c, char text[SOCKET_TEXT_SIZE]);
 
 /* intake.c */
 /* Takes a request from the bytes, or a part of one. The connection may be refused, but stays. */
@@ -127,9 +126,6 @@ void intake_refuse(struct http_conn *c, enum http_problem problem);
 
 /* traffic.c */
 void traffic_open(struct http_server *h, int fd, bool is_tcp); /* takes the descriptor */
-
-/* sweep.c */
-void sweep_run(struct http_server *h);
 
 /* request.c */
 struct http_request *request_new(struct http_conn *c);

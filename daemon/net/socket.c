@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <string.h>
 
 /* After 2 idle seconds a link is probed each second. TCP_USER_TIMEOUT decides how long it may be
  * without an answer. */
@@ -51,5 +52,17 @@ void socket_text(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
     }
     if (host) {
         (void)snprintf(host, SOCKET_HOST_SIZE, "%s", name);
+    }
+}
+
+void socket_peer(int fd, char text[SOCKET_TEXT_SIZE], char host[SOCKET_HOST_SIZE])
+{
+    struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
+    socklen_t size = sizeof from;
+
+    (void)getpeername(fd, (struct sockaddr *)&from, &size);
+    socket_text((struct sockaddr *)&from, text, host);
+    if (from.ss_family == AF_UNIX) {
+        memcpy(text, "unix", sizeof "unix");
     }
 }

@@ -21,5 +21,7 @@ int socket_tune(int fd, uint32_t user_timeout_ms);
  * port, and may be NULL. */
 void socket_text(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
                  char host[SOCKET_HOST_SIZE]);
+/* The same for the other end of a socket. That of a Unix socket is "unix". */
+void socket_peer(int fd, char text[SOCKET_TEXT_SIZE], char host[SOCKET_HOST_SIZE]);
 
 #endif

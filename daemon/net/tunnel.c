@@ -264,8 +264,6 @@ static void deadline_cb(evutil_socket_t fd, short what, void *tunnel)
 
 struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg)
 {
-    struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
-    socklen_t size = sizeof from;
     struct tunnel *t = mem_alloc(sizeof *t);
 
     *t = (struct tunnel){.all = ts,
@@ -276,8 +274,7 @@ struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *a
     if (ts->has_http2) {
         tls_allow_http2(t->tls);
     }
-    (void)getpeername(fd, (struct sockaddr *)&from, &size);
-    socket_text((struct sockaddr *)&from, t->peer, t->host);
+    socket_peer(fd, t->peer, t->host);
     TAILQ_INSERT_TAIL(&ts->open, t, link);
     ts->open_count++;
     rd_assert(!event_assign(&t->deadline, ts->base, -1, 0, deadline_cb, t));
