@@ -277,7 +277,6 @@ int admin_open(struct event_base *base, const struct admin_config *config,
     a->base = base;
     a->ops = *ops;
     LIST_INIT(&a->conns);
-    LIST_INIT(&a->calls_free);
     TAILQ_INIT(&a->dirty);
     TAILQ_INIT(&a->queue);
     set_policy(a, config->group);
@@ -292,8 +291,6 @@ int admin_open(struct event_base *base, const struct admin_config *config,
 
 void admin_close(struct admin *a)
 {
-    struct admin_call *call;
-
     if (!a) {
         return;
     }
@@ -302,10 +299,7 @@ void admin_close(struct admin *a)
     while (!LIST_EMPTY(&a->conns)) {
         conn_free(LIST_FIRST(&a->conns));
     }
-    while ((call = LIST_FIRST(&a->calls_free)) != NULL) {
-        LIST_REMOVE(call, link);
-        mem_free(call);
-    }
+    mem_cache_done(&a->blocks);
     mem_free(a);
 }
 

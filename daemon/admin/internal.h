@@ -9,6 +9,7 @@
 
 #include "admin/admin.h"
 #include "admin/credentials.h"
+#include "base/mem.h"
 #include "base/mono.h"
 #include "net/listener.h"
 #include "net/unix_socket.h"
@@ -70,7 +71,7 @@ struct admin_conn {
 };
 
 struct admin_call {
-    LIST_ENTRY(admin_call) link; /* conn->calls, or admin->calls_free */
+    LIST_ENTRY(admin_call) link; /* conn->calls */
     struct admin_conn *conn;
     uint64_t id;         /* as the client numbered it */
     uint64_t token;      /* as the server numbered it */
@@ -89,7 +90,7 @@ struct admin {
     LIST_HEAD(, admin_conn) conns;
     TAILQ_HEAD(, admin_conn) dirty;
     TAILQ_HEAD(, admin_conn) queue; /* requests are taken from these next, in this order */
-    LIST_HEAD(, admin_call) calls_free;
+    struct mem_cache blocks;        /* of calls */
     uint64_t conns_ever;
     uint32_t conns_count;
     uint32_t conns_queued;

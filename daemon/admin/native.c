@@ -16,23 +16,17 @@ enum { UNSENT_BYTES = 64 << 10 }; /* unread by the client: above it, no more eve
 
 /* ---- The sink ---- */
 
-static const char *cluster_text(const struct admin *a, char text[UUID_TEXT_SIZE])
-{
-    const struct uuid cluster = calls_cluster(a->ops.entrance->calls);
-
-    return uuid_text(&cluster, text);
-}
-
 static void message(void *client, const void *message)
 {
     const struct native_news *news = message;
     struct admin_call *call = client;
     struct buf json = BUF_INIT;
     const struct buf *text = news->holder ? news->holder : &json;
-    char cluster[UUID_TEXT_SIZE];
 
     if (news->topic == NATIVE_NEWS_BEGUN) {
-        native_report_watching(&json, cluster_text(call->conn->admin, cluster), news->revision);
+        const struct uuid cluster = calls_cluster(call->conn->admin->ops.entrance->calls);
+
+        native_report_watching(&json, UUID_TEXT(&cluster), news->revision);
     } else if (news->topic != NATIVE_NEWS_HOLDER) {
         native_report_events(&json, news->events, news->events_count, news->revision);
     }
@@ -88,10 +82,9 @@ struct entrance *admin_add_entrance(struct calls *calls)
 /* A client that resumes a stream names the cluster in which it began. */
 static bool is_of_another_cluster(const struct admin_call *call, const struct admin_request *r)
 {
-    char cluster[UUID_TEXT_SIZE];
+    const struct uuid cluster = calls_cluster(call->conn->admin->ops.entrance->calls);
 
-    return call->kind == ADMIN_STREAM && r->text[0] &&
-           strcmp(r->text, cluster_text(call->conn->admin, cluster)) != 0;
+    return call->kind == ADMIN_STREAM && r->text[0] && strcmp(r->text, UUID_TEXT(&cluster)) != 0;
 }
 
 /* If a write cannot go to the node at once, later requests of its connection wait for its answer. */

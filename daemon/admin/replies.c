@@ -22,13 +22,8 @@ static uint32_t *count_of(struct admin_conn *c, enum admin_kind kind)
 struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind)
 {
     struct admin *a = c->admin;
-    struct admin_call *call = LIST_FIRST(&a->calls_free);
+    struct admin_call *call = mem_cache_take(&a->blocks, sizeof *call);
 
-    if (call) {
-        LIST_REMOVE(call, link);
-    } else {
-        call = mem_alloc(sizeof *call);
-    }
     *call = (struct admin_call){.conn = c, .id = id, .kind = kind};
     LIST_INSERT_HEAD(&c->calls, call, link);
     *count_of(c, kind) += 1;
@@ -45,7 +40,7 @@ void admin_call_close(struct admin_call *call)
     c->waits_for = c->waits_for == call ? NULL : c->waits_for;
     *count_of(c, call->kind) -= 1;
     a->calls_open -= count_of(c, call->kind) == &c->calls_open;
-    LIST_INSERT_HEAD(&a->calls_free, call, link);
+    mem_cache_give(&a->blocks, call);
 }
 
 uint64_t admin_call_client(const struct admin_call *call)

@@ -2,12 +2,13 @@
 
 #include <errno.h>
 #include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "net/conn_internal.h"
 #include "wire/peer.h"
 
 /* ---- Ends ---- */
@@ -43,6 +44,15 @@ void conn_env_done(struct conn_env *env)
     conn_env_reap(env);
 }
 
+static void conn_tls_wait_no_more(struct conn *c)
+{
+    if (c->is_waiting) {
+        TAILQ_REMOVE(&c->env->waiting, c, entry);
+        c->env->waiting_count--;
+        c->is_waiting = false;
+    }
+}
+
 void conn_close(struct conn *c)
 {
     struct conn_env *env = c->env;
@@ -63,7 +73,7 @@ void conn_close(struct conn *c)
     TAILQ_INSERT_TAIL(&env->dead, c, entry);
 }
 
-void conn_fail(struct conn *c, int code, const char *why)
+static void conn_fail(struct conn *c, int code, const char *why)
 {
     bool owned = c->state != CONN_DRAINING;
 
@@ -73,7 +83,8 @@ void conn_fail(struct conn *c, int code, const char *why)
     }
 }
 
-void conn_fail_code(struct conn *c, int code)
+/* Does nothing for -EAGAIN and -EINTR. */
+static void conn_fail_code(struct conn *c, int code)
 {
     if (code == -RD_ETLS) {
         conn_fail(c, code, tls_why(c->tls));
@@ -82,7 +93,7 @@ void conn_fail_code(struct conn *c, int code)
     }
 }
 
-bool conn_has_unsent(const struct conn *c)
+static bool conn_has_unsent(const struct conn *c)
 {
     return queue_bytes(&c->out) != 0 || c->record.size != 0;
 }
@@ -115,7 +126,7 @@ void conn_drain(struct conn *c)
 
 /* ---- Writing ---- */
 
-void conn_set_blocked(struct conn *c, bool blocked)
+static void conn_set_blocked(struct conn *c, bool blocked)
 {
     if (blocked && !c->blocked) {
         (void)event_add(&c->writable, NULL);
@@ -123,6 +134,48 @@ void conn_set_blocked(struct conn *c, bool blocked)
         (void)event_del(&c->writable);
     }
     c->blocked = blocked;
+}
+
+/* Fills one record, so that small frames leave together. OpenSSL wants the same bytes again
+ * until they are written. So they are taken out of the queue, where an urgent frame could
+ * overtake them. */
+static void conn_fill_record(struct conn *c, size_t bulk_max)
+{
+    struct iovec iov[QUEUE_IOV_MAX];
+    int count = queue_iov(&c->out, bulk_max, iov);
+
+    for (int i = 0; i < count && c->record.size < TLS_RECORD_MAX; i++) {
+        size_t space = TLS_RECORD_MAX - c->record.size;
+        buf_put(&c->record, iov[i].iov_base, iov[i].iov_len < space ? iov[i].iov_len : space);
+    }
+    c->env->stats->frames_out += queue_written(&c->out, c->record.size);
+}
+
+/* Writes what is queued, and of the bulk lane about `bulk_max` bytes. 0, or a negative code. */
+static int conn_tls_write(struct conn *c, size_t bulk_max)
+{
+    for (size_t done = 0; done < CONN_WRITE_BUDGET;) {
+        if (c->record.size == 0) {
+            conn_fill_record(c, bulk_max > done ? bulk_max - done : 0);
+        }
+        if (c->record.size == 0) {
+            return 0;
+        }
+        ssize_t n = tls_write(c->tls, c->record.data + c->record_at, c->record.size - c->record_at);
+        if (n < 0) {
+            c->is_full = true;
+            return (int)n;
+        }
+        pace_wrote(&c->pace, (size_t)n);
+        c->env->stats->bytes_out += (uint64_t)n;
+        c->record_at += (size_t)n;
+        done += (size_t)n;
+        if (c->record_at == c->record.size) {
+            c->record.size = c->record_at = 0;
+        }
+    }
+    c->is_full = conn_has_unsent(c); /* the rest follows with the next event */
+    return 0;
 }
 
 /* 0, or a negative code. */
@@ -186,13 +239,133 @@ void conn_flush(struct conn *c)
 
 /* ---- Opening ---- */
 
-void conn_open(struct conn *c)
+static void conn_open(struct conn *c)
 {
     c->state = CONN_OPEN;
     if (c->is_dialled) {
         c->ops->connected(c->arg);
     }
 }
+
+/* There will be no TLS connection, and the peer has to learn why. A TLS alert was written by now
+ * and is delivered. `told` is a sentence for peers without TLS, sent in a plain frame; NULL:
+ * none. */
+static void conn_part(struct conn *c, const char *why, const char *told)
+{
+    struct peer_refusal refusal = {.code = -RD_EINVALID};
+    struct peer_msg msg = {.type = PEER_REFUSAL, .refusal = &refusal};
+
+    tls_destroy(c->tls);
+    c->tls = NULL;
+    c->state = CONN_OPEN;
+    conn_set_blocked(c, false);
+    if (told) {
+        (void)snprintf(refusal.why, sizeof refusal.why, "%s", told);
+        (void)queue_put(&c->out, &msg, UINT32_MAX);
+    }
+    conn_drain(c);
+    c->ops->failed(c->arg, -RD_ETLS, why);
+}
+
+/* ---- The handshake: each turn does a few steps, because they take time of the loop ---- */
+
+/* It waits for a step from conn_env_shake(). Dialled connections go first: there are few, and no
+ * stranger can create them. */
+static void conn_tls_wait(struct conn *c)
+{
+    (void)event_del(&c->readable);
+    conn_set_blocked(c, false);
+    c->is_waiting = true;
+    c->env->waiting_count++;
+    if (c->is_dialled) {
+        TAILQ_INSERT_HEAD(&c->env->waiting, c, entry);
+    } else {
+        TAILQ_INSERT_TAIL(&c->env->waiting, c, entry);
+    }
+}
+
+void conn_be_plain(struct conn *c)
+{
+    tls_destroy(c->tls);
+    c->tls = NULL;
+}
+
+/* The handshake has failed. It has not consumed any byte of a plain frame. */
+static void conn_tls_broken(struct conn *c)
+{
+    char why[CONN_WHY_SIZE];
+
+    c->speaks_plain = tls_is_plain(c->tls);
+    bool is_told = c->speaks_plain && !c->is_dialled;
+    if (is_told && c->env->plain_too) {
+        conn_be_plain(c);
+        conn_set_blocked(c, false);
+        conn_open(c);
+        return;
+    }
+    c->env->stats->bad_frames++;
+    (void)snprintf(why, sizeof why, "%s", tls_why(c->tls));
+    conn_part(c, why, is_told ? "this node takes TLS only; set [tls] on both, or on none" : NULL);
+}
+
+/* Does one step. May open the connection or end it. */
+static void conn_tls_shake(struct conn *c)
+{
+    int code = tls_handshake(c->tls);
+
+    if (code == -RD_ETLS) {
+        conn_tls_broken(c);
+    } else if (code && code != -EAGAIN) {
+        conn_fail_code(c, code);
+    } else {
+        conn_set_blocked(c, code == -EAGAIN && tls_wants_write(c->tls));
+        if (code == 0) {
+            conn_open(c);
+        }
+    }
+}
+
+void conn_env_shake(struct conn_env *env)
+{
+    struct conn *c;
+
+    for (int i = 0; i < CONN_SHAKES_MAX && (c = TAILQ_FIRST(&env->waiting)) != NULL; i++) {
+        conn_tls_wait_no_more(c);
+        (void)event_add(&c->readable, NULL);
+        conn_tls_shake(c);
+    }
+}
+
+/* ---- TLS from a peer, but not here ---- */
+
+/* A TLS client begins with these bytes. Read as the length of a frame they are far above the
+ * limit for strangers. */
+static bool conn_begins_as_tls(const struct conn *c)
+{
+    static const uint8_t record[] = {0x16, 0x03};
+
+    return !c->tls && !c->is_dialled && c->in.size >= sizeof record &&
+           memcmp(c->in.data, record, sizeof record) == 0;
+}
+
+bool conn_is_outdated(const struct conn *c)
+{
+    return c->tls && tls_context_of(c->tls) != c->env->tls;
+}
+
+bool conn_accepts_peer(const struct conn *c)
+{
+    return !c->tls || tls_is_accepted_by(c->tls, c->env->tls);
+}
+
+void conn_review_peer(struct conn *c)
+{
+    if (!conn_accepts_peer(c)) {
+        conn_fail(c, -RD_ETLS, "shows a certificate that is not signed by an authority in tls.ca");
+    }
+}
+
+/* ---- Connecting ---- */
 
 /* The TCP connection exists. */
 static void conn_begin(struct conn *c)
@@ -222,6 +395,103 @@ static void conn_connect_done(struct conn *c)
     conn_begin(c);
 }
 
+/* ---- Frames in the buffer: checksums, parts of long frames, and the time limit for a frame ---- */
+
+static int conn_decode(struct conn *c, const struct frame *frame, struct peer_msg *out)
+{
+    int code = peer_decode(frame, out);
+
+    if (code) {
+        return code;
+    }
+    if (!out->is_summed) {
+        peer_msg_done(out);
+        return -RD_ECORRUPT;
+    }
+    if (out->type == PEER_HELLO) {
+        c->out.cuts = out->hello->protocol_max >= PEER_PROTOCOL_PARTS;
+    }
+    return 0;
+}
+
+/* PEER_IS_PART: the long frame is not complete yet. */
+static int conn_take_part(struct conn *c, const struct frame *part, struct peer_msg *out)
+{
+    struct frame whole;
+
+    if (part->payload_size > c->frame_max - c->parts.size) {
+        return -RD_ETOO_LARGE;
+    }
+    buf_put(&c->parts, part->payload, part->payload_size);
+    int found = frame_parse(c->parts.data, c->parts.size, c->frame_max, &whole, NULL);
+    if (found <= 0) {
+        return found ? found : PEER_IS_PART;
+    }
+    int code = whole.total == c->parts.size ? conn_decode(c, &whole, out) : -RD_EPROTOCOL;
+    buf_done(&c->parts);
+    return code == PEER_IS_PART ? -RD_EPROTOCOL : code;
+}
+
+/* Has only a part of a frame arrived, or of a TLS record, which can only be read when it is
+ * complete? */
+static bool conn_is_amid(const struct conn *c)
+{
+    return c->in.size > 0 || (c->tls && tls_is_amid_record(c->tls));
+}
+
+/* Sets the deadline for the rest of a frame or TLS record that was begun. `ended`: a frame was
+ * completed since the last call. */
+static void conn_watch_frame(struct conn *c, bool ended)
+{
+    uint32_t ms = c->tls ? c->env->tls_frame_ms : c->env->frame_ms;
+    bool was_begun = c->is_begun && !ended;
+
+    if (c->has_deadline || c->state != CONN_OPEN) {
+        return;
+    }
+    bool is_begun = conn_is_amid(c);
+    if (is_begun && !was_begun) {
+        c->deadline_why = "a frame was not completed in time";
+        (void)event_add(&c->deadline, MONO_TIMEVAL(ms));
+    } else if (!is_begun && c->is_begun) {
+        (void)event_del(&c->deadline);
+    }
+    c->is_begun = is_begun;
+}
+
+/* Handles all complete frames in c->in. 0, or the code for the first invalid frame. */
+static int conn_parse(struct conn *c)
+{
+    size_t at = 0;
+
+    while (c->state == CONN_OPEN) {
+        struct frame frame;
+        struct peer_msg msg;
+        size_t need = 0;
+        int found = frame_parse(c->in.data + at, c->in.size - at, c->frame_max, &frame, &need);
+        if (found == 0) {
+            c->in_need = need;
+            break;
+        }
+        int err = found < 0 ? found : conn_decode(c, &frame, &msg);
+        if (err == PEER_IS_PART) {
+            err = conn_take_part(c, &frame, &msg);
+        }
+        if (err < 0) {
+            buf_drop(&c->in, at);
+            return err;
+        }
+        c->env->stats->frames_in++;
+        at += frame.total;
+        if (err == 0) {
+            c->ops->message(c->arg, &msg);
+        }
+    }
+    buf_drop(&c->in, at);
+    conn_watch_frame(c, at > 0);
+    return 0;
+}
+
 /* ---- Reading ---- */
 
 /* Makes space for more bytes: for a stranger enough for a hello, for a large frame as much as
@@ -240,14 +510,6 @@ static void conn_make_space(struct conn *c)
     if (target > c->in.capacity) {
         c->in.data = mem_realloc(c->in.data, target);
         c->in.capacity = target;
-    }
-}
-
-/* Frees the buffer of a large frame. */
-static void conn_trim_space(struct conn *c)
-{
-    if (c->in.size == 0 && c->in.capacity > CONN_BUFFER_SIZE) {
-        buf_done(&c->in);
     }
 }
 
@@ -289,7 +551,9 @@ static bool conn_has_more(const struct conn *c, size_t size, size_t space, size_
 static void conn_bad_frame(struct conn *c, int code)
 {
     c->env->stats->bad_frames++;
-    if (conn_tls_refuse(c, code)) {
+    if (code == -RD_ETOO_LARGE && conn_begins_as_tls(c)) {
+        conn_part(c, "speaks TLS; set [tls] here, or take it away there",
+                  "this node speaks no TLS");
         return;
     }
     static const char changed[] = "a checksum is wrong: bytes were changed on the way";
@@ -321,7 +585,9 @@ static void conn_read(struct conn *c)
             conn_bad_frame(c, code);
         }
     }
-    conn_trim_space(c);
+    if (c->in.size == 0 && c->in.capacity > CONN_BUFFER_SIZE) {
+        buf_done(&c->in); /* it has held a large frame */
+    }
 }
 
 /* What the peer sends after our last message is ignored. */

@@ -17,12 +17,11 @@
  * pointers. */
 static uint64_t net_encode_hello(const struct peer_hello *hello, struct buf *out)
 {
-    struct peer_hello *copy = mem_dup(hello, sizeof *hello);
-    struct peer_msg msg = {.type = PEER_HELLO, .hello = copy};
+    struct peer_hello copy = *hello;
+    struct peer_msg msg = {.type = PEER_HELLO, .hello = &copy};
 
     out->size = 0;
     peer_encode(&msg, out);
-    mem_free(copy);
     uint64_t hash = hash64(0, out->data, out->size);
     return hash ? hash : 1;
 }

@@ -121,14 +121,6 @@ static void inbound_go_inside(struct inbound *in, struct inbound *older)
     conn_set_deadline(in->conn, 0, "");
 }
 
-static void inbound_go_outside(struct inbound *in)
-{
-    inbound_make_space_outside(in->net);
-    inbound_list_take(in);
-    inbound_list_put(in, false);
-    conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
-}
-
 /* Puts the connection into the right list, by its hello and by what this node knows now. */
 static void inbound_settle(struct inbound *in)
 {
@@ -140,7 +132,10 @@ static void inbound_settle(struct inbound *in)
     if (inside && !in->inside) {
         inbound_go_inside(in, older);
     } else if (!inside && in->inside) {
-        inbound_go_outside(in);
+        inbound_make_space_outside(n);
+        inbound_list_take(in);
+        inbound_list_put(in, false);
+        conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }
     if (in->standing == NODE_MEMBER) {
         conn_trust(in->conn);
@@ -243,18 +238,12 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
         inbound_protocol_error(in, "its id is not that of its first hello");
         return;
     }
-    switch (net_said(in->net, &in->said, hello)) {
-    case SAID_TOO_OFTEN:
+    const enum said_news news = net_said(in->net, &in->said, hello);
+    if (news == SAID_TOO_OFTEN) {
         inbound_protocol_error(in, "more than 100 hellos within a second");
-        return;
-    case SAID_AGAIN:
-        return;
-    case SAID_NEW:
-        break;
-    }
-    if (inbound_check(in, hello, &refusal)) {
+    } else if (news == SAID_NEW && inbound_check(in, hello, &refusal)) {
         inbound_refuse(in, hello, &refusal);
-    } else {
+    } else if (news == SAID_NEW) {
         inbound_accept(in, hello);
     }
 }
@@ -288,30 +277,17 @@ static void inbound_message(void *arg, struct peer_msg *msg)
 {
     struct inbound *in = arg;
 
-    switch (msg->type) {
-    case PEER_HELLO:
+    if (msg->type == PEER_HELLO) {
         inbound_hello(in, msg->hello);
-        break;
-    case PEER_REFUSAL:
+    } else if (msg->type == PEER_REFUSAL) {
         net_log_peer(in->net, "hello refused by the peer", in->id, in->conn, msg->refusal->code,
                      msg->refusal->why);
         if (in->inside || (in->id && in->net->empty)) { /* a refusal by a stranger means nothing */
             in->net->ops.refused(in->net->ops.arg, in->id, msg->refusal);
         }
         inbound_close(in);
-        break;
-    case PEER_RAFT:
-    case PEER_FORWARD:
-    case PEER_FORWARD_REPLY:
-    case PEER_PROGRESS_ASK:
-    case PEER_PROGRESS:
-    case PEER_CHANGE:
-    case PEER_CHANGE_REPLY:
-    case PEER_LEASES:
-        if (inbound_deliver(in, msg)) {
-            return; /* the callee owns the message */
-        }
-        break;
+    } else if (inbound_deliver(in, msg)) {
+        return; /* the callee owns the message */
     }
     peer_msg_done(msg);
 }
@@ -338,11 +314,7 @@ static void inbound_failed(void *arg, int code, const char *why)
     inbound_forget(in);
 }
 
-static const struct conn_ops inbound_ops = {
-    .connected = NULL,
-    .message = inbound_message,
-    .failed = inbound_failed,
-};
+static const struct conn_ops inbound_ops = {.message = inbound_message, .failed = inbound_failed};
 
 void inbound_new(struct net *n, int fd, const struct sockaddr *from)
 {
@@ -352,10 +324,4 @@ void inbound_new(struct net *n, int fd, const struct sockaddr *from)
     in->conn = conn_accepted(&n->conns, fd, from, &inbound_ops, in);
     inbound_list_put(in, false);
     conn_set_deadline(in->conn, NET_HELLO_MS, "hello timed out");
-}
-
-void inbound_free(struct inbound *in)
-{
-    mem_free(in->hello);
-    mem_free(in);
 }

@@ -141,7 +141,6 @@ struct inbound *inbound_find(const struct net *n, raft_id id);
 void inbound_refuse(struct inbound *in, const struct peer_hello *hello,
                     const struct peer_refusal *refusal);
 void inbound_close(struct inbound *in); /* net_turn() frees it */
-void inbound_free(struct inbound *in);
 
 /* ---- Two processes with one id (duplicates.c) ---- */
 

@@ -235,50 +235,26 @@ static void link_message(void *arg, struct peer_msg *msg)
 {
     struct link *l = arg;
 
-    switch (msg->type) {
-    case PEER_HELLO:
+    if (msg->type == PEER_HELLO) {
         link_hello(l, msg->hello);
-        break;
-    case PEER_REFUSAL:
+    } else if (msg->type == PEER_REFUSAL) {
         link_refused_by_peer(l, msg->refusal);
-        break;
-    case PEER_RAFT:
-    case PEER_FORWARD:
-    case PEER_FORWARD_REPLY:
-    case PEER_PROGRESS_ASK:
-    case PEER_PROGRESS:
-    case PEER_CHANGE:
-    case PEER_CHANGE_REPLY:
-    case PEER_LEASES:
-        /* A node sends messages only on connections that it dialled. */
+    } else { /* a node sends messages only on connections that it dialled */
         l->net->stats.bad_frames++;
         link_set_why(l, "%s sends messages on a connection it did not dial", l->conn->peer);
         link_lost(l, -RD_EPROTOCOL);
-        break;
     }
     peer_msg_done(msg);
-}
-
-/* A node gets no hello from us before its certificate has shown that it is the one we dialled. */
-static bool link_check_certificate(struct link *l)
-{
-    struct peer_refusal refusal = {.code = 0};
-
-    if (net_check_certificate(l->conn, l->id, &refusal) == 0) {
-        return true;
-    }
-    struct peer_hello *unsaid = mem_zalloc(sizeof *unsaid);
-    unsaid->id = l->id;
-    link_refuse(l, unsaid, &refusal);
-    mem_free(unsaid);
-    return false;
 }
 
 static void link_connected(void *arg)
 {
     struct link *l = arg;
+    struct peer_refusal refusal;
 
-    if (!link_check_certificate(l)) {
+    /* A node gets no hello from us before its certificate has shown that it is the one we dialled. */
+    if (net_check_certificate(l->conn, l->id, &refusal)) {
+        link_refuse(l, &(struct peer_hello){.id = l->id}, &refusal);
         return;
     }
     link_set_state(l, LINK_HELLO);

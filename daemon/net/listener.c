@@ -22,7 +22,7 @@ union listener_place {
     struct sockaddr_in6 in6;
 };
 
-static void listener_settle(struct listener *l)
+void listener_start(struct listener *l)
 {
     for (int i = 0; i < l->count; i++) {
         if (l->is_held || evtimer_pending(&l->rest, NULL)) {
@@ -37,10 +37,26 @@ static void listener_rested(evutil_socket_t fd, short what, void *listener)
 {
     (void)fd;
     (void)what;
-    listener_settle(listener);
+    listener_start(listener);
 }
 
-/* After an error, the kernel keeps the connection in the backlog, and would report it without end. */
+static void listener_rest(struct listener *l, int error)
+{
+    mono_ms now = mono_now_ms();
+
+    if (!l->kind->said || now >= l->kind->said + SHORTAGE_SAID_MS) {
+        l->kind->said = now;
+        l->kind->is_short = true;
+        log_error(
+            l->kind->room,
+            "cannot accept connections: no descriptor is left; find the clients that hold them, "
+            "or raise LimitNOFILE of the service",
+            LOG_ERR(-error), LOG_U64("retry_ms", SHORTAGE_REST_MS));
+    }
+    (void)event_add(&l->rest, MONO_TIMEVAL(SHORTAGE_REST_MS));
+    listener_start(l);
+}
+
 void listener_accept(struct listener *l, int fd, int most)
 {
     for (int i = 0; i < most; i++) {
@@ -48,16 +64,17 @@ void listener_accept(struct listener *l, int fd, int most)
         socklen_t size = sizeof from;
         int accepted = accept4(fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (accepted >= 0) {
-            shortage_over(&l->kind->shortage, l->kind->room);
+            if (l->kind->is_short) {
+                l->kind->is_short = false;
+                log_notice(l->kind->room, "accepting connections again");
+            }
             if (!l->cb(l->arg, accepted, (struct sockaddr *)&from)) {
                 return;
             }
         } else if (errno == EAGAIN) {
             return;
         } else if (errno != EINTR && errno != ECONNABORTED) {
-            shortage_note(&l->kind->shortage, l->kind->room, errno);
-            (void)event_add(&l->rest, MONO_TIMEVAL(SHORTAGE_REST_MS));
-            listener_settle(l);
+            listener_rest(l, errno);
             return;
         }
     }
@@ -197,17 +214,6 @@ static bool is_repeated(const struct evutil_addrinfo *list, const struct evutil_
     return false;
 }
 
-/* Called if raftd listens on other addresses of the host. It is normal that this machine lacks
- * some of them. */
-static void note_missing(const struct host_port *address, const char *option, int error)
-{
-    if (error != -EADDRNOTAVAIL && error != -EAFNOSUPPORT) {
-        log_warning("net", "listening on some addresses of this host only",
-                    LOG_STR("option", option), LOG_STR("host", address->host),
-                    LOG_U64("port", address->port), LOG_ERR(error));
-    }
-}
-
 static int bind_all(const struct host_port *address, const char *option, int type,
                     uint32_t user_timeout_ms, int fds[LISTENER_SOCKETS_MAX])
 {
@@ -243,8 +249,11 @@ static int bind_all(const struct host_port *address, const char *option, int typ
     if (count == 0) {
         return listener_refuse(address, option, error);
     }
-    if (error) {
-        note_missing(address, option, error);
+    /* It is normal that this machine lacks some addresses of the host. */
+    if (error && error != -EADDRNOTAVAIL && error != -EAFNOSUPPORT) {
+        log_warning("net", "listening on some addresses of this host only",
+                    LOG_STR("option", option), LOG_STR("host", address->host),
+                    LOG_U64("port", address->port), LOG_ERR(error));
     }
     return count;
 }
@@ -302,16 +311,11 @@ int listener_new(struct event_base *base, const struct host_port *address, uint3
     return 0;
 }
 
-void listener_start(struct listener *l)
-{
-    listener_settle(l);
-}
-
 void listener_hold(struct listener *l, bool is_held)
 {
     if (l->is_held != is_held) {
         l->is_held = is_held;
-        listener_settle(l);
+        listener_start(l);
     }
 }
 

@@ -1,7 +1,9 @@
 /* listener.h - listening sockets, and the accepting of connections on them.
  *
- * If the process has no descriptors left, the listener pauses (shortage.h). Otherwise the loop
- * would spin, because it cannot accept the waiting connection.
+ * If the process has no descriptor left, the kernel keeps a connection in the backlog and reports it
+ * again and again. So the listener pauses for SHORTAGE_REST_MS, or the loop would spin. In a long
+ * shortage a descriptor is sometimes free for a moment, and then the shortage begins anew. So that
+ * this does not fill the log, the error is logged at most once a minute.
  *
  * Threads:   loop thread only.
  * Ownership: accepted descriptors (non-blocking, close-on-exec) belong to the callback. */
@@ -13,7 +15,7 @@
 #include <stdbool.h>
 #include <sys/socket.h>
 
-#include "base/shortage.h"
+#include "base/mono.h"
 #include "base/units.h"
 
 enum {
@@ -22,6 +24,8 @@ enum {
     /* Per turn, so that a flood of connections does not block the loop. Each socket of a listener
      * has an equal share, so a flood on one does not block the others. */
     LISTENER_ACCEPTS_MAX = 64,
+    SHORTAGE_REST_MS = 250,
+    SHORTAGE_SAID_MS = 60000,
 };
 
 /* Opens listening TCP sockets (non-blocking, close-on-exec, tuned) on each address of this
@@ -40,7 +44,8 @@ typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);
 struct listener_kind { /* its listeners report a shortage together */
     const char *room;  /* in the log */
     int backlog;
-    struct shortage shortage;
+    mono_ms said;  /* when a shortage was last logged; 0: never */
+    bool is_short; /* logged, and not reported as over yet */
 };
 
 struct listener {

@@ -96,7 +96,8 @@ static void net_reap(struct net *n)
     while (!SLIST_EMPTY(&n->dead_inbound)) {
         struct inbound *in = SLIST_FIRST(&n->dead_inbound);
         SLIST_REMOVE_HEAD(&n->dead_inbound, dead);
-        inbound_free(in);
+        mem_free(in->hello);
+        mem_free(in);
     }
 }
 
@@ -145,19 +146,6 @@ bool net_has_work(const struct net *n)
 
 /* ---- Our hello and the targets ---- */
 
-/* The first hello starts listening and dialling. */
-static void net_start(struct net *n)
-{
-    struct link *l;
-
-    if (n->listener) {
-        listener_start(n->listener);
-    }
-    TAILQ_FOREACH (l, &n->links, entry) {
-        link_dial(l);
-    }
-}
-
 /* Works on a copy of the lists, because an accepted connection may end others. Ended ones are
  * freed only in net_turn(). */
 static void net_review_inbound(struct net *n)
@@ -186,12 +174,13 @@ void net_set_hello(struct net *n, const struct peer_hello *hello)
     struct link *l;
 
     net_take_hello(n, hello);
-    if (is_first) {
-        net_start(n);
-        return;
+    if (is_first && n->listener) {
+        listener_start(n->listener);
     }
     TAILQ_FOREACH (l, &n->links, entry) {
-        if (link_review(l)) {
+        if (is_first) {
+            link_dial(l);
+        } else if (link_review(l)) {
             link_send_hello(l);
         }
     }

@@ -13,35 +13,23 @@
 #include "net/internal.h"
 
 /* Is a link that was replaced not up again, with time left? */
-static bool is_waited_for(struct link *l)
-{
-    if (l->renewed == 0) {
-        return false;
-    }
-    if (l->state == LINK_UP) {
-        l->renewed = 0;
-        return false;
-    }
-    if (mono_now_ms() - l->renewed < NET_RENEWED_MS) {
-        return true;
-    }
-    l->renewed = 0;
-    log_error(
-        "net", "a link does not come back with the new certificates", LOG_U64("peer", l->id),
-        LOG_STR("why", l->why),
-        LOG_STR("do",
-                "restore the old certificates, run raftctl reload, and check the other node"));
-    return false;
-}
-
 static bool waits(struct net *n)
 {
     struct link *l;
 
     TAILQ_FOREACH (l, &n->links, entry) {
-        if (is_waited_for(l)) {
-            return true;
+        if (l->renewed && l->state != LINK_UP) {
+            if (mono_now_ms() - l->renewed < NET_RENEWED_MS) {
+                return true;
+            }
+            log_error(
+                "net", "a link does not come back with the new certificates",
+                LOG_U64("peer", l->id), LOG_STR("why", l->why),
+                LOG_STR(
+                    "do",
+                    "restore the old certificates, run raftctl reload, and check the other node"));
         }
+        l->renewed = 0;
     }
     return false;
 }

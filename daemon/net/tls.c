@@ -52,7 +52,11 @@ void tls_destroy(struct tls *t)
 
 void tls_allow_http2(struct tls *t)
 {
-    tls_allow_http2_in(t->ssl);
+    /* For choose_protocol() in tls_context.c. HTTP/1.1 is first, because curl offers both and must
+     * not send JSON over HTTP/2. */
+    static unsigned char protocols[] = "\x08" TLS_ALPN_WEB "\x02h2";
+
+    rd_assert(SSL_set_app_data(t->ssl, protocols) == 1);
 }
 
 const struct tls_context *tls_context_of(const struct tls *t)

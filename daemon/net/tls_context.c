@@ -356,13 +356,6 @@ static void note_times(struct tls_context *x)
  * void *. */
 static unsigned char member_protocol[] = "\x07" TLS_ALPN;
 static unsigned char web_protocol[] = "\x08" TLS_ALPN_WEB;
-/* HTTP/1.1 is first, because curl offers both and must not send JSON over HTTP/2. */
-static unsigned char web_protocols[] = "\x08" TLS_ALPN_WEB "\x02h2";
-
-void tls_allow_http2_in(SSL *ssl)
-{
-    rd_assert(SSL_set_app_data(ssl, web_protocols) == 1);
-}
 
 /* On the accepting side: accepts only our protocol. If the other side offers none,
  * tls_handshake() finds out. */
@@ -398,14 +391,10 @@ static void set_rules(SSL_CTX *ctx, unsigned char *protocol)
     SSL_CTX_set_alpn_select_cb(ctx, choose_protocol, protocol);
 }
 
-static void open_member_context(struct tls_context *x)
+static void require_certificate(SSL_CTX *ctx)
 {
-    x->ctx = SSL_CTX_new(TLS_method());
-    rd_assert(x->ctx);
-    set_rules(x->ctx, member_protocol);
-    SSL_CTX_set_verify(x->ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-    SSL_CTX_set_verify_depth(x->ctx, TLS_DEPTH_MAX);
-    rd_assert(SSL_CTX_set_alpn_protos(x->ctx, member_protocol, sizeof member_protocol - 1) == 0);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    SSL_CTX_set_verify_depth(ctx, TLS_DEPTH_MAX);
 }
 
 /* Has the same certificate as the context for members, and those between it and the authority.
@@ -429,8 +418,7 @@ static int load_client_ca(struct tls_context *x, const char *path, struct buf *w
     if (!path || !*path) {
         return 0;
     }
-    SSL_CTX_set_verify(x->web, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-    SSL_CTX_set_verify_depth(x->web, TLS_DEPTH_MAX);
+    require_certificate(x->web);
     return trust(x->web, path, &x->digests[TLS_CLIENT_CA], why);
 }
 
@@ -463,7 +451,11 @@ static struct tls_context *open_context(const char *cluster, raft_id id)
     x->refs = 1;
     x->id = id;
     tls_name_prefix(cluster, x->prefix);
-    open_member_context(x);
+    x->ctx = SSL_CTX_new(TLS_method());
+    rd_assert(x->ctx);
+    set_rules(x->ctx, member_protocol);
+    require_certificate(x->ctx);
+    rd_assert(SSL_CTX_set_alpn_protos(x->ctx, member_protocol, sizeof member_protocol - 1) == 0);
     return x;
 }
 

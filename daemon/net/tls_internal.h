@@ -23,8 +23,6 @@ struct tls_context {
 /* Would a session of this context accept the certificate that the peer of `ssl` has shown? */
 bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_end end);
 
-void tls_allow_http2_in(SSL *ssl);
-
 /* Does the URI name this node of the cluster with this prefix? Returns what tls_peer_check()
  * does. */
 int tls_name_check(const char *uri, const char *prefix, raft_id id, char *why, size_t why_size);

@@ -1,6 +1,7 @@
 #include "net/unix_socket.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -9,30 +10,20 @@
 #include "base/err.h"
 #include "base/log.h"
 
-static int refuse(const struct unix_socket_config *config, const char *why)
+#define OR_ELSEWHERE ", or choose another path in %s" /* for errors that another path avoids */
+
+__attribute__((format(printf, 2, 3))) static int refuse(const struct unix_socket_config *config,
+                                                        const char *format, ...)
 {
-    char what[64];
+    char what[64], why[256];
+    va_list args;
 
     (void)snprintf(what, sizeof what, "cannot listen on the socket of %s", config->option);
+    va_start(args, format);
+    (void)vsnprintf(why, sizeof why, format, args);
+    va_end(args);
     log_error("net", what, LOG_STR("socket", config->path), LOG_STR("why", why));
     return -RD_ECONFIG;
-}
-
-/* For errors that another path avoids. */
-static int refuse_place(const struct unix_socket_config *config, const char *what)
-{
-    char why[256];
-
-    (void)snprintf(why, sizeof why, "%s, or choose another path in %s", what, config->option);
-    return refuse(config, why);
-}
-
-static int refuse_errno(const struct unix_socket_config *config, const char *what, int error)
-{
-    char why[256];
-
-    (void)snprintf(why, sizeof why, "%s: %s", what, err_text(-error));
-    return refuse(config, why);
 }
 
 static int check_directory(const struct unix_socket_config *config)
@@ -49,8 +40,10 @@ static int check_directory(const struct unix_socket_config *config)
     if (stat(directory, &st) == 0 && S_ISDIR(st.st_mode)) {
         return 0;
     }
-    return refuse_place(config, "its directory does not exist: systemd makes it from "
-                                "RuntimeDirectory=; without systemd create it");
+    return refuse(config,
+                  "its directory does not exist: systemd makes it from "
+                  "RuntimeDirectory=; without systemd create it" OR_ELSEWHERE,
+                  config->option);
 }
 
 /* The file at the path may be left from a raftd that was killed, or be in use. */
@@ -59,26 +52,28 @@ static int clear_path(const struct unix_socket_config *config, const struct sock
     struct stat st;
 
     if (lstat(config->path, &st)) {
-        return errno == ENOENT ? 0 : refuse_errno(config, "cannot examine it", errno);
+        return errno == ENOENT ? 0 : refuse(config, "cannot examine it: %s", err_text(-errno));
     }
     if (!S_ISSOCK(st.st_mode)) {
-        return refuse_place(config, "there is a file that is not a socket: move it away");
+        return refuse(config, "there is a file that is not a socket: move it away" OR_ELSEWHERE,
+                      config->option);
     }
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
-        return refuse_errno(config, "cannot create a socket", errno);
+        return refuse(config, "cannot create a socket: %s", err_text(-errno));
     }
     int error =
         connect(fd, (const struct sockaddr *)(const void *)address, sizeof *address) ? errno : 0;
     (void)close(fd);
     if (error == 0 || error == EAGAIN) {
-        return refuse_place(config, "another process answers there: stop it");
+        return refuse(config, "another process answers there: stop it" OR_ELSEWHERE,
+                      config->option);
     }
     if (error != ECONNREFUSED) {
-        return refuse_errno(config, "cannot tell whether another process uses it", error);
+        return refuse(config, "cannot tell whether another process uses it: %s", err_text(-error));
     }
     if (unlink(config->path) && errno != ENOENT) {
-        return refuse_errno(config, "cannot remove the left-over socket file", errno);
+        return refuse(config, "cannot remove the left-over socket file: %s", err_text(-errno));
     }
     return 0;
 }
@@ -91,7 +86,7 @@ static int set_access(const struct unix_socket_config *config)
                     LOG_STR("why", err_text(-errno)));
     }
     if (chmod(config->path, (mode_t)config->mode)) {
-        return refuse_errno(config, "cannot set its mode", errno);
+        return refuse(config, "cannot set its mode: %s", err_text(-errno));
     }
     return 0;
 }
@@ -102,15 +97,13 @@ static int bind_path(const struct unix_socket_config *config, const struct socka
     struct stat st;
 
     if (bind(fd, (const struct sockaddr *)(const void *)address, sizeof *address)) {
-        char what[160];
-        (void)snprintf(what, sizeof what,
-                       "cannot create it (let raftd's user write into its directory, or choose "
-                       "another path in %s)",
-                       config->option);
-        return refuse_errno(config, what, errno);
+        return refuse(config,
+                      "cannot create it (let raftd's user write into its directory" OR_ELSEWHERE
+                      "): %s",
+                      config->option, err_text(-errno));
     }
     if (lstat(config->path, &st)) {
-        return refuse_errno(config, "cannot examine it", errno);
+        return refuse(config, "cannot examine it: %s", err_text(-errno));
     }
     memcpy(file->path, address->sun_path, sizeof file->path);
     file->dev = st.st_dev;
@@ -135,7 +128,7 @@ int unix_socket_bind(const struct unix_socket_config *config, struct unix_socket
     }
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
-        return refuse_errno(config, "cannot create a socket", errno);
+        return refuse(config, "cannot create a socket: %s", err_text(-errno));
     }
     code = bind_path(config, &address, fd, file);
     if (code) {

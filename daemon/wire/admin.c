@@ -97,6 +97,11 @@ static struct admin_run run_build(const Raftd__Admin__Run *m)
                               .not_started = m->not_started != 0};
 }
 
+static ProtobufCBinaryData blob_view(const struct blob *b)
+{
+    return b ? field_view(b->data, b->size) : field_view(NULL, 0);
+}
+
 int admin_request_encode(const struct admin_request *r, struct buf *out)
 {
     Raftd__Admin__Request m;
@@ -109,7 +114,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.timeout_ms = r->timeout_ms;
     if (r->key) {
         m.key_presence_case = RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY;
-        m.key = field_view(r->key->data, r->key->size);
+        m.key = blob_view(r->key);
     }
     m.has_value = r->value != NULL;
     if (r->if_revision_set) {
@@ -145,17 +150,11 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
         m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
         m.after = r->after;
     }
-    if (r->from) {
-        m.from = field_view(r->from->data, r->from->size);
-    }
-    if (r->lock) {
-        m.lock = field_view(r->lock->data, r->lock->size);
-    }
+    m.from = blob_view(r->from);
+    m.lock = blob_view(r->lock);
     m.linger_ms = r->linger_ms;
-    if (r->cgroup) { /* a raftd that does not know `linger_ms` must not learn of the group */
-        *(r->linger_ms ? &m.lingering_cgroup : &m.cgroup) =
-            field_view(r->cgroup->data, r->cgroup->size);
-    }
+    /* A raftd that does not know `linger_ms` must not learn of the group. */
+    *(r->linger_ms ? &m.lingering_cgroup : &m.cgroup) = blob_view(r->cgroup);
     int err = request_check(&m, value_size, &(struct admin_request){0});
     if (err < 0) {
         return err == -RD_EPROTOCOL ? -RD_EINVALID : err;
@@ -184,9 +183,9 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .force = m->force != 0,
         .replaces = m->replaces,
         .keys_only = m->keys_only != 0,
-        .from = m->from.len ? blob_copy(m->from.data, m->from.len) : NULL,
-        .lock = m->lock.len ? blob_copy(m->lock.data, m->lock.len) : NULL,
-        .cgroup = cgroup->len ? blob_copy(cgroup->data, cgroup->len) : NULL,
+        .from = field_copy_blob(m->from.data, m->from.len),
+        .lock = field_copy_blob(m->lock.data, m->lock.len),
+        .cgroup = field_copy_blob(cgroup->data, cgroup->len),
         .linger_ms = m->linger_ms,
         .lease = m->lease,
         .ttl_ms = m->ttl_ms,
@@ -200,6 +199,12 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .reason = m->reason,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,
+        .if_revision_set =
+            m->if_revision_presence_case == RAFTD__ADMIN__REQUEST__IF_REVISION_PRESENCE_IF_REVISION,
+        .if_revision = m->if_revision,
+        .fence_set = m->fence_presence_case == RAFTD__ADMIN__REQUEST__FENCE_PRESENCE_FENCE,
+        .fence = m->fence,
+        .value = m->has_value ? blob_copy(f->payload, f->payload_size) : NULL,
         .run = run_build(m->run),
     };
     field_copy_text(&m->command, out->command);
@@ -208,31 +213,17 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
     if (m->key_presence_case == RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY) {
         out->key = blob_copy(m->key.data, m->key.len);
     }
-    if (m->has_value) {
-        out->value = blob_copy(f->payload, f->payload_size);
-    }
-    if (m->if_revision_presence_case == RAFTD__ADMIN__REQUEST__IF_REVISION_PRESENCE_IF_REVISION) {
-        out->if_revision_set = true;
-        out->if_revision = m->if_revision;
-    }
-    if (m->fence_presence_case == RAFTD__ADMIN__REQUEST__FENCE_PRESENCE_FENCE) {
-        out->fence_set = true;
-        out->fence = m->fence;
-    }
 }
 
 int admin_request_decode(const struct frame *f, struct admin_request *out)
 {
     struct arena arena;
-    int err = -RD_EPROTOCOL;
 
     arena_init(&arena, arena_cap(f->header_size));
     const Raftd__Admin__Request *m = arena_unpack(&arena, &raftd__admin__request__descriptor, f);
-    if (m) {
-        err = request_check(m, f->payload_size, out);
-        if (err == 0) {
-            request_build(m, f, out);
-        }
+    int err = m ? request_check(m, f->payload_size, out) : -RD_EPROTOCOL;
+    if (err == 0) {
+        request_build(m, f, out);
     }
     arena_done(&arena);
     return err;
@@ -291,24 +282,21 @@ static int reply_check(const Raftd__Admin__Reply *m, size_t json_size)
 int admin_reply_decode(const struct frame *f, struct admin_reply *out)
 {
     struct arena arena;
-    int err = -RD_EPROTOCOL;
 
     arena_init(&arena, arena_cap(f->header_size));
     const Raftd__Admin__Reply *m = arena_unpack(&arena, &raftd__admin__reply__descriptor, f);
-    if (m) {
-        err = reply_check(m, f->payload_size);
-        if (err == 0) {
-            *out = (struct admin_reply){
-                .id = m->id,
-                .code = field_is_code(m->code) ? -(int)m->code : -RD_EINVALID,
-                .more = m->more != 0,
-                .leader = m->leader,
-                .message = field_copy_blob(m->message.data, m->message.len),
-                .json = field_copy_blob(f->payload, f->payload_size),
-            };
-        } else if (err == -RD_ETOO_LARGE) {
-            *out = (struct admin_reply){.id = m->id};
-        }
+    int err = m ? reply_check(m, f->payload_size) : -RD_EPROTOCOL;
+    if (err == 0) {
+        *out = (struct admin_reply){
+            .id = m->id,
+            .code = field_is_code(m->code) ? -(int)m->code : -RD_EINVALID,
+            .more = m->more != 0,
+            .leader = m->leader,
+            .message = field_copy_blob(m->message.data, m->message.len),
+            .json = field_copy_blob(f->payload, f->payload_size),
+        };
+    } else if (err == -RD_ETOO_LARGE) {
+        *out = (struct admin_reply){.id = m->id};
     }
     arena_done(&arena);
     return err;

@@ -42,14 +42,9 @@ bool field_text_fits(const ProtobufCBinaryData *b, size_t array_size)
 
 bool field_is_uuid(const ProtobufCBinaryData *b)
 {
-    if (b->len == 0) {
-        return true;
-    }
-    if (b->len != sizeof(struct uuid)) {
-        return false;
-    }
-    struct uuid u = field_copy_uuid(b);
-    return uuid_is_set(&u);
+    const struct uuid u = field_copy_uuid(b); /* not set if the size is wrong */
+
+    return b->len == 0 || uuid_is_set(&u);
 }
 
 bool field_is_number(uint64_t v)

@@ -70,10 +70,10 @@ int frame_parse(const uint8_t *data, size_t size, size_t frame_max, struct frame
             return -RD_EPROTOCOL;
         }
     }
+    if (need) {
+        *need = whole;
+    }
     if (whole == 0 || size < whole) {
-        if (need) {
-            *need = whole;
-        }
         return 0;
     }
     *out = (struct frame){
@@ -84,9 +84,6 @@ int frame_parse(const uint8_t *data, size_t size, size_t frame_max, struct frame
         .payload_size = whole - FRAME_HEAD - header,
         .total = whole,
     };
-    if (need) {
-        *need = whole;
-    }
     return 1;
 }
 

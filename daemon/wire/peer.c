@@ -320,14 +320,8 @@ static int body_decode(const Raftd__Peer__Envelope *e, const struct frame *frame
     switch (e->body_case) {
     case RAFTD__PEER__ENVELOPE__BODY_HELLO:
         return peer_hello_decode(e->hello, frame, out);
-    case RAFTD__PEER__ENVELOPE__BODY_RAFT: {
-        struct peer_msg msg = {.type = PEER_RAFT};
-        int err = peer_raft_decode(e->raft, frame, &msg.raft);
-        if (err == 0) {
-            *out = msg;
-        }
-        return err;
-    }
+    case RAFTD__PEER__ENVELOPE__BODY_RAFT:
+        return peer_raft_decode(e->raft, frame, out);
     case RAFTD__PEER__ENVELOPE__BODY_FORWARD:
         return forward_decode(e->forward, frame, out);
     case RAFTD__PEER__ENVELOPE__BODY_FORWARD_REPLY:
@@ -356,15 +350,12 @@ static int body_decode(const Raftd__Peer__Envelope *e, const struct frame *frame
 int peer_decode(const struct frame *frame, struct peer_msg *out)
 {
     struct arena arena;
-    int err = -RD_EPROTOCOL;
 
     arena_init(&arena, arena_cap(frame->header_size));
     const Raftd__Peer__Envelope *e =
         arena_unpack(&arena, &raftd__peer__envelope__descriptor, frame);
-    if (e) {
-        err = peer_sum_check(frame, e);
-        err = err ? err : body_decode(e, frame, out);
-    }
+    int err = e ? peer_sum_check(frame, e) : -RD_EPROTOCOL;
+    err = err ? err : body_decode(e, frame, out);
     if (err == 0) {
         out->is_summed = e->sum_presence_case == RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM;
     }

@@ -109,13 +109,6 @@ static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding
     to->name.incarnation = from->name_incarnation;
 }
 
-static void found_pack(struct peer_found *from, Raftd__Peer__Found *to)
-{
-    raftd__peer__found__init(to);
-    to->id = from->id;
-    to->address = field_mended(from->address, sizeof from->address);
-}
-
 static void hello_pack(struct peer_hello *h, struct buf *out)
 {
     Raftd__Peer__Hello m = RAFTD__PEER__HELLO__INIT;
@@ -131,7 +124,9 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
         pointers[i] = &bindings[i];
     }
     for (uint32_t i = 0; i < h->found_count; i++) {
-        found_pack(&h->found[i], &found[i]);
+        raftd__peer__found__init(&found[i]);
+        found[i].id = h->found[i].id;
+        found[i].address = field_mended(h->found[i].address, sizeof h->found[i].address);
         found_pointers[i] = &found[i];
     }
     m.cluster = field_uuid(&h->cluster);

@@ -49,6 +49,6 @@ void peer_leases_encode(const struct peer_leases *l, struct buf *out);
 int peer_leases_decode(const Raftd__Peer__Leases *m, const struct frame *frame,
                        struct peer_msg *out);
 void peer_raft_encode(const struct raft_msg *msg, struct buf *out);
-int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct raft_msg *out);
+int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct peer_msg *out);
 
 #endif

@@ -205,12 +205,13 @@ static struct raft_entry *entries_build(const Raftd__Peer__Raft *m, const struct
     return entries;
 }
 
-int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct raft_msg *out)
+int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct peer_msg *out)
 {
     if (!message_is_valid(m, frame->payload_size)) {
         return -RD_EPROTOCOL;
     }
-    *out = (struct raft_msg){
+    *out = (struct peer_msg){.type = PEER_RAFT};
+    out->raft = (struct raft_msg){
         .type = (enum raft_msg_type)m->type,
         .cluster = field_copy_uuid(&m->cluster),
         .from = m->from,

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "base/shortage.h"
 #include "fixture.h"
 
 static int accepted_fd = -1;
@@ -216,21 +215,41 @@ static void rests_without_descriptors(void **state)
     world_done(&w);
 }
 
+static void accept_without_descriptors(struct listener *l)
+{
+    struct rlimit before;
+
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, before.rlim_max}), 0);
+    listener_accept(l, l->fds[0], 1);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+}
+
 /* From time to time a descriptor becomes free. That is not logged. */
 static void a_shortage_is_logged_once_a_minute(void **state)
 {
-    struct shortage s = {.said = 0};
+    struct world w;
+    uint32_t count = 0;
 
     (void)state;
+    world_init(&w);
+    struct listener *l = open_on(&w, "127.0.0.1", &count);
+    l->kind->said = 0; /* other tests have had a shortage */
     log_catch();
-    for (int i = 0; i < 10; i++) {
-        shortage_note(&s, "net", EMFILE);
-        shortage_note(&s, "net", EMFILE);
-        shortage_over(&s, "net");
+    for (uint32_t i = 1; i <= 10; i++) {
+        int fd = raw_connect(port_of(l));
+
+        accept_without_descriptors(l);
+        accept_without_descriptors(l);
+        until_ms(&w, 1000, (listener_accept(l, l->fds[0], 1), count == i));
+        accepted_close();
+        assert_int_equal(close(fd), 0);
     }
-    s.said -= SHORTAGE_SAID_MS; /* a minute ago */
-    shortage_note(&s, "net", EMFILE);
+    l->kind->said -= SHORTAGE_SAID_MS; /* a minute ago */
+    accept_without_descriptors(l);
     assert_int_equal(log_release("raise LimitNOFILE"), 2);
+    listener_free(l);
+    world_done(&w);
 }
 
 int main(void)
