@@ -101,8 +101,7 @@ static int read_v2(const struct exchange *x, struct messages *out, struct buf *w
     struct buf key = BUF_INIT;
 
     if (strstr(http_query(x->request), "wait=true")) {
-        buf_put_str(why, "raftd has no watches in v2; use /v3/watch");
-        return -RD_EINVALID;
+        return buf_fail(why, -RD_EINVALID, "raftd has no watches in v2; use /v3/watch");
     }
     http_unescape(after(V2_KEYS, http_path(x->request)), &key);
     range->key = (ProtobufCBinaryData){key.size, pool_keep(&out->pool, key.data)};

@@ -143,9 +143,8 @@ int headers_read(struct http_request *r, struct admin_request *conditional, stru
         const char *advice = take(r, &h, conditional);
 
         if (advice) {
-            buf_printf(why, "raftd cannot honour the header '%.30s: %.30s': %s", h.name, h.value,
-                       advice);
-            return -RD_EINVALID;
+            return buf_fail(why, -RD_EINVALID, "raftd cannot honour the header '%.30s: %.30s': %s",
+                            h.name, h.value, advice);
         }
     }
     return 0;

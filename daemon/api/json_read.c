@@ -179,11 +179,11 @@ static int read_fields(struct reader *r, const struct unread *u)
         const field *f = &type->fields[i];
 
         if (values[i] && !read_field(r, f, values[i], (char *)u->message)) {
-            buf_printf(r->why, "the field \"%s\" of %s has to be %s%s", f->name, type->short_name,
-                       f->label == PROTOBUF_C_LABEL_REPEATED ? "an array in which each item is "
-                                                             : "",
-                       expected[f->type]);
-            return -RD_EINVALID;
+            return buf_fail(
+                r->why, -RD_EINVALID, "the field \"%s\" of %s has to be %s%s", f->name,
+                type->short_name,
+                f->label == PROTOBUF_C_LABEL_REPEATED ? "an array in which each item is " : "",
+                expected[f->type]);
         }
     }
     return 0;

@@ -3,9 +3,9 @@
 
 #include "api/json.h"
 #include "base/base64.h"
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/jw.h"
-#include "base/number.h"
 
 enum {
     STEP_MAX = 128,         /* bytes of a name, a number and their signs */

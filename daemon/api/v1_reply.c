@@ -3,8 +3,8 @@
 
 #include "api/exchange.h"
 #include "api/v1.h"
+#include "base/buf.h"
 #include "base/err.h"
-#include "base/number.h"
 #include "native/native.h"
 #include "native/report.h"
 

@@ -103,6 +103,29 @@ void buf_printf(struct buf *b, const char *format, ...)
     va_end(args);
 }
 
+int buf_fail(struct buf *why, int code, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    buf_vprintf(why, format, args);
+    va_end(args);
+    return code;
+}
+
+size_t number_format(uint64_t number, char digits[NUMBER_DIGITS_MAX])
+{
+    size_t count = 1;
+
+    for (uint64_t next = 10; count < NUMBER_DIGITS_MAX && number >= next; next *= 10) {
+        count++;
+    }
+    for (size_t i = count; i > 0; number /= 10) {
+        digits[--i] = (char)('0' + number % 10);
+    }
+    return count;
+}
+
 void buf_put_hex(struct buf *b, const uint8_t *data, size_t size)
 {
     static const uint8_t digits[] = "0123456789abcdef";

@@ -31,8 +31,15 @@ void buf_put_hex(struct buf *b, const uint8_t *data, size_t size);
 void buf_printf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void buf_vprintf(struct buf *b, const char *format, va_list args)
     __attribute__((format(printf, 2, 0)));
+/* The same for the reason of a failure. Returns `code`. */
+int buf_fail(struct buf *why, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 void buf_drop(struct buf *b, size_t size); /* removes the first bytes */
 const char *buf_str(struct buf *b); /* the bytes with a NUL, which is not counted in `size` */
+
+/* Decimal digits without printf(), which would take a tenth of the time of a read. */
+enum { NUMBER_DIGITS_MAX = 20 };
+size_t number_format(uint64_t number, char digits[NUMBER_DIGITS_MAX]); /* how many; no NUL */
 
 struct cursor {
     const uint8_t *data;

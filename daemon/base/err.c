@@ -34,14 +34,8 @@ const char *err_name(int code)
 const char *err_text(int code)
 {
     const struct err_row *row = err_find(code);
+    const char *text = row ? row->text : code == 0 ? "ok" : strerrordesc_np(-code);
 
-    if (row) {
-        return row->text;
-    }
-    if (code == 0) {
-        return "ok";
-    }
-    const char *text = strerrordesc_np(-code);
     return text ? text : "unknown error";
 }
 

@@ -12,4 +12,12 @@ int fd_sync_dir(int at, const char *path);
 /* Does nothing if `fd` is negative. It reports no error, so a written file needs a sync first. */
 void fd_close(int fd);
 
+/* If a program is started with descriptor 0, 1 or 2 closed, the next file that it opens gets that
+ * number, and log lines could end up in a database. So call this first, before other threads exist.
+ *
+ * Opens /dev/null for those that are closed: for writing as standard input, for reading as the
+ * others. So their use still fails, as it would with a closed descriptor. A program that this
+ * process executes finds them closed. 0; -errno: one is still closed. */
+int stdfd_ensure(void);
+
 #endif

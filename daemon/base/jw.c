@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/number.h"
+#include "base/buf.h"
 #include "base/utf8.h"
 
 struct jw jw_begin(struct buf *out)

@@ -1,7 +1,6 @@
 #include "base/log.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
@@ -155,46 +154,31 @@ static bool is_plain(const char *text)
     return *text && utf8_is_valid(text, strlen(text));
 }
 
+static void put_value(struct jw *j, const char *key, const struct log_field *f)
+{
+    if (f->kind == LOG_KIND_U64) {
+        jw_u64(j, key, f->number);
+    } else if (f->kind == LOG_KIND_I64) {
+        jw_i64(j, key, (int64_t)f->number);
+    } else {
+        jw_str(j, key, f->text ? f->text : "");
+    }
+}
+
 /* Values with blanks, quotes or control bytes are quoted, so a line stays one line. Names and
  * addresses may come from unknown clients. */
-static void put_text_value(struct buf *out, const char *text)
-{
-    if (text && is_plain(text)) {
-        buf_put_str(out, text);
-        return;
-    }
-    struct jw j = jw_begin(out);
-    jw_str(&j, NULL, text ? text : "");
-}
-
-static bool is_empty(const struct log_field *f)
-{
-    return f->kind != LOG_KIND_U64 && f->kind != LOG_KIND_I64 && !(f->text && f->text[0]);
-}
-
 static void put_field_text(struct buf *out, const struct log_field *f)
 {
-    if (is_empty(f)) {
+    struct jw j = jw_begin(out);
+
+    if (f->kind == LOG_KIND_STR && !(f->text && f->text[0])) {
         return; /* only in text; in JSON every field is present */
     }
     buf_printf(out, " %s=", f->key);
-    if (f->kind == LOG_KIND_U64) {
-        buf_printf(out, "%" PRIu64, f->number);
-    } else if (f->kind == LOG_KIND_I64) {
-        buf_printf(out, "%" PRId64, (int64_t)f->number);
+    if (f->kind == LOG_KIND_STR && is_plain(f->text)) {
+        buf_put_str(out, f->text);
     } else {
-        put_text_value(out, f->text);
-    }
-}
-
-static void put_field_json(struct jw *j, const struct log_field *f)
-{
-    if (f->kind == LOG_KIND_U64) {
-        jw_u64(j, f->key, f->number);
-    } else if (f->kind == LOG_KIND_I64) {
-        jw_i64(j, f->key, (int64_t)f->number);
-    } else {
-        jw_str(j, f->key, f->text ? f->text : "");
+        put_value(&j, NULL, f);
     }
 }
 
@@ -205,7 +189,7 @@ static void put_field(struct buf *line, struct jw *json, const struct log_field 
     size_t begin = line->size;
 
     if (json) {
-        put_field_json(json, f);
+        put_value(json, f->key, f);
     } else {
         put_field_text(line, f);
     }

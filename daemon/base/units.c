@@ -273,15 +273,9 @@ bool units_same_address(const char *a, const char *b)
 
 bool units_is_loopback(const char *address)
 {
-    static const char *const local[] = {"localhost:", "[::1]:"};
-
     if (strncmp(address, "127.", strlen("127.")) == 0) { /* a host name can begin like that */
         return address[strspn(address, "0123456789.")] == ':';
     }
-    for (size_t i = 0; i < sizeof local / sizeof local[0]; i++) {
-        if (strncmp(address, local[i], strlen(local[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return strncmp(address, "localhost:", strlen("localhost:")) == 0 ||
+           strncmp(address, "[::1]:", strlen("[::1]:")) == 0;
 }

@@ -91,7 +91,7 @@ static void fill_show_locks(struct load *l)
 {
     struct config *c = &l->config;
 
-    if (!l->options[row("http", "show_locks")].given) {
+    if (!is_given(l, "http", "show_locks")) {
         set_computed(l, "http", "show_locks");
         c->http_show_locks = !c->api_users[0] && !c->api_client_ca[0];
     }

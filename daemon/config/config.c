@@ -10,19 +10,6 @@
 #include "base/utf8.h"
 #include "config/load.h"
 
-static void set_defaults(struct load *l)
-{
-    struct buf why = BUF_INIT;
-
-    for (size_t i = 0; i < OPTIONS; i++) {
-        if (*option_table[i].default_text) {
-            int rc = option_set(&option_table[i], option_table[i].default_text, &l->config, &why);
-            rd_assert(rc == 0);
-        }
-    }
-    buf_done(&why);
-}
-
 int config_source_load(const struct config_source *source, struct config *out, struct buf *errors,
                        struct buf *warnings)
 {
@@ -32,7 +19,9 @@ int config_source_load(const struct config_source *source, struct config *out, s
     l->path = source->path;
     l->errors = errors;
     l->warnings = warnings;
-    set_defaults(l);
+    for (const struct option *o = option_table; o < option_table + OPTIONS; o++) {
+        rd_assert(!*o->default_text || option_set(o, o->default_text, &l->config, errors) == 0);
+    }
     bool readable = load_file(l, source);
     for (uint32_t i = 0; i < source->overrides_count; i++) {
         load_override(l, source->overrides[i]);

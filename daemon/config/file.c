@@ -3,7 +3,6 @@
  * inih gives no line numbers, takes an indented line for one more value of the key before it, and
  * stays in the old section after a malformed "[section". How it cuts long lines and comments depends
  * on its build. So each line is checked and kept here, and inih gets only its key. */
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ini.h>
@@ -25,6 +24,8 @@ enum {
     LINE_BYTES_MAX = 2047, /* enough for the longest value and a comment */
     KEY_BYTES_MAX = 100,   /* that inih gets; no known key is that long */
 };
+
+#define SPACES " \t\n\v\f\r"
 
 struct reader {
     struct load *load;
@@ -149,19 +150,6 @@ static bool next_line(struct reader *r, const char **line, size_t *size)
     return true;
 }
 
-static char *trim(char *text)
-{
-    size_t size = strlen(text);
-
-    while (size && isspace((unsigned char)text[size - 1])) {
-        text[--size] = 0;
-    }
-    while (isspace((unsigned char)*text)) {
-        text++;
-    }
-    return text;
-}
-
 /* Keeps the value, and writes "key=". A key that is cut keeps its last byte, because inih would
  * remove blanks at its end, and the rest could be a known key. */
 static void split_pair(struct reader *r, char *out, size_t out_size)
@@ -171,8 +159,8 @@ static void split_pair(struct reader *r, char *out, size_t out_size)
     const size_t most = out_size - 3 < KEY_BYTES_MAX ? out_size - 3 : KEY_BYTES_MAX;
 
     *separator = 0;
-    r->value = trim(separator + 1);
-    char *key = trim(r->text);
+    r->value = load_trim(separator + 1, SPACES);
+    char *key = load_trim(r->text, SPACES);
     if (strlen(key) > most) {
         key[most - 1] = key[strlen(key) - 1];
     }
@@ -333,36 +321,10 @@ static bool is_dev_null(const struct stat *st)
 }
 
 /* False: an error was reported. */
-static bool read_open_file(struct load *l, int fd, bool may_wait, struct buf *content)
-{
-    struct stat st;
-    const struct place whole = {0};
-    int rc = fstat(fd, &st) == 0 ? 0 : -errno;
-    const bool is_pipe = rc == 0 && may_wait && S_ISFIFO(st.st_mode);
-
-    if (rc == 0 && S_ISDIR(st.st_mode)) {
-        load_error(l, whole, "is a directory; name the file in it");
-        return false;
-    }
-    if (rc == 0 && !S_ISREG(st.st_mode) && !is_pipe && !is_dev_null(&st)) {
-        load_error(l, whole, "is not a regular file; name one, or /dev/null for no file");
-        return false;
-    }
-    if (rc == 0) {
-        rc = read_all(fd, is_pipe, content);
-    }
-    if (rc == -EFBIG) {
-        load_error(l, whole, "is larger than %d bytes; this is not a raftd.conf", FILE_BYTES_MAX);
-    } else if (rc) {
-        load_error(l, whole, "cannot be read: %s", err_text(rc));
-    }
-    return rc == 0;
-}
-
-/* False: an error was reported. */
 static bool read_file(struct load *l, bool may_wait, struct buf *content)
 {
     const struct place whole = {0};
+    struct stat st;
     int fd = open(l->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 
     if (fd < 0) {
@@ -375,9 +337,22 @@ static bool read_file(struct load *l, bool may_wait, struct buf *content)
         load_error(l, whole, "cannot be opened: %s%s", err_text(-errno), remedy);
         return false;
     }
-    bool readable = read_open_file(l, fd, may_wait, content);
+    int rc = fstat(fd, &st) == 0 ? 0 : -errno;
+    const bool is_pipe = rc == 0 && may_wait && S_ISFIFO(st.st_mode);
+    const bool is_other = rc == 0 && !S_ISREG(st.st_mode) && !is_pipe && !is_dev_null(&st);
+    rc = rc || is_other ? rc : read_all(fd, is_pipe, content);
     (void)close(fd);
-    return readable;
+    if (is_other) {
+        load_error(l, whole, "%s",
+                   S_ISDIR(st.st_mode)
+                       ? "is a directory; name the file in it"
+                       : "is not a regular file; name one, or /dev/null for no file");
+    } else if (rc == -EFBIG) {
+        load_error(l, whole, "is larger than %d bytes; this is not a raftd.conf", FILE_BYTES_MAX);
+    } else if (rc) {
+        load_error(l, whole, "cannot be read: %s", err_text(rc));
+    }
+    return rc == 0 && !is_other;
 }
 
 /* A broken link is an error, and so is a directory that this user cannot search. */

@@ -75,12 +75,12 @@ static unsigned typed_how(const struct option *o, const char *typed)
     return TYPED_TEXT | (o->flags & OPTION_FILE ? TYPED_PATH : 0);
 }
 
-/* Removes blanks at both ends, as inih does in the file. */
-static char *trim(char *text)
+char *load_trim(char *text, const char *blanks)
 {
-    text += strspn(text, " \t");
+    text += strspn(text, blanks);
     size_t size = strlen(text);
-    while (size && (text[size - 1] == ' ' || text[size - 1] == '\t')) {
+
+    while (size && strchr(blanks, text[size - 1])) {
         size--;
     }
     text[size] = 0;
@@ -97,7 +97,7 @@ static void keep_sent_name(struct config *c, const char *typed)
 
     text[comment ? comment - typed : (ptrdiff_t)strlen(typed)] = 0;
     typed_write(c->cluster_name, &needed);
-    const char *sent = trim(text);
+    const char *sent = load_trim(text, " \t");
     bool plain = strcmp(buf_str(&needed), c->cluster_name) != 0 || strstr(c->cluster_name, " #") ||
                  strlen(sent) >= sizeof c->cluster_name_sent;
     (void)snprintf(c->cluster_name_sent, sizeof c->cluster_name_sent, "%s",
@@ -179,8 +179,8 @@ static void take_override(struct load *l, char *text, struct place place)
     }
     *equals = 0;
     *dot = 0;
-    char *section = trim(text);
-    char *key = trim(dot + 1);
+    char *section = load_trim(text, " \t");
+    char *key = load_trim(dot + 1, " \t");
     const struct option *o = option_find(section, key);
     if (o) {
         load_value(l, o, equals + 1, place);

@@ -46,6 +46,7 @@ void load_error(struct load *l, struct place place, const char *format, ...)
 void load_warning(struct load *l, const struct option *o, struct place place,
                   const struct buf *why);
 
+char *load_trim(char *text, const char *blanks); /* removes these at both ends */
 /* Checks and stores one value, as the user wrote it. */
 void load_value(struct load *l, const struct option *o, const char *typed, struct place place);
 /* The same for the argument of one -o: "section.key=value". */

@@ -8,7 +8,6 @@
 
 #define FIELD(name) offsetof(struct config, name), sizeof(((struct config *)0)->name)
 #define MS(n) (n)
-#define SECONDS(n) ((n) * 1000ULL)
 #define MINUTES(n) ((n) * 60000ULL)
 #define KIB(n) ((n) * 1024ULL)
 #define MIB(n) ((n) * 1024ULL * 1024)

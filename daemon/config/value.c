@@ -58,11 +58,11 @@ static int parse_address(const char *value, struct host_port *out, struct buf *w
     struct host_port address;
 
     if (units_parse_host_port(value, &address) || !is_plausible_host(address.host)) {
-        buf_printf(why,
-                   "\"%.300s\" is not an address; write HOST:PORT with a port of 1..65535, such as "
-                   "10.0.0.1:7400, n1.example.org:7400 or [::1]:7400",
-                   value);
-        return -RD_EINVALID;
+        return buf_fail(
+            why, -RD_EINVALID,
+            "\"%.300s\" is not an address; write HOST:PORT with a port of 1..65535, such as "
+            "10.0.0.1:7400, n1.example.org:7400 or [::1]:7400",
+            value);
     }
     *out = address;
     return 0;
@@ -77,12 +77,12 @@ static int parse_dialled(const char *value, char text[UNITS_ADDRESS_SIZE], struc
         return -RD_EINVALID;
     }
     if (units_is_wildcard(&address)) {
-        buf_printf(why,
-                   "\"%.300s\" is a wildcard, which other nodes cannot dial; write the address at "
-                   "which the "
-                   "other members reach the node",
-                   value);
-        return -RD_EINVALID;
+        return buf_fail(
+            why, -RD_EINVALID,
+            "\"%.300s\" is a wildcard, which other nodes cannot dial; write the address at "
+            "which the "
+            "other members reach the node",
+            value);
     }
     address_text(&address, text);
     return 0;
@@ -113,19 +113,18 @@ static int set_member(const char *value, struct config *c, struct buf *why)
         memcpy(number, value, (size_t)(at - value));
     }
     if (units_parse_number(number, 1, UINT32_MAX, &id)) {
-        buf_printf(
-            why,
+        return buf_fail(
+            why, -RD_EINVALID,
             "\"%.300s\" is not a member; write ID@HOST:PORT with an id of 1..4294967295, such "
             "as 1@10.0.0.1:7400",
             value);
-        return -RD_EINVALID;
     }
     if (c->members_count == CONFIG_FOUNDERS_MAX) {
-        buf_printf(why,
-                   "more than %d members; found the cluster with at most that many and add the "
-                   "others with `raftctl add-server`",
-                   CONFIG_FOUNDERS_MAX);
-        return -RD_EINVALID;
+        return buf_fail(
+            why, -RD_EINVALID,
+            "more than %d members; found the cluster with at most that many and add the "
+            "others with `raftctl add-server`",
+            CONFIG_FOUNDERS_MAX);
     }
     char text[UNITS_ADDRESS_SIZE] = "";
     if (parse_dialled(at + 1, text, why)) {
@@ -143,11 +142,11 @@ static int parse_unix(const char *value, char text[UNITS_ADDRESS_SIZE], struct b
     const char *path = value + strlen("unix:");
 
     if (*path != '/' || strlen(path) >= sizeof((struct config *)0)->admin_socket) {
-        buf_printf(why,
-                   "\"%.300s\" is no Unix socket; write unix: and an absolute path of at most 107 "
-                   "bytes, such as unix:/run/raftd/http.sock",
-                   value);
-        return -RD_EINVALID;
+        return buf_fail(
+            why, -RD_EINVALID,
+            "\"%.300s\" is no Unix socket; write unix: and an absolute path of at most 107 "
+            "bytes, such as unix:/run/raftd/http.sock",
+            value);
     }
     (void)snprintf(text, UNITS_ADDRESS_SIZE, "%s", value);
     return 0;
@@ -162,12 +161,6 @@ static int parse_listen(const char *value, char text[UNITS_ADDRESS_SIZE], struct
     }
     address_text(&address, text);
     return 0;
-}
-
-static int parse_http(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
-{
-    return (strncmp(value, "unix:", strlen("unix:")) == 0 ? parse_unix : parse_listen)(value, text,
-                                                                                       why);
 }
 
 /* Leaves out the mount, or the "0::" of /proc/self/cgroup. */
@@ -192,11 +185,11 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
     struct buf whole = BUF_INIT;
 
     if (!strchr(value, '/') && (strstr(value, ".service") || strstr(value, ".scope"))) {
-        buf_printf(why,
-                   "\"%.100s\" is a unit, not its control group; write what `systemctl show -P "
-                   "ControlGroup %.100s` prints, such as /system.slice/%.100s",
-                   value, value, value);
-        return -RD_EINVALID;
+        return buf_fail(
+            why, -RD_EINVALID,
+            "\"%.100s\" is a unit, not its control group; write what `systemctl show -P "
+            "ControlGroup %.100s` prints, such as /system.slice/%.100s",
+            value, value, value);
     }
     buf_printf(&whole, "/%s", path + (path[0] == '/'));
     buf_put_str(&whole, whole.data[whole.size - 1] == '/' ? "" : "/");
@@ -219,28 +212,25 @@ static int set_list(const struct option *o, const char *value, struct config *c,
 {
     struct config_list *list = field_of(o, c);
     bool is_group = o->kind == OPTION_CGROUP;
+    bool is_unix = o->kind == OPTION_HTTP && strncmp(value, "unix:", strlen("unix:")) == 0;
     char text[UNITS_ADDRESS_SIZE] = "";
 
     if (*value == 0) {
         list->count = 0;
         return 0;
     }
-    if ((is_group                 ? parse_cgroup
-         : o->kind == OPTION_HTTP ? parse_http
-                                  : parse_listen)(value, text, why)) {
+    if ((is_group ? parse_cgroup : is_unix ? parse_unix : parse_listen)(value, text, why)) {
         return -RD_EINVALID;
     }
     for (uint32_t i = 0; i < list->count; i++) {
         if (strcmp(list->items[i], text) == 0) {
-            buf_printf(why, "%s is listed twice; delete one", text);
-            return -RD_EINVALID;
+            return buf_fail(why, -RD_EINVALID, "%s is listed twice; delete one", text);
         }
     }
     if (list->count == CONFIG_LIST_MAX) {
-        buf_printf(why, "more than %d %s", CONFIG_LIST_MAX,
-                   is_group ? "groups; delete some"
-                            : "addresses; delete some, or listen on 0.0.0.0 or [::]");
-        return -RD_EINVALID;
+        return buf_fail(why, -RD_EINVALID, "more than %d %s", CONFIG_LIST_MAX,
+                        is_group ? "groups; delete some"
+                                 : "addresses; delete some, or listen on 0.0.0.0 or [::]");
     }
     memcpy(list->items[list->count++], text, sizeof text);
     return 0;
@@ -251,8 +241,8 @@ static int set_text(const struct option *o, const char *value, struct config *c,
     size_t size = strlen(value);
 
     if (size >= o->size) {
-        buf_printf(why, "is %zu bytes long; shorten it to at most %zu", size, o->size - 1);
-        return -RD_EINVALID;
+        return buf_fail(why, -RD_EINVALID, "is %zu bytes long; shorten it to at most %zu", size,
+                        o->size - 1);
     }
     memset(field_of(o, c), 0, o->size);
     memcpy(field_of(o, c), value, size);
@@ -299,9 +289,8 @@ static int set_number(const struct option *o, const char *value, struct config *
         return -RD_EINVALID;
     }
     if (number < o->low || number > o->high) {
-        buf_printf(why, "%s is out of range; write a value from %s to %s", value,
-                   number_text(o->kind, o->low).text, number_text(o->kind, o->high).text);
-        return -RD_EINVALID;
+        return buf_fail(why, -RD_EINVALID, "%s is out of range; write a value from %s to %s", value,
+                        number_text(o->kind, o->low).text, number_text(o->kind, o->high).text);
     }
     if (o->kind == OPTION_ID) {
         uint32_t id = (uint32_t)number;
@@ -318,24 +307,13 @@ static int set_mode(const char *value, struct config *c, struct buf *why)
     uint32_t mode = (uint32_t)strtoul(value, NULL, 8);
 
     if (digits < 3 || digits > 4 || value[digits] || mode > 0777) {
-        buf_printf(
-            why,
+        return buf_fail(
+            why, -RD_EINVALID,
             "\"%.300s\" is not a mode; write octal permissions from 0000 to 0777, such as 0660",
             value);
-        return -RD_EINVALID;
     }
     c->admin_mode = mode;
     return 0;
-}
-
-static int set_level(const char *value, struct config *c, struct buf *why)
-{
-    if (log_level_by_name(value, &c->log_level)) {
-        return 0;
-    }
-    buf_printf(why, "\"%.300s\" is not a level; write error, warning, notice, info or debug",
-               value);
-    return -RD_EINVALID;
 }
 
 static int set_format(const char *value, struct config *c, struct buf *why)
@@ -343,22 +321,9 @@ static int set_format(const char *value, struct config *c, struct buf *why)
     bool json = strcasecmp(value, "json") == 0;
 
     if (!json && strcasecmp(value, "text") != 0) {
-        buf_printf(why, "\"%.300s\" is not a format; write text or json", value);
-        return -RD_EINVALID;
+        return buf_fail(why, -RD_EINVALID, "\"%.300s\" is not a format; write text or json", value);
     }
     c->log_format = json ? LOG_FORMAT_JSON : LOG_FORMAT_TEXT;
-    return 0;
-}
-
-static int set_yes_no(const struct option *o, const char *value, struct config *c, struct buf *why)
-{
-    bool yes;
-
-    if (units_parse_yes_no(value, &yes)) {
-        buf_printf(why, "\"%.300s\" is neither; write yes or no", value);
-        return -RD_EINVALID;
-    }
-    memcpy(field_of(o, c), &yes, sizeof yes);
     return 0;
 }
 
@@ -366,14 +331,12 @@ static int set_yes_no(const struct option *o, const char *value, struct config *
 static int check_writable(const char *value, struct buf *why)
 {
     if (!utf8_is_valid(value, strlen(value))) {
-        buf_put_str(why, "is not UTF-8; save the file in that encoding");
-        return -RD_EINVALID;
+        return buf_fail(why, -RD_EINVALID, "is not UTF-8; save the file in that encoding");
     }
     for (const char *p = value; *p; p++) {
         if ((unsigned char)*p < 0x20 || *p == 0x7f) {
-            buf_printf(why, "holds the control character 0x%02x; remove it",
-                       (unsigned)(unsigned char)*p);
-            return -RD_EINVALID;
+            return buf_fail(why, -RD_EINVALID, "holds the control character 0x%02x; remove it",
+                            (unsigned)(unsigned char)*p);
         }
     }
     return 0;
@@ -412,13 +375,20 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
     case OPTION_CGROUP:
         return set_list(o, value, c, why);
     case OPTION_LEVEL:
-        return set_level(value, c, why);
+        return log_level_by_name(value, &c->log_level)
+                   ? 0
+                   : buf_fail(
+                         why, -RD_EINVALID,
+                         "\"%.300s\" is not a level; write error, warning, notice, info or debug",
+                         value);
     case OPTION_FORMAT:
         return set_format(value, c, why);
     case OPTION_YES_NO:
         break;
     }
-    return set_yes_no(o, value, c, why);
+    return units_parse_yes_no(value, field_of(o, c))
+               ? buf_fail(why, -RD_EINVALID, "\"%.300s\" is neither; write yes or no", value)
+               : 0;
 }
 
 uint32_t option_lines(const struct option *o, const struct config *c)

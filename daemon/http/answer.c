@@ -2,8 +2,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/buf.h"
 #include "base/check.h"
-#include "base/number.h"
 #include "http/internal.h"
 #include "http/server.h"
 

@@ -65,8 +65,7 @@ static int file_digest(const char *path, uint64_t *digest, struct buf *why)
     int error = errno;
     (void)close(fd);
     if (n < 0) {
-        buf_printf(why, "%s cannot be read: %s", path, err_text(-error));
-        return -RD_ECONFIG;
+        return buf_fail(why, -RD_ECONFIG, "%s cannot be read: %s", path, err_text(-error));
     }
     return 0;
 }
@@ -95,9 +94,8 @@ static int load_cert(struct tls_context *x, const struct tls_files *files, struc
         return -RD_ECONFIG;
     }
     if (SSL_CTX_use_certificate_chain_file(x->ctx, files->cert) != 1) {
-        buf_printf(why, "%s holds no certificate that can be used: %s", files->cert,
-                   openssl_reason());
-        return -RD_ECONFIG;
+        return buf_fail(why, -RD_ECONFIG, "%s holds no certificate that can be used: %s",
+                        files->cert, openssl_reason());
     }
     const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr(SSL_CTX_get0_certificate(x->ctx));
     x->digests[TLS_KEY] = hash64(0, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key));
@@ -127,9 +125,9 @@ static int check_key_mode(const char *path, struct buf *why)
     int rc = fstat(fd, &st);
     (void)close(fd);
     if (rc == 0 && st.st_mode & (S_IROTH | S_IWOTH)) {
-        buf_printf(why, "%s may be read or written by every user; take that away: chmod o-rwx %s",
-                   path, path);
-        return -RD_ECONFIG;
+        return buf_fail(why, -RD_ECONFIG,
+                        "%s may be read or written by every user; take that away: chmod o-rwx %s",
+                        path, path);
     }
     return 0;
 }
@@ -192,8 +190,8 @@ static int trust(SSL_CTX *ctx, const char *path, uint64_t *digest, struct buf *w
         return -RD_ECONFIG;
     }
     if (SSL_CTX_load_verify_file(ctx, path) != 1) {
-        buf_printf(why, "%s holds no certificate of an authority: %s", path, openssl_reason());
-        return -RD_ECONFIG;
+        return buf_fail(why, -RD_ECONFIG, "%s holds no certificate of an authority: %s", path,
+                        openssl_reason());
     }
     return 0;
 }
@@ -308,8 +306,7 @@ static int check_name(const struct tls_context *x, const struct tls_files *files
 
     tls_name_of(SSL_CTX_get0_certificate(x->ctx), uri);
     if (tls_name_check(uri, x->prefix, x->id, what, sizeof what)) {
-        buf_printf(why, "%s %s (cluster.name and node.id)", files->cert, what);
-        return -RD_ECONFIG;
+        return buf_fail(why, -RD_ECONFIG, "%s %s (cluster.name and node.id)", files->cert, what);
     }
     return 0;
 }

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/fd.h"
 #include "base/mem.h"
-#include "base/stdfd.h"
 #include "net/modules.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"

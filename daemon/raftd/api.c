@@ -19,8 +19,7 @@ int raftd_access_load(const struct config *files, const struct config *config, c
 {
     *out = (struct raftd_access){0};
     if (config->api_users[0] && !modules_can_hash(errors)) {
-        buf_put_str(errors, ". [api] users needs it\n");
-        return -RD_ECONFIG;
+        return buf_fail(errors, -RD_ECONFIG, ". [api] users needs it\n");
     }
     int code = config->api_users[0] ? users_load(config->api_users, errors, &out->users) : 0;
 
@@ -57,9 +56,9 @@ static int find_sockets(const struct server *s, struct http_listen *out, struct 
         out->addresses[out->count] = listen->items[out->count];
     }
     if (out->fds_count > 0 && listen->count == 0) {
-        buf_put_str(errors, "raftd-api.socket is active, but [api] listen is not set; write its "
-                            "address there, or run: systemctl disable --now raftd-api.socket");
-        return -RD_ECONFIG;
+        return buf_fail(errors, -RD_ECONFIG,
+                        "raftd-api.socket is active, but [api] listen is not set; write its "
+                        "address there, or run: systemctl disable --now raftd-api.socket");
     }
     return 0;
 }

@@ -1,6 +1,7 @@
 /* The state on disk. It is read at the start. Checkpoints write it while the node runs, and once
  * more at a clean stop. What it lacks is in the log. */
 #include <poll.h>
+#include <sys/param.h>
 
 #include "base/err.h"
 #include "base/log.h"
@@ -191,4 +192,38 @@ void raftd_checkpoint_last(struct server *s)
     if (store_state_is_idle(s->store) && raftd_checkpoint_due(s) != UINT64_MAX) {
         submit(s); /* store_close() waits for it */
     }
+}
+
+/* ---- The history of keys goes from a clean stop to the next start, so that watches can resume ---- */
+
+enum { SAVED_BYTES_MAX = 256 << 20 }; /* it bounds the time and the memory of a stop and a start */
+enum { FILE_BYTES_MAX = SAVED_BYTES_MAX + (1 << 20) }; /* with room for the summary */
+
+void raftd_key_history_load(struct server *s)
+{
+    struct buf saved = BUF_INIT;
+
+    if (!store_read_history(s->store, FILE_BYTES_MAX, &saved)) {
+        return;
+    }
+    const char *why = node_restore_history(s->node, saved.data, saved.size);
+    const struct state *state = node_state(s->node);
+
+    if (why) {
+        log_notice("raftd", "the saved history of keys is not used", LOG_STR("why", why));
+    } else {
+        log_info("raftd", "loaded the history of keys",
+                 LOG_U64("oldest_revision", state_history(state).oldest),
+                 LOG_U64("revision", state_revision(state)));
+    }
+    buf_done(&saved);
+}
+
+void raftd_key_history_save(struct server *s)
+{
+    struct buf saved = BUF_INIT;
+
+    node_save_history(s->node, (size_t)MIN(s->config->history_bytes, (uint64_t)SAVED_BYTES_MAX),
+                      &saved);
+    store_leave_history(s->store, &saved);
 }

@@ -32,10 +32,6 @@ void raftd_space_turn(struct server *s);
 void raftd_stall_turn(struct server *s);
 mono_ms raftd_stall_due(const struct server *s); /* UINT64_MAX: no commit is under way */
 
-/* start_progress.c: a store_progress_cb of the server. Reports the progress of a long start to
- * systemd and the log. -ECANCELED after a signal to stop. */
-int raftd_progress(void *server, const struct store_step *step);
-
 /* inbox.c */
 struct net_ops raftd_inbox_ops(struct server *s); /* they fill the inbox */
 void raftd_inbox_feed(struct server *s);          /* passes everything in it on to the node */
@@ -51,10 +47,6 @@ void raftd_memos_close(struct server *s);
 extern const struct admin_command raftd_drain_commands[];
 void raftd_drain_set(struct server *s, bool is_drained);
 void raftd_drain_saved(struct server *s); /* the write of its memo has ended */
-
-/* key_history.c */
-void raftd_key_history_load(struct server *s); /* before node_start() */
-void raftd_key_history_save(struct server *s); /* right before store_close() */
 
 /* api.c: the [api] port, and its files */
 struct raftd_access {
@@ -103,5 +95,7 @@ void raftd_checkpoint_take(struct server *s); /* within a turn: ends a checkpoin
 bool raftd_checkpoint_turn(struct server *s); /* after the turn. True: the next one has started */
 mono_ms raftd_checkpoint_due(const struct server *s); /* UINT64_MAX: there is nothing to write */
 void raftd_checkpoint_last(struct server *s);
+void raftd_key_history_load(struct server *s); /* before node_start() */
+void raftd_key_history_save(struct server *s); /* right before store_close() */
 
 #endif

@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/stdfd.h"
 #include "config/config.h"
 #include "net/modules.h"
 #include "raftd/evlog.h"
@@ -65,18 +65,12 @@ static int print_and_end(const char *text)
     return printed();
 }
 
-/* Checks only the form. The configuration checks the option itself. */
-static bool is_assignment(const char *text)
-{
-    const char *equals = strchr(text, '=');
-    const char *dot = strchr(text, '.');
-
-    return equals && dot && dot < equals;
-}
-
 static int add_override(struct options *o, const char *text)
 {
-    if (!is_assignment(text)) {
+    const char *equals = strchr(text, '=');
+
+    /* Only the form. The configuration checks the option itself. */
+    if (!equals || !memchr(text, '.', (size_t)(equals - text))) {
         (void)fprintf(stderr, "raftd: -o %s: expected SECTION.KEY=VALUE, such as -o node.id=1\n",
                       text);
         return usage_error();

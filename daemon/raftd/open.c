@@ -1,5 +1,6 @@
 /* Opens and closes the server: the store, the node, the sockets, and the callbacks between them. */
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -83,6 +84,41 @@ static void signal_cb(evutil_socket_t number, short what, void *arg)
     s->stop_wanted = true;
 }
 
+/* ---- The progress of a long start: with much data, or on a slow disk ---- */
+
+enum {
+    TELL_EVERY_MS = 1000, /* to systemd */
+    SAY_AFTER_MS = 2000,  /* to the log */
+    SAY_EVERY_MS = 10000,
+    EXTEND_MS = 30000, /* systemd waits this much longer for a start that makes progress */
+};
+
+static int tell_progress(void *server, const struct store_step *step)
+{
+    struct server *s = server;
+    mono_ms now = mono_now_ms();
+    char text[128];
+
+    if (stop_signal()) {
+        return -ECANCELED;
+    }
+    if (now >= s->started + TELL_EVERY_MS && now >= s->progress_at) {
+        s->progress_at = now + TELL_EVERY_MS;
+        (void)snprintf(text, sizeof text, "%s: %" PRIu64 " of %" PRIu64 " %s", step->what,
+                       step->done, step->total, step->unit);
+        systemd_extend(s->systemd,
+                       EXTEND_MS); /* no WATCHDOG=1: before READY=1 it would start the watchdog */
+        systemd_status(s->systemd, text);
+    }
+    if (now >= s->started + SAY_AFTER_MS && now >= s->progress_said_at) {
+        s->progress_said_at = now + SAY_EVERY_MS;
+        log_notice("raftd", "the start takes long", LOG_STR("doing", step->what),
+                   LOG_U64("done", step->done), LOG_U64("of", step->total),
+                   LOG_STR("unit", step->unit), LOG_U64("since_ms", now - s->started));
+    }
+    return 0;
+}
+
 /* ---- Start ---- */
 
 static void check_cb(void *arg, char *text, unsigned text_size)
@@ -93,16 +129,6 @@ static void check_cb(void *arg, char *text, unsigned text_size)
                    s->config->node_id, (unsigned long long)s->seen_view.term,
                    node_state_text(s->seen.state), (unsigned long long)s->seen_view.last,
                    (unsigned long long)s->seen_view.commit);
-}
-
-static void founders_from(const struct config *c, struct node_config *out)
-{
-    out->founders_count = c->members_count;
-    for (uint32_t i = 0; i < c->members_count; i++) {
-        out->founders[i].id = c->members[i].id;
-        (void)snprintf(out->founders[i].address, sizeof out->founders[i].address, "%s",
-                       c->members[i].address);
-    }
 }
 
 static void node_config_from(const struct server *s, struct node_config *out)
@@ -144,7 +170,12 @@ static void node_config_from(const struct server *s, struct node_config *out)
     (void)snprintf(out->version, sizeof out->version, "%s", RAFTD_VERSION);
     (void)snprintf(out->cluster_name, sizeof out->cluster_name, "%s", c->cluster_name_sent);
     config_api_url(c, out->api_url, sizeof out->api_url);
-    founders_from(c, out);
+    out->founders_count = c->members_count;
+    for (uint32_t i = 0; i < c->members_count; i++) {
+        out->founders[i].id = c->members[i].id;
+        (void)snprintf(out->founders[i].address, sizeof out->founders[i].address, "%s",
+                       c->members[i].address);
+    }
 }
 
 static int entry_cb(void *arg, const struct raft_entry *entry)
@@ -233,7 +264,7 @@ static int open_data(struct server *s)
     struct uuid fresh;
 
     warn_of_root(config.data_dir);
-    store_set_progress(raftd_progress, s);
+    store_set_progress(tell_progress, s);
     int code = store_open(&config, &s->store, &s->info);
     code = code ? code : restore_all(s);
     code = code ? code : check_founder(s);

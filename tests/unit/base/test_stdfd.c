@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/stdfd.h"
+#include "base/fd.h"
 
 /* Runs `body` in a child process, which can close these descriptors. */
 static void assert_child(int (*body)(void))
