@@ -47,21 +47,25 @@ static int close_on_exec(MDB_env *mdb)
     return rc;
 }
 
+int store_env_end(MDB_txn **txn, int rc)
+{
+    MDB_txn *taken = *txn;
+
+    *txn = NULL;
+    if (rc != 0) {
+        mdb_txn_abort(taken);
+        return rc;
+    }
+    return mdb_txn_commit(taken);
+}
+
 /* A database handle stays valid only if the transaction that opened it commits. */
-static int open_named(MDB_env *mdb, MDB_dbi *named)
+int store_env_open_database(MDB_env *mdb, const char *name, unsigned flags, MDB_dbi *out)
 {
     MDB_txn *txn;
-    int rc = mdb_txn_begin(mdb, NULL, MDB_RDONLY, &txn);
+    int rc = mdb_txn_begin(mdb, NULL, flags & MDB_CREATE ? 0 : MDB_RDONLY, &txn);
 
-    if (rc != 0) {
-        return rc;
-    }
-    rc = mdb_dbi_open(txn, NULL, 0, named);
-    if (rc != 0) {
-        mdb_txn_abort(txn);
-        return rc;
-    }
-    return store_env_commit(&txn);
+    return rc ? rc : store_env_end(&txn, mdb_dbi_open(txn, name, flags, out));
 }
 
 /* rc. LMDB writes its lock file through a map, where a lack of space is a signal without a cause.
@@ -113,7 +117,7 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
         rc = mdb_reader_check(mdb, &dead);
     }
     if (rc == 0) {
-        rc = open_named(mdb, &env->named);
+        rc = store_env_open_database(mdb, NULL, 0, &env->named);
     }
     return rc;
 }
@@ -180,14 +184,6 @@ void store_env_close(struct store_env *env)
     }
     mem_free(env->path);
     *env = (struct store_env){0};
-}
-
-int store_env_commit(MDB_txn **txn)
-{
-    MDB_txn *taken = *txn;
-
-    *txn = NULL;
-    return mdb_txn_commit(taken);
 }
 
 /* LMDB takes keys that are not const. */

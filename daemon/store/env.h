@@ -27,8 +27,11 @@ int store_env_open(const char *dir, const char *name, uint64_t map_size, struct 
 int store_env_inspect(const char *dir, const char *name, struct store_env *out);
 void store_env_close(struct store_env *env); /* close all transactions first */
 
-/* rc. Sets *txn to NULL, because LMDB frees the transaction even if the commit fails. */
-int store_env_commit(MDB_txn **txn);
+/* rc. Commits if `rc` is 0, and aborts otherwise. Sets *txn to NULL, because LMDB frees the
+ * transaction even if the commit fails. */
+int store_env_end(MDB_txn **txn, int rc);
+/* rc. With MDB_CREATE in `flags` it writes. `name` NULL: the unnamed database. */
+int store_env_open_database(MDB_env *mdb, const char *name, unsigned flags, MDB_dbi *out);
 
 /* rc. A record of the unnamed database. The value is LMDB's and valid until the transaction
  * ends. */

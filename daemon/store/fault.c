@@ -112,8 +112,10 @@ static const char *advice(int rc, int code)
     }
 }
 
-static void report(const char *what, const char *path, int rc, uint64_t free_bytes, int code)
+static int report(const char *what, const char *path, int rc, int (*code_of)(int, uint64_t))
 {
+    const uint64_t free_bytes = store_free_bytes(path);
+    const int code = code_of(rc, free_bytes);
     const char *cause = mdb_strerror(rc);
     const char *remedy = advice(rc, code);
     char text[128];
@@ -132,24 +134,17 @@ static void report(const char *what, const char *path, int rc, uint64_t free_byt
         log_error("store", what, LOG_STR("path", path), LOG_STR("cause", cause),
                   LOG_U64("free_bytes", free_bytes), LOG_ERR(code), LOG_STR("do", remedy));
     }
+    return code;
 }
 
 int store_fault_report(const char *what, const char *path, int rc)
 {
-    uint64_t free_bytes = store_free_bytes(path);
-    int code = store_fault_code(rc, free_bytes);
-
-    report(what, path, rc, free_bytes, code);
-    return code;
+    return report(what, path, rc, store_fault_code);
 }
 
 int store_fault_report_running(const char *what, const char *path, int rc)
 {
-    uint64_t free_bytes = store_free_bytes(path);
-    int code = store_fault_code_running(rc, free_bytes);
-
-    report(what, path, rc, free_bytes, code);
-    return code;
+    return report(what, path, rc, store_fault_code_running);
 }
 
 /* ---- Mapped pages that cannot be read or written ---- */
@@ -214,4 +209,14 @@ void store_fault_guard(const char *data_dir)
 _Noreturn void store_fault_die(const char *what, const char *path, int rc)
 {
     _exit(err_exit_daemon(store_fault_report_running(what, path, rc)));
+}
+
+int store_fault_of_commit(const char *what, const char *path, int rc)
+{
+    int code = rc ? store_fault_report_running(what, path, rc) : 0;
+
+    if (code && code != -RD_EMAP_FULL) {
+        _exit(err_exit_daemon(code));
+    }
+    return code;
 }

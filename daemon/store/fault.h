@@ -33,6 +33,11 @@ void store_fault_offline(void);
  * again. */
 _Noreturn void store_fault_die(const char *what, const char *path, int rc);
 
+/* After a failed write or sync it is unknown what the disk has, and the next sync would report
+ * success for pages that the kernel dropped. So this ends the process in the same way. Only a full
+ * map is known to have changed nothing. Returns 0 or -RD_EMAP_FULL. */
+int store_fault_of_commit(const char *what, const char *path, int rc);
+
 /* From now on a page of the mapped files that cannot be read (truncated file, bad sector) or
  * written ends the process with one line that names the directory. The exit status is 81, or 80
  * for a write to a full file system. Call it on the loop thread before the files are mapped. The

@@ -289,8 +289,8 @@ static int read_contents(struct store_files *f, MDB_txn *txn, const struct store
     return code;
 }
 
-/* Runs `fill` in a write transaction. It has to commit even if nothing was changed, because the
- * handles that it opened are valid only then. */
+/* Runs `fill` in a transaction, which only reads if `config` is NULL. It has to commit even if
+ * nothing was changed, because the handles that it opened are valid only then. */
 typedef int fill_cb(struct store_files *f, MDB_txn *txn, const struct store_config *config,
                     struct store_contents *c);
 
@@ -299,7 +299,7 @@ static int in_transaction(struct store_files *f, const struct store_env *env,
                           fill_cb *fill)
 {
     MDB_txn *txn;
-    int rc = mdb_txn_begin(env->mdb, NULL, 0, &txn);
+    int rc = mdb_txn_begin(env->mdb, NULL, config ? 0 : MDB_RDONLY, &txn);
 
     if (rc == 0) {
         int code = fill(f, txn, config, c);
@@ -307,9 +307,21 @@ static int in_transaction(struct store_files *f, const struct store_env *env,
             mdb_txn_abort(txn);
             return code;
         }
-        rc = store_env_commit(&txn);
+        rc = mdb_txn_commit(txn);
     }
-    return rc ? store_fault_report("a transaction at the start failed", env->path, rc) : 0;
+    const char *what = config ? "a transaction at the start failed" : "a transaction failed";
+    return rc ? store_fault_report(what, env->path, rc) : 0;
+}
+
+static int open_part(struct store_files *f, const char *name, struct store_env *env,
+                     const struct store_config *config, struct store_contents *c, fill_cb *fill)
+{
+    int code = store_dir_make_env(&f->dir, name);
+
+    code = code ? code : store_env_open(f->dir.path, name, config->map_size, env);
+    code = code ? code : in_transaction(f, env, config, c, fill);
+    /* An earlier start may have crashed before this. */
+    return code ? code : store_dir_sync_env(&f->dir, name);
 }
 
 static int open_log(struct store_files *f, const struct store_config *config,
@@ -322,18 +334,7 @@ static int open_log(struct store_files *f, const struct store_config *config,
     if (!store_dir_has_data(&f->dir, STORE_ENV_LOG) && store_journal_exists(&f->dir)) {
         return refuse_half(f, "log/ has a journal but no data: the log was lost");
     }
-    int code = store_dir_make_env(&f->dir, STORE_ENV_LOG);
-    if (code == 0) {
-        code = store_env_open(f->dir.path, STORE_ENV_LOG, config->map_size, &f->log);
-    }
-    if (code == 0) {
-        code = in_transaction(f, &f->log, config, c, read_contents);
-    }
-    if (code == 0) {
-        /* An earlier start may have crashed before this. */
-        code = store_dir_sync_env(&f->dir, STORE_ENV_LOG);
-    }
-    return code;
+    return open_part(f, STORE_ENV_LOG, &f->log, config, c, read_contents);
 }
 
 /* ---- state/ ---- */
@@ -379,17 +380,7 @@ static int open_state(struct store_files *f, const struct store_config *config,
     if (!store_dir_has_env(&f->dir, STORE_ENV_STATE) && has_raft_data(c)) {
         return refuse_half(f, "log/ has data but state/ is not there: the state was lost");
     }
-    int code = store_dir_make_env(&f->dir, STORE_ENV_STATE);
-    if (code == 0) {
-        code = store_env_open(f->dir.path, STORE_ENV_STATE, config->map_size, &f->state);
-    }
-    if (code == 0) {
-        code = in_transaction(f, &f->state, config, c, match_state);
-    }
-    if (code == 0) {
-        code = store_dir_sync_env(&f->dir, STORE_ENV_STATE);
-    }
-    return code;
+    return open_part(f, STORE_ENV_STATE, &f->state, config, c, match_state);
 }
 
 /* ---- Another id ---- */
@@ -510,43 +501,28 @@ int store_files_open_in(const struct store_config *config, struct store_dir *dir
     return 0;
 }
 
-static int read_log(struct store_files *f, MDB_txn *txn, struct store_contents *c)
+static int read_log(struct store_files *f, MDB_txn *txn, const struct store_config *config,
+                    struct store_contents *c)
 {
     bool found = false;
     int code = read_identity(&f->log, txn, &found, &c->identity);
 
+    (void)config;
     if (code == 0 && !found) {
         code = refuse_half(f, "log/ has no identity: the creation of the store was interrupted");
     }
     return code ? code : read_rest(f, txn, c);
 }
 
-static int read_state(struct store_files *f, MDB_txn *txn, struct store_contents *c)
+static int read_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
+                      struct store_contents *c)
 {
     struct store_identity identity = {0}; /* a missing one matches no store */
     bool found = false;
     int code = read_identity(&f->state, txn, &found, &identity);
 
+    (void)config;
     return code ? code : join_identity(f, &identity, c);
-}
-
-typedef int read_cb(struct store_files *f, MDB_txn *txn, struct store_contents *c);
-
-static int in_reading(struct store_files *f, const struct store_env *env, struct store_contents *c,
-                      read_cb *read)
-{
-    MDB_txn *txn;
-    int rc = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
-
-    if (rc == 0) {
-        int code = read(f, txn, c);
-        if (code != 0) {
-            mdb_txn_abort(txn);
-            return code;
-        }
-        rc = store_env_commit(&txn); /* or the handles opened in it are not valid */
-    }
-    return rc ? store_fault_report("a transaction failed", env->path, rc) : 0;
 }
 
 /* Opens an environment that exists. With a map_size of 0, LMDB keeps the stored size. */
@@ -606,13 +582,13 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
         code = open_env(&files, STORE_ENV_LOG, to_change, &files.log);
     }
     if (code == 0) {
-        code = in_reading(&files, &files.log, &c, read_log);
+        code = in_transaction(&files, &files.log, NULL, &c, read_log);
     }
     if (code == 0) {
         code = open_env(&files, STORE_ENV_STATE, to_change, &files.state);
     }
     if (code == 0) {
-        code = in_reading(&files, &files.state, &c, read_state);
+        code = in_transaction(&files, &files.state, NULL, &c, read_state);
     }
     if (code != 0) {
         raft_point_done(&c.base);

@@ -73,44 +73,28 @@ static int refuse_name(const struct store_dir *dir, const char *name)
     return -RD_ENOT_EMPTY;
 }
 
-static int write_rows(const struct store_files *files, const struct store_beginning *b,
-                      const struct store_mark *mark)
-{
-    const struct store_checkpoint checkpoint = {.format = b->format,
-                                                .anew = true,
-                                                .rows = b->rows,
-                                                .rows_count = b->rows_count,
-                                                .mark = *mark};
-
-    return store_rows_offline(&files->state, &checkpoint);
-}
-
-static int write_log(const struct store_files *files, const struct store_beginning *b,
-                     const struct raft_point *base)
-{
-    const struct store_batch batch = {.seq = 1,
-                                      .hard_set = true,
-                                      .cluster = b->cluster,
-                                      .term = base->term,
-                                      .vote = b->id,
-                                      .base = base,
-                                      .reset = true};
-
-    return store_writer_offline(&files->log, files->dbi, &(struct store_commit){.batch = batch});
-}
-
 /* The log is last: when it is written, the store is complete. */
 static int write_all(const struct store_files *files, const struct store_beginning *b,
                      const struct uuid *store)
 {
-    struct store_mark mark = b->mark;
+    struct store_checkpoint state = {.format = b->format,
+                                     .anew = true,
+                                     .rows = b->rows,
+                                     .rows_count = b->rows_count,
+                                     .mark = b->mark};
+    struct raft_point *base = &state.mark.at;
+    const struct store_commit commit = {.batch = {.seq = 1,
+                                                  .hard_set = true,
+                                                  .cluster = b->cluster,
+                                                  .term = base->term,
+                                                  .vote = b->id,
+                                                  .base = base,
+                                                  .reset = true}};
 
-    mark.at.membership = b->membership(b->arg, store);
-    int code = write_rows(files, b, &mark);
-    if (code == 0) {
-        code = write_log(files, b, &mark.at);
-    }
-    blob_unref(mark.at.membership);
+    base->membership = b->membership(b->arg, store);
+    int code = store_rows_offline(&files->state, &state);
+    code = code ? code : store_writer_offline(&files->log, files->dbi, &commit);
+    blob_unref(base->membership);
     return code;
 }
 

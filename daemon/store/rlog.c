@@ -269,12 +269,11 @@ static const char *walk_take(struct walk *w, const MDB_val *key, const MDB_val *
                              struct raft_entry *out)
 {
     struct store_entry_view view;
-    const char *why = NULL;
 
     if (index_of(key) != w->next) {
         return "the entry is missing";
     }
-    why = store_record_get_entry(w->next, value->mv_data, value->mv_size, &view);
+    const char *why = store_record_get_entry(w->next, value->mv_data, value->mv_size, &view);
     if (why) {
         return why;
     }

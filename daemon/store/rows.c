@@ -1,7 +1,5 @@
 #include "store/rows.h"
 
-#include <unistd.h>
-
 #include "base/err.h"
 #include "base/latest.h"
 #include "base/log.h"
@@ -109,11 +107,7 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
     if (rc == 0) {
         rc = put_mark(r->env, txn, &checkpoint->mark);
     }
-    if (rc != 0) {
-        mdb_txn_abort(txn);
-        return rc;
-    }
-    return store_env_commit(&txn);
+    return store_env_end(&txn, rc);
 }
 
 /* The space for the rows, and for copies of the pages that they change: at worst one page per
@@ -151,17 +145,10 @@ static int run(void *arg, const void *job)
         return -RD_EDISK_FULL; /* keep_space() runs next and reports it */
     }
     int rc = write_checkpoint(r, job);
-    if (rc == 0) {
-        return 0;
-    }
     const char *what = rc == MDB_MAP_FULL
                            ? "the state does not fit into map_size; it stays in the log only"
                            : "the state cannot be written, raftd ends";
-    int code = store_fault_report_running(what, r->env->path, rc);
-    if (code != -RD_EMAP_FULL) {
-        _exit(err_exit_daemon(code));
-    }
-    return code;
+    return store_fault_of_commit(what, r->env->path, rc);
 }
 
 static uint32_t keep_space(void *arg, bool *news)
@@ -175,19 +162,9 @@ static uint32_t keep_space(void *arg, bool *news)
 
 int store_rows_init(struct store_rows *r, const struct store_env *env)
 {
-    MDB_txn *txn;
-    int rc = mdb_txn_begin(env->mdb, NULL, 0, &txn);
-
     *r = (struct store_rows){.env = env};
     store_reserve_init(&r->reserve, env);
-    if (rc == 0) {
-        rc = mdb_dbi_open(txn, STORE_NAME_ROWS, MDB_CREATE, &r->dbi);
-        if (rc == 0) {
-            rc = store_env_commit(&txn);
-        } else {
-            mdb_txn_abort(txn);
-        }
-    }
+    int rc = store_env_open_database(env->mdb, STORE_NAME_ROWS, MDB_CREATE, &r->dbi);
     if (rc != 0) {
         return store_fault_report("the state cannot be opened", env->path, rc);
     }
@@ -200,18 +177,8 @@ int store_rows_init(struct store_rows *r, const struct store_env *env)
 
 int store_rows_look(struct store_rows *r, const struct store_env *env)
 {
-    MDB_txn *txn;
-    int rc = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
-
     *r = (struct store_rows){.env = env};
-    if (rc == 0) {
-        rc = mdb_dbi_open(txn, STORE_NAME_ROWS, 0, &r->dbi);
-        if (rc == 0) {
-            rc = store_env_commit(&txn);
-        } else {
-            mdb_txn_abort(txn);
-        }
-    }
+    int rc = store_env_open_database(env->mdb, STORE_NAME_ROWS, 0, &r->dbi);
     if (rc == MDB_NOTFOUND) {
         return 1;
     }
@@ -310,20 +277,6 @@ int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg, str
     }
     mdb_txn_abort(txn);
     return code;
-}
-
-void store_rows_submit(struct store_rows *r, const struct store_checkpoint *checkpoint)
-{
-    store_worker_check_free(&r->worker);
-    r->checkpoint = *checkpoint;
-    store_worker_submit(&r->worker, &r->checkpoint);
-}
-
-bool store_rows_take(struct store_rows *r, int *code)
-{
-    uint64_t took_us;
-
-    return store_worker_take(&r->worker, code, &took_us);
 }
 
 uint64_t store_rows_bytes(const struct store_rows *r)

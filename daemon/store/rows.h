@@ -32,7 +32,6 @@ int store_rows_look(struct store_rows *r, const struct store_env *env);
 
 /* Writes in this thread, for commands on a directory that no raftd uses. 0, or a code after one
  * log line. */
-/* Writes one checkpoint on this thread. */
 int store_rows_offline(const struct store_env *env, const struct store_checkpoint *checkpoint);
 
 /* The mark of the rows in this transaction; index 0: there is none. The caller gets a reference.
@@ -43,9 +42,10 @@ int store_rows_mark(const struct store_rows *r, MDB_txn *txn, struct store_mark 
 int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
                     struct store_mark *out);
 
-void store_rows_submit(struct store_rows *r, const struct store_checkpoint *checkpoint);
-/* false: no checkpoint has completed. */
-bool store_rows_take(struct store_rows *r, int *code);
 uint64_t store_rows_bytes(const struct store_rows *r); /* in used pages; 0: LMDB does not say */
+
+/* snapshot.c: reads all rows as they are at one moment, while checkpoints go on. An open read
+ * transaction keeps old pages in use, so each checkpoint makes the file grow. That growth is limited. */
+struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_mark *mark);
 
 #endif

@@ -1,4 +1,4 @@
-#include "store/snapshot.h"
+#include "store/rows.h"
 
 #include "base/err.h"
 #include "store/fault.h"
@@ -36,23 +36,14 @@ static uint64_t growth_allowed(const struct store_snapshot *s)
     return (bytes > GROWTH_MIN_BYTES ? bytes : GROWTH_MIN_BYTES) / stat.ms_psize;
 }
 
-static int begin(struct store_snapshot *s)
-{
-    int rc = mdb_txn_begin(s->rows->env->mdb, NULL, MDB_RDONLY, &s->txn);
-
-    if (rc == 0) {
-        rc = mdb_cursor_open(s->txn, s->rows->dbi, &s->cursor);
-    }
-    return rc;
-}
-
 struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_mark *mark)
 {
     struct store_snapshot *s = mem_zalloc(sizeof *s);
 
     *mark = (struct store_mark){0};
     s->rows = rows;
-    int rc = begin(s);
+    int rc = mdb_txn_begin(rows->env->mdb, NULL, MDB_RDONLY, &s->txn);
+    rc = rc ? rc : mdb_cursor_open(s->txn, rows->dbi, &s->cursor);
     if (rc != 0) {
         (void)store_fault_report_running("the state cannot be read", rows->env->path, rc);
     } else if (store_rows_mark(rows, s->txn, mark) == 0 && mark->at.index != 0) {

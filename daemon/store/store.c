@@ -11,7 +11,6 @@
 #include "store/rlog.h"
 #include "store/rows.h"
 #include "store/saved_history.h"
-#include "store/snapshot.h"
 #include "store/stats.h"
 
 struct store {
@@ -222,7 +221,9 @@ int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_
 void store_state_submit(struct store *s, const struct store_checkpoint *checkpoint)
 {
     rd_assert(checkpoint->mark.at.index != 0);
-    store_rows_submit(&s->rows, checkpoint);
+    store_worker_check_free(&s->rows.worker);
+    s->rows.checkpoint = *checkpoint;
+    store_worker_submit(&s->rows.worker, &s->rows.checkpoint);
 }
 
 bool store_state_is_idle(struct store *s)
@@ -237,7 +238,9 @@ int store_state_event_fd(const struct store *s)
 
 bool store_state_completed(struct store *s, int *code)
 {
-    return store_rows_take(&s->rows, code);
+    uint64_t took_us;
+
+    return store_worker_take(&s->rows.worker, code, &took_us);
 }
 
 struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *mark)

@@ -1,7 +1,5 @@
 #include "store/writer.h"
 
-#include <unistd.h>
-
 #include "base/err.h"
 #include "store/fault.h"
 #include "store/rlog.h"
@@ -45,30 +43,7 @@ static int write_commit(const struct store_env *env, MDB_dbi dbi, const struct s
     MDB_txn *txn;
     int rc = mdb_txn_begin(env->mdb, NULL, 0, &txn);
 
-    if (rc != 0) {
-        return rc;
-    }
-    rc = store_writer_put(env, txn, dbi, commit);
-    if (rc != 0) {
-        mdb_txn_abort(txn);
-        return rc;
-    }
-    return store_env_commit(&txn);
-}
-
-/* After a failed write or sync it is unknown what the disk has, and the next sync would report
- * success for pages that the kernel dropped. So the process ends here, before a write can be
- * tried again. Only a full map is known to have changed nothing. */
-static int code_of_write(const struct store_env *env, int rc)
-{
-    if (rc == 0) {
-        return 0;
-    }
-    int code = store_fault_report_running("the log cannot be written, raftd ends", env->path, rc);
-    if (code != -RD_EMAP_FULL) {
-        _exit(err_exit_daemon(code));
-    }
-    return code;
+    return rc ? rc : store_env_end(&txn, store_writer_put(env, txn, dbi, commit));
 }
 
 void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
@@ -106,7 +81,8 @@ static int run(void *arg, const void *job)
     if (!wait_for_space(w, job)) {
         return -RD_EDISK_FULL;
     }
-    int code = code_of_write(w->env, write_commit(w->env, w->dbi, job));
+    int code = store_fault_of_commit("the log cannot be written, raftd ends", w->env->path,
+                                     write_commit(w->env, w->dbi, job));
     atomic_store(&w->room, store_reserve_room(&w->reserve));
     return code;
 }

@@ -203,7 +203,7 @@ static void append_within_estimate(const struct store_env *env, uint8_t round, s
         assert_int_equal(mdb_put(txn, env->named, &key, &value, MDB_RESERVE), 0);
         store_reserve_record(sizeof name + size, env->page, &need);
     }
-    assert_int_equal(store_env_commit(&txn), 0);
+    assert_int_equal(store_env_end(&txn, 0), 0);
     assert_in_range(used_by(env) - before, 0, need.bytes + need.pages_bytes);
 }
 
