@@ -23,19 +23,6 @@ enum {
     PATIENCE_MAX_MS = 30000,
 };
 
-/* The address in our membership, or else in our configuration; NULL: none. */
-static const char *listed_address(const struct node *n, raft_id id)
-{
-    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
-
-    for (uint32_t i = 0; !member && i < n->config.founders_count; i++) {
-        if (n->config.founders[i].id == id) {
-            return n->config.founders[i].address;
-        }
-    }
-    return member ? member->address : NULL;
-}
-
 static const struct node_address *where_find(const struct node *n, raft_id id)
 {
     for (uint32_t i = 0; i < n->addresses.count; i++) {
@@ -55,7 +42,7 @@ static struct node_address *where_get(struct node *n, raft_id id)
     if (known) {
         return &n->addresses.items[at];
     }
-    while (at < n->addresses.count && listed_address(n, n->addresses.items[at].id)) {
+    while (at < n->addresses.count && known_address(n, n->addresses.items[at].id)) {
         at++;
     }
     rd_assert(at < NODE_ADDRESSES_MAX);
@@ -107,7 +94,7 @@ static const char *answered_address(const struct node *n, raft_id id)
 typedef const char *place_address(const struct node *n, raft_id id);
 
 static place_address *const place_table[] = {
-    [NODE_PLACE_LISTED] = listed_address,
+    [NODE_PLACE_LISTED] = known_address,
     [NODE_PLACE_SAID] = said_address,
     [NODE_PLACE_TOLD] = told_address,
     [NODE_PLACE_ANSWERED] = answered_address,
@@ -135,7 +122,7 @@ static void try_place(struct node *n, struct node_address *w, enum node_place pl
 /* The next place with another address. */
 static enum node_place next_place(const struct node *n, const struct node_address *w)
 {
-    const char *listed = listed_address(n, w->id);
+    const char *listed = known_address(n, w->id);
     enum node_place place = w->place;
     const char *address;
 
@@ -162,7 +149,7 @@ static bool is_likely(const struct node *n, const struct node_address *w)
     const struct node_peer *peer = known_find(n, w->id);
 
     return peer && peer->linked[0]
-               ? strcmp(peer->linked, address_to_dial(n, w->id, listed_address(n, w->id))) == 0
+               ? strcmp(peer->linked, address_to_dial(n, w->id, known_address(n, w->id))) == 0
                : w->place == NODE_PLACE_LISTED;
 }
 
@@ -176,7 +163,7 @@ void address_failed(struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
-    if (!listed_address(n, id) || (peer && peer->up)) {
+    if (!known_address(n, id) || (peer && peer->up)) {
         return;
     }
     struct node_address *w = where_get(n, id);
@@ -197,7 +184,7 @@ void address_failed(struct node *n, raft_id id)
 
 void address_met(struct node *n, raft_id id)
 {
-    if (listed_address(n, id)) {
+    if (known_address(n, id)) {
         struct node_address *w = where_get(n, id);
         w->patience_ms = PATIENCE_MIN_MS;
         try_place(n, w, NODE_PLACE_LISTED);
@@ -206,7 +193,7 @@ void address_met(struct node *n, raft_id id)
 
 void address_lost(struct node *n, raft_id id)
 {
-    if (listed_address(n, id)) {
+    if (known_address(n, id)) {
         struct node_address *w = where_get(n, id);
         w->since = n->now;
         w->patience_ms = PATIENCE_MIN_MS;

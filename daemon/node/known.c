@@ -12,26 +12,33 @@ struct node_peer *known_find(const struct node *n, raft_id id)
     return NULL;
 }
 
-bool known_is_founder(const struct node *n, raft_id id)
+static const char *founder_address(const struct node *n, raft_id id)
 {
     for (uint32_t i = 0; i < n->config.founders_count; i++) {
         if (n->config.founders[i].id == id) {
-            return true;
+            return n->config.founders[i].address;
         }
     }
-    return false;
+    return NULL;
 }
 
-static bool is_wanted(const struct node *n, raft_id id)
+bool known_is_founder(const struct node *n, raft_id id)
 {
-    return membership_find(raft_membership(n->raft), id) || known_is_founder(n, id);
+    return founder_address(n, id) != NULL;
+}
+
+const char *known_address(const struct node *n, raft_id id)
+{
+    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+
+    return member ? member->address : founder_address(n, id);
 }
 
 /* The row of a node that is neither a member nor a founder, or NULL. */
 static struct node_peer *find_unwanted(struct node *n)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
-        if (!is_wanted(n, n->known.items[i].hello.id)) {
+        if (!known_address(n, n->known.items[i].hello.id)) {
             return &n->known.items[i];
         }
     }

@@ -35,6 +35,8 @@ struct node_peer *known_find(const struct node *n, raft_id id); /* NULL: it neve
 /* A row for a new node. NULL: the table is full of members and founders. */
 struct node_peer *known_add(struct node *n);
 void known_free(struct node *n);
+/* The address in our membership, or else in our configuration; NULL: none. */
+const char *known_address(const struct node *n, raft_id id);
 bool known_is_founder(const struct node *n, raft_id id);
 /* The id's data directory in the membership of the hello's sender, or NULL. Borrowed. */
 const struct peer_binding *known_binding(const struct peer_hello *hello, raft_id id);

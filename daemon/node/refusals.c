@@ -112,18 +112,10 @@ void refusals_free(struct node *n)
 
 static const char *address_of(const struct node *n, raft_id id)
 {
-    const struct raft_member *member = membership_find(raft_membership(n->raft), id);
+    const char *listed = known_address(n, id);
     const struct node_peer *peer = known_find(n, id);
 
-    if (member) {
-        return member->address;
-    }
-    for (uint32_t i = 0; i < n->config.founders_count; i++) {
-        if (n->config.founders[i].id == id) {
-            return n->config.founders[i].address;
-        }
-    }
-    return peer ? peer->hello.address : "";
+    return listed ? listed : peer ? peer->hello.address : "";
 }
 
 /* A member ignores the refusals of nodes that are no members. */

@@ -9,16 +9,23 @@ struct targets {
     uint32_t count;
 };
 
+static const struct node_target *target_find(const struct node_target *targets, uint32_t count,
+                                             raft_id id)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (targets[i].id == id) {
+            return &targets[i];
+        }
+    }
+    return NULL;
+}
+
 /* The first address for an id counts. */
 static struct node_target *add_target(const struct node *n, struct targets *t, raft_id id,
                                       const char *address)
 {
-    for (uint32_t i = 0; i < t->count; i++) {
-        if (t->items[i].id == id) {
-            return NULL;
-        }
-    }
-    if (id == n->config.raft.id || t->count == NODE_TARGETS_MAX) {
+    if (target_find(t->items, t->count, id) || id == n->config.raft.id ||
+        t->count == NODE_TARGETS_MAX) {
         return NULL;
     }
     struct node_target *target = &t->items[t->count++];
@@ -93,17 +100,6 @@ uint32_t node_targets(const struct node *n, struct node_target *out)
         founding_targets(n, &t);
     }
     return t.count;
-}
-
-static const struct node_target *target_find(const struct node_target *targets, uint32_t count,
-                                             raft_id id)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        if (targets[i].id == id) {
-            return &targets[i];
-        }
-    }
-    return NULL;
 }
 
 /* Another value if the targets may have changed. Cheaper than the list. */

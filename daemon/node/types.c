@@ -24,7 +24,12 @@ void peer_msg_done(struct peer_msg *m)
 {
     switch (m->type) {
     case PEER_HELLO:
-        mem_free(m->hello);
+    case PEER_REFUSAL:
+    case PEER_PROGRESS:
+    case PEER_CHANGE:
+    case PEER_CHANGE_REPLY:
+    case PEER_LEASES:
+        mem_free(m->hello); /* their pointers share this place */
         m->hello = NULL;
         break;
     case PEER_RAFT:
@@ -33,26 +38,6 @@ void peer_msg_done(struct peer_msg *m)
     case PEER_FORWARD:
         blob_unref(m->forward.txn);
         m->forward.txn = NULL;
-        break;
-    case PEER_REFUSAL:
-        mem_free(m->refusal);
-        m->refusal = NULL;
-        break;
-    case PEER_PROGRESS:
-        mem_free(m->progress);
-        m->progress = NULL;
-        break;
-    case PEER_CHANGE:
-        mem_free(m->change);
-        m->change = NULL;
-        break;
-    case PEER_CHANGE_REPLY:
-        mem_free(m->change_reply);
-        m->change_reply = NULL;
-        break;
-    case PEER_LEASES:
-        mem_free(m->leases);
-        m->leases = NULL;
         break;
     case PEER_FORWARD_REPLY: /* owns nothing */
     case PEER_PROGRESS_ASK:
