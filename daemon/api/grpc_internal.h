@@ -9,7 +9,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include "api/grpc.h"
-#include "api/grpc_encode.h"
+#include "api/grpc_codec.h"
 #include "net/log_limit.h"
 
 enum {

@@ -2,7 +2,7 @@
 #include <endian.h>
 #include <string.h>
 
-#include "api/grpc_decode.h"
+#include "api/grpc_codec.h"
 #include "api/grpc_internal.h"
 #include "call/calls.h"
 

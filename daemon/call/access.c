@@ -202,6 +202,17 @@ void call_check_leases(struct call *call, call_step *next)
     }
 }
 
+static void write_allowed(struct call *call)
+{
+    call_write(call, blob_take(&call->txn), call->if_written);
+}
+
+void call_write_if_allowed(struct call *call, call_step *next)
+{
+    call->if_written = next;
+    call_check_leases(call, write_allowed);
+}
+
 void call_revoke(struct call *call, bool only_known, enum lock_end reason, call_step *next)
 {
     struct state_op revoke = {

@@ -21,6 +21,8 @@ bool call_may_use_lease(struct call *call);
 /* Runs `next` if the user may use each lease to which the call's `txn` attaches a key, and ends the
  * call otherwise. It does the read itself. */
 void call_check_leases(struct call *call, call_step *next);
+void call_write_if_allowed(struct call *call,
+                           call_step *next); /* then call_write() of that `txn` */
 
 /* Revokes the call's lease, if its user may. `only_known`: not if its id is granted again after this
  * node's state. */

@@ -147,6 +147,7 @@ struct call {
     call_step *own_done;
     call_step *if_read;            /* call_read() */
     call_step *if_allowed;         /* call_check_leases() */
+    call_step *if_written;         /* call_write_if_allowed() */
     struct contestant *contestant; /* contestant_begin() */
     struct call_watch *watches;
     uint32_t watches_count, watches_capacity;

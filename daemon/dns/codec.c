@@ -1,4 +1,4 @@
-#include "dns/codec.h"
+#include "dns/internal.h"
 
 #include <errno.h>
 #include <event2/dns.h>

@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "dns/zone.h"
+#include "dns/internal.h"
 #include "net/listener.h"
 
 struct dns_socket {

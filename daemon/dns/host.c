@@ -1,4 +1,4 @@
-#include "dns/host.h"
+#include "dns/internal.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>

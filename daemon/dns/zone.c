@@ -1,4 +1,3 @@
-#include "dns/zone.h"
 
 #include <ctype.h>
 #include <event2/dns.h>
@@ -6,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "dns/host.h"
+#include "dns/internal.h"
 
 #define ZONE "raftd"
 #define LOCKS "lock." ZONE

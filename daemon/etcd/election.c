@@ -69,7 +69,7 @@ void etcd_lock(struct call *call)
 
 /* With a fence, only if the key still has it. */
 static void write_key(struct call *call, ProtobufCBinaryData key, const int64_t *fence,
-                      struct state_op op, call_step *write)
+                      struct state_op op, call_step *written)
 {
     struct span span;
     enum etcd_failure failure = compile_span(key, (ProtobufCBinaryData){0}, call->user, &span);
@@ -84,7 +84,7 @@ static void write_key(struct call *call, ProtobufCBinaryData key, const int64_t 
         etcd_fail(call, failure);
     } else {
         call->txn = state_txn_of(fence ? &has_fence : NULL, &op);
-        call_check_leases(call, write);
+        call_write_if_allowed(call, written);
     }
 }
 
@@ -95,16 +95,6 @@ static void proclaimed(struct call *call)
     } else {
         etcd_reply_header(call);
     }
-}
-
-static void proclaim(struct call *call)
-{
-    call_write(call, blob_take(&call->txn), proclaimed);
-}
-
-static void release(struct call *call)
-{
-    call_write(call, blob_take(&call->txn), etcd_reply_header);
 }
 
 void etcd_proclaim(struct call *call)
@@ -123,7 +113,7 @@ void etcd_proclaim(struct call *call)
                                      .value_size = (uint32_t)request->value.len,
                                      .lease = (uint64_t)holder->lease};
 
-        write_key(call, holder->key, &holder->rev, put, proclaim);
+        write_key(call, holder->key, &holder->rev, put, proclaimed);
     }
 }
 
@@ -133,7 +123,7 @@ void etcd_resign(struct call *call)
 
     if (holder) {
         write_key(call, holder->key, &holder->rev, (struct state_op){.type = STATE_OP_DELETE},
-                  release);
+                  etcd_reply_header);
     } else {
         etcd_fail(call, ETCD_NO_LEADER_KEY);
     }
@@ -143,7 +133,8 @@ void etcd_unlock(struct call *call)
 {
     const Etcd__UnlockRequest *request = call_request(call);
 
-    write_key(call, request->key, NULL, (struct state_op){.type = STATE_OP_DELETE}, release);
+    write_key(call, request->key, NULL, (struct state_op){.type = STATE_OP_DELETE},
+              etcd_reply_header);
 }
 
 /* ---- An observer ---- */

@@ -288,14 +288,9 @@ static void written(struct call *call)
     reply(call, call->found);
 }
 
-static void write_now(struct call *call)
-{
-    call_write(call, blob_take(&call->txn), written);
-}
-
 static void write_if_allowed(struct call *call)
 {
-    call_check_leases(call, write_now);
+    call_write_if_allowed(call, written);
 }
 
 static void write_soon(struct call *call)

@@ -106,11 +106,6 @@ static void written(struct call *call)
     native_reply_released(call);
 }
 
-static void write_txn(struct call *call)
-{
-    call_write(call, blob_take(&call->txn), written);
-}
-
 static void write_now(struct call *call)
 {
     struct admin_request *r = native_request(call);
@@ -125,7 +120,7 @@ static void write_now(struct call *call)
               0);
     blob_unref(blob_take(&r->value));
     call->txn = blob_copy(txn->data, txn->size);
-    call_check_leases(call, write_txn);
+    call_write_if_allowed(call, written);
 }
 
 static void write_if_admitted(struct call *call)

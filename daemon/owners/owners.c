@@ -196,24 +196,24 @@ static bool may_tie(const struct call *call)
     return call->method->kind == CALL_WRITE || call->method->flags & METHOD_URGENT;
 }
 
-/* ---- Groups that clients name ---- */
-
-/* A client that connects again is the same owner. */
-static struct group *of_process(const struct owners *o, pid_t pid, uint64_t id)
+/* A client that connects again is the same owner. `pid` is 0 for a group of the list. */
+static struct group *find_watched(const struct owners *o, pid_t pid, uint64_t id)
 {
     struct group *g;
 
     LIST_FOREACH (g, &o->groups, link) {
-        if (!g->is_listed && g->fate == WATCHED && g->pid == pid && g->id == id &&
-            !witness_is_gone(g)) {
+        if (g->fate == WATCHED && g->id == id && g->is_listed == (pid == 0) &&
+            (g->is_listed || (g->pid == pid && !witness_is_gone(g)))) {
             break;
         }
     }
     return g;
 }
 
-/* A client in a container may send a path that means another group here. */
-static struct group *verify(struct owners *o, const struct origin *origin, const char *path)
+/* NULL: the client is not in the group. One in a container may send a path that means another group
+ * here. */
+static struct group *verify(struct owners *o, const struct origin *origin, const char *path,
+                            bool is_listed)
 {
     int directory = cgroup_open(o->mount, path);
     struct group *g = NULL;
@@ -221,13 +221,19 @@ static struct group *verify(struct owners *o, const struct origin *origin, const
     if (directory < 0) {
         return NULL;
     }
-    if (cgroup_lists(directory, origin->pid)) {
-        g = of_process(o, origin->pid, cgroup_id(directory));
+    if (is_listed ? cgroup_contains(directory, origin->pid, origin->group)
+                  : cgroup_lists(directory, origin->pid)) {
+        g = find_watched(o, is_listed ? 0 : origin->pid, cgroup_id(directory));
         g = g ? g : group_new(o, directory, path, origin);
     }
     (void)close(directory);
+    if (g) {
+        g->is_listed = is_listed;
+    }
     return g;
 }
+
+/* ---- Groups that clients name ---- */
 
 void owners_check_named(struct owners *o, struct call *call, struct origin *origin, pid_t pid,
                         const struct blob *path, uint32_t linger_ms)
@@ -241,10 +247,10 @@ void owners_check_named(struct owners *o, struct call *call, struct origin *orig
     buf_put(&text, path->data, path->size);
     origin->pid = pid;
     if (!g || strcmp(g->path, buf_str(&text)) != 0) {
-        g = verify(o, origin, buf_str(&text));
+        g = verify(o, origin, buf_str(&text), false);
     } else if (g->fate == WATCHED && now_of(o) >= g->verified_at + TICK_MS) {
         g->verified_at = now_of(o);
-        if (verify(o, origin, g->path) != g) {
+        if (verify(o, origin, g->path, false) != g) {
             note_astray(g);
         }
     }
@@ -312,38 +318,6 @@ static void look_up(struct origin *origin, int fd)
     }
 }
 
-static struct group *of_listed(const struct owners *o, uint64_t id)
-{
-    struct group *g;
-
-    LIST_FOREACH (g, &o->groups, link) {
-        if (g->is_listed && g->fate == WATCHED && g->id == id) {
-            break;
-        }
-    }
-    return g;
-}
-
-/* The number of the owner, or 0. */
-static uint64_t match(struct owners *o, const struct origin *origin, const char *path)
-{
-    int directory = cgroup_open(o->mount, path);
-    struct group *g = NULL;
-
-    if (directory < 0) {
-        return 0;
-    }
-    if (cgroup_contains(directory, origin->pid, origin->group)) {
-        g = of_listed(o, cgroup_id(directory));
-        g = g ? g : group_new(o, directory, path, origin);
-    }
-    (void)close(directory);
-    if (g) {
-        g->is_listed = true;
-    }
-    return g ? g->number : 0;
-}
-
 /* A connection that outlives its owner gets no other one, because its client has moved. */
 void owners_check_listed(struct owners *o, struct call *call, struct origin *origin, int fd)
 {
@@ -356,7 +330,9 @@ void owners_check_listed(struct owners *o, struct call *call, struct origin *ori
     bool is_due = origin->list != o->list && (origin->pid || origin->group);
     origin->list = o->list;
     for (uint32_t i = 0; is_due && !origin->number && i < o->paths_count; i++) {
-        origin->number = match(o, origin, o->paths[i]);
+        const struct group *found = verify(o, origin, o->paths[i], true);
+
+        origin->number = found ? found->number : 0;
     }
     struct group *g = numbered(o, origin->number);
     if (!g) {

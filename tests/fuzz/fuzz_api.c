@@ -11,7 +11,7 @@
 
 #include "../lib/transcode.h"
 #include "api/gateway.h"
-#include "api/grpc_decode.h"
+#include "api/grpc_codec.h"
 #include "api/json.h"
 #include "api/json_scan.h"
 #include "api/v1_query.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "dns/zone.h"
+#include "dns/internal.h"
 #include "target.h"
 
 static void check_records(const struct dns_packet *answer)

@@ -1,6 +1,5 @@
 /* What protobuf-c must not get, and large messages that are encoded in pieces. */
-#include "api/grpc_decode.h"
-#include "api/grpc_encode.h"
+#include "api/grpc_codec.h"
 #include "base/prng.h"
 #include "fixture.h"
 

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "dns/codec.h"
 #include "dns/dns.h"
+#include "dns/internal.h"
 
 enum {
     A = 1,

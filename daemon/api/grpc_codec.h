@@ -1,9 +1,10 @@
-/* grpc_encode.h - a message on its way to a client, with its prefix of gRPC. A large one is encoded
- * only as far as it is read. Threads: that of the heap. */
-#ifndef RAFTD_API_GRPC_ENCODE_H
-#define RAFTD_API_GRPC_ENCODE_H
+/* grpc_codec.h - the messages of gRPC as bytes. A *parcel* is one on its way to a client, with its
+ * prefix. A large one is encoded only as far as it is read. Threads: that of the heap. */
+#ifndef RAFTD_API_GRPC_CODEC_H
+#define RAFTD_API_GRPC_CODEC_H
 
 #include "api/heap.h"
+#include "api/json.h"
 #include "etcd/etcd.h"
 
 enum {
@@ -24,5 +25,12 @@ struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, ui
                           struct pool *parts);
 size_t parcel_read(struct parcel *p, uint8_t *to, size_t room); /* returns how many */
 void parcel_free(struct heap *heap, struct parcel *p);
+
+/* ---- Reads a request of etcd.proto from the bytes of a stranger. Threads: any ---- */
+
+/* The message lies in `pool`. It has the limits of JSON, and its enums have known values. NULL: it
+ * is refused, and `error` has a static text. */
+void *grpc_decode(const uint8_t *data, size_t size, const ProtobufCMessageDescriptor *type,
+                  struct pool *pool, struct call_error *error);
 
 #endif
