@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/gateway.h"
+#include "api/exchange.h"
 #include "api/grpc.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -12,11 +12,13 @@
 /* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
  * long. So while it makes progress, normal calls rest for as long as their last turn took. */
 enum { REST_MAX_MS = 100, LEVEL_RETRY_MS = 100 };
+enum { CONNECTIONS_SPARE = 1024 }; /* in addition to max_streams */
 
 struct api {
-    struct gateway gateway;
+    struct exchange_shared shared;
+    struct exchanges fresh[LANES]; /* requests that wait for their turn */
+    struct api_stats stats;
     struct grpc *grpc;
-    struct entrance *entrance;
     struct etcd_context etcd;
     mono_ms rest_ends;
     mono_ms raise_at; /* UINT64_MAX: the level is being raised, or need not be */
@@ -44,7 +46,7 @@ static void raise_ended(void *api, const void *answer, const struct call_error *
     }
     a->raise_code = error->code;
     a->raise_at =
-        a->entrance->calls->now + (error->code == -RD_ENOT_READY ? CALL_RETRY_MS : LEVEL_RETRY_MS);
+        a->shared.calls->now + (error->code == -RD_ENOT_READY ? CALL_RETRY_MS : LEVEL_RETRY_MS);
 }
 
 static void raise_was_cut(void *api, const struct call_error *why)
@@ -59,8 +61,8 @@ static void raise_level(struct api *a)
     static const struct sink sink = {.end = raise_ended, .cut = raise_was_cut};
 
     a->raise_at = UINT64_MAX;
-    if (!a->entrance->is_draining) {
-        calls_start(call_new(a->entrance, &method, &sink, a));
+    if (!a->shared.entrance->is_draining) {
+        calls_start(call_new(a->shared.entrance, &method, &sink, a));
     }
 }
 
@@ -76,8 +78,8 @@ static enum etcd_failure log_in(void *api, const struct call *call, const char *
                                 const char *secret, struct buf *token)
 {
     const struct api *a = api;
-    const struct users *users = a->gateway.users;
-    const struct uuid cluster = calls_cluster(a->entrance->calls);
+    const struct users *users = a->shared.users;
+    const struct uuid cluster = calls_cluster(a->shared.calls);
 
     if (!users) {
         return ETCD_NO_AUTH;
@@ -98,13 +100,44 @@ static const struct user *find_same(const void *users, const struct user *user)
 
 bool api_set_users(struct api *a, struct users *users)
 {
-    bool is_same = users_equal(users, a->gateway.users);
+    bool is_same = users_equal(users, a->shared.users);
 
-    calls_replace_users(a->entrance->calls, find_same, users);
-    users_free(a->gateway.users);
-    a->gateway.users = users;
-    a->entrance->users = users_all(users, &a->entrance->users_count);
+    calls_replace_users(a->shared.calls, find_same, users);
+    users_free(a->shared.users);
+    a->shared.users = users;
+    a->shared.entrance->users = users_all(users, &a->shared.entrance->users_count);
     return !is_same;
+}
+
+/* ---- Requests ---- */
+
+static void *on_request(void *api, struct http_request *request)
+{
+    struct api *a = api;
+    struct exchange *x = exchange_new(&a->shared, request);
+    enum lane lane = gateway_route(x);
+
+    TAILQ_INSERT_TAIL(&a->fresh[lane], x, link);
+    return x;
+}
+
+static void on_gone(void *exchange)
+{
+    struct exchange *x = exchange;
+
+    if (x->call) {
+        calls_abandon(x->call);
+    } else if (x->has_ended) {
+        exchange_cut(x, NULL);
+    }
+}
+
+static struct exchange *take_first(struct exchanges *list)
+{
+    struct exchange *x = TAILQ_FIRST(list);
+
+    TAILQ_REMOVE(list, x, link);
+    return x;
 }
 
 /* ---- Life ---- */
@@ -112,12 +145,32 @@ bool api_set_users(struct api *a, struct users *users)
 /* The configuration was checked, but only the socket shows what a name or systemd has made of it. */
 static int check_reach(const struct api *a, const struct api_config *config)
 {
-    if (config->is_open || http_server_is_local(a->gateway.server)) {
+    if (config->is_open || http_server_is_local(a->shared.server)) {
         return 0;
     }
     log_error("api", "cannot start: other hosts could write through a socket of the [api] port",
               LOG_STR("do", "listen on loopback, or set users, client_ca or open = yes in [api]"));
     return -RD_ECONFIG;
+}
+
+static int open_server(struct api *a, struct event_base *base, const struct api_config *port)
+{
+    const struct http_server_config config = {
+        .listen = port->listen,
+        .connections_max = port->streams_max + CONNECTIONS_SPARE,
+        .body_max = GATEWAY_BODY_MAX,
+        /* a LavinMQ that stops sends its revocation once, on an idle connection */
+        .idle_ms = UINT32_MAX,
+        .tls = port->tls,
+        .user = a,
+        .http2 = &grpc_handler,
+        .http2_user = a->grpc,
+        .on_request = on_request,
+        .on_gone = on_gone,
+        .put_refusal = gateway_put_refusal};
+    int code = http_server_open(base, &config, &a->shared.server);
+
+    return code ? code : check_reach(a, port);
 }
 
 int api_open(struct event_base *base, struct calls *calls, const struct api_config *config,
@@ -130,16 +183,24 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
         .context = &a->etcd};
 
     *a =
-        (struct api){.entrance = calls_add_entrance(calls, &entrance),
+        (struct api){.shared = {.calls = calls,
+                                .entrance = calls_add_entrance(calls, &entrance),
+                                .users = config->users,
+                                .owners = config->owners,
+                                .stats = &a->stats,
+                                .document = config->document},
                      .etcd = {.compacted = -1, .log_in = log_in, .arg = a},
                      .raise_at = config->listen.count || config->listen.fds_count ? 0 : UINT64_MAX};
+    TAILQ_INIT(&a->shared.sending);
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        TAILQ_INIT(&a->fresh[lane]);
+    }
     if (config->users) {
-        a->entrance->users = users_all(config->users, &a->entrance->users_count);
+        a->shared.entrance->users = users_all(config->users, &a->shared.entrance->users_count);
     }
     a->grpc = grpc_open(
-        &(struct grpc_config){a->entrance, config->owners, &a->gateway.users, &a->gateway.stats});
-    int code = gateway_open(&a->gateway, base, a->entrance, config, a->grpc);
-    code = code ? code : check_reach(a, config);
+        &(struct grpc_config){a->shared.entrance, config->owners, &a->shared.users, &a->stats});
+    int code = open_server(a, base, config);
     if (code) {
         api_close(a);
         return code;
@@ -150,51 +211,71 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
 
 void api_close(struct api *a)
 {
-    if (a) {
-        gateway_close(&a->gateway);
-        grpc_close(a->grpc);
-        mem_free(a);
+    if (!a) {
+        return;
     }
+    for (enum lane lane = 0; lane < LANES; lane++) {
+        while (!TAILQ_EMPTY(&a->fresh[lane])) {
+            exchange_cut(take_first(&a->fresh[lane]), NULL);
+        }
+    }
+    while (!TAILQ_EMPTY(&a->shared.sending)) {
+        exchange_cut(TAILQ_FIRST(&a->shared.sending), NULL);
+    }
+    http_server_close(a->shared.server);
+    mem_cache_done(&a->shared.blocks);
+    buf_done(&a->shared.body);
+    users_free(a->shared.users);
+    grpc_close(a->grpc);
+    mem_free(a);
 }
 
 void api_set_tls(struct api *a, struct tls_context *tls)
 {
-    http_server_set_tls(a->gateway.server, tls);
+    http_server_set_tls(a->shared.server, tls);
 }
 
 void api_drain(struct api *a)
 {
-    calls_drain(a->entrance);
+    calls_drain(a->shared.entrance);
     grpc_drain(a->grpc);
-    http_server_drain(a->gateway.server);
+    http_server_drain(a->shared.server);
 }
 
 bool api_is_drained(const struct api *a)
 {
-    return http_server_is_drained(a->gateway.server);
+    return http_server_is_drained(a->shared.server);
 }
 
 /* ---- The turn ---- */
 
 void api_take(struct api *a)
 {
-    mono_ms now = a->entrance->calls->now;
+    mono_ms now = a->shared.calls->now;
 
-    a->entrance->is_resting = now < a->rest_ends && http_server_needs_turns(a->gateway.server);
+    a->shared.entrance->is_resting =
+        now < a->rest_ends && http_server_needs_turns(a->shared.server);
     if (now >= a->raise_at) {
         raise_level(a);
     }
-    gateway_take(&a->gateway);
+    exchanges_send(&a->shared);
+    for (enum lane lane = 0; lane < entrance_lanes(a->shared.entrance); lane++) {
+        struct share share = {0};
+
+        while (!TAILQ_EMPTY(&a->fresh[lane]) && share_take(a->shared.calls, &share)) {
+            gateway_serve(take_first(&a->fresh[lane]));
+        }
+    }
     grpc_take(a->grpc);
 }
 
 void api_turn(struct api *a)
 {
-    mono_ms now = a->entrance->calls->now;
+    mono_ms now = a->shared.calls->now;
 
     grpc_turn(a->grpc);
-    http_server_turn(a->gateway.server, now);
-    if (!a->entrance->is_resting) {
+    http_server_turn(a->shared.server, now);
+    if (!a->shared.entrance->is_resting) {
         mono_ms end = mono_now_ms();
 
         a->rest_ends = end + mono_earlier(end - now, REST_MAX_MS);
@@ -203,18 +284,22 @@ void api_turn(struct api *a)
 
 mono_ms api_due(const struct api *a)
 {
-    return mono_earlier(a->raise_at, mono_earlier(gateway_due(&a->gateway), grpc_due(a->grpc)));
+    bool is_idle = TAILQ_EMPTY(&a->fresh[LANE_URGENT]) && TAILQ_EMPTY(&a->fresh[LANE_NORMAL]) &&
+                   !exchanges_have_work(&a->shared);
+    mono_ms due = is_idle ? http_server_due(a->shared.server) : a->shared.calls->now;
+
+    return mono_earlier(a->raise_at, mono_earlier(due, grpc_due(a->grpc)));
 }
 
 void api_stats_get(const struct api *a, struct api_stats *out)
 {
-    *out = a->gateway.stats;
-    http_server_stats(a->gateway.server, &out->http);
-    out->http.requests += a->gateway.stats.http.requests;
-    out->http.refused += a->gateway.stats.http.refused;
-    out->http.cut_off += a->gateway.stats.http.cut_off;
-    out->http.watchers = a->entrance->held;
-    out->watches_cancelled = a->entrance->watches_cancelled;
+    *out = a->stats;
+    http_server_stats(a->shared.server, &out->http);
+    out->http.requests += a->stats.http.requests;
+    out->http.refused += a->stats.http.refused;
+    out->http.cut_off += a->stats.http.cut_off;
+    out->http.watchers = a->shared.entrance->held;
+    out->watches_cancelled = a->shared.entrance->watches_cancelled;
 }
 
 void api_each_method(api_method_cb *cb, void *arg)

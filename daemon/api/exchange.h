@@ -8,11 +8,20 @@
 #include "http/server.h"
 #include "native/native.h"
 
+#define V1_PATHS "/v1"
+
+enum {
+    GATEWAY_BODY_MAX = 2560 << 10,
+    GATEWAY_MESSAGES_MAX = 1024, /* in the body of a stream */
+};
+
 TAILQ_HEAD(exchanges, exchange);
 
 struct exchange_shared { /* by all exchanges of the port */
     struct http_server *server;
     struct calls *calls;
+    struct entrance *entrance;
+    struct users *users; /* NULL: no credentials are needed */
     struct owners *owners;
     struct api_stats *stats;
     struct cursor document;   /* /v1/openapi.json */
@@ -73,5 +82,21 @@ const char *v1_error_name(int code); /* as a client gets it */
  * conditions of `conditional`. If that is NULL, If-Match and `If-None-Match: *` are refused.
  * Returns 0, or -RD_EINVALID with the reason appended to `why`. */
 int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why);
+
+/* gateway.c */
+enum lane gateway_route(struct exchange *x); /* sets its method */
+void gateway_serve(struct exchange *x);
+int gateway_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out);
+
+/* v1_routes.c: raftd's own paths, a transport for native/ */
+const struct method *
+v1_find(const struct http_request *r);     /* NULL: its path and verb make no call */
+bool v1_refuse_verb(struct exchange *x);   /* false: no route has its path, so nothing was sent */
+bool v1_send_document(struct exchange *x); /* false: it asks for something else */
+void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user);
+
+/* v1_reply.c */
+extern const struct sink exchange_v1;
+int v1_put_error(const struct call_error *error, struct buf *out); /* returns the status */
 
 #endif

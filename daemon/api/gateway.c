@@ -1,10 +1,8 @@
-#include "api/gateway.h"
-
+/* The transport for JSON: makes calls of HTTP requests. */
 #include <string.h>
 
 #include "api/exchange.h"
 #include "api/json.h"
-#include "api/v1.h"
 #include "base/err.h"
 #include "call/calls.h"
 
@@ -33,20 +31,20 @@ static void refuse(struct exchange *x, const struct sink *sink, enum etcd_failur
 }
 
 /* False: the request was refused. */
-static bool identify(struct gateway *g, struct exchange *x, const struct sink *sink,
-                     const struct user **out)
+static bool identify(struct exchange *x, const struct sink *sink, const struct user **out)
 {
-    const struct uuid cluster = calls_cluster(g->entrance->calls);
-    bool is_public = !g->users || (x->method && x->method->flags & ETCD_PUBLIC);
+    const struct uuid cluster = calls_cluster(x->shared->calls);
+    bool is_public = !x->shared->users || (x->method && x->method->flags & ETCD_PUBLIC);
 
     *out = NULL;
     enum etcd_failure failure =
-        is_public
-            ? ETCD_OK
-            : users_identify(g->users, http_header(x->request, "Authorization"), &cluster, out);
+        is_public ? ETCD_OK
+                  : users_identify(x->shared->users, http_header(x->request, "Authorization"),
+                                   &cluster, out);
     if (failure == ETCD_WRONG_SECRET || failure == ETCD_BAD_TOKEN) {
-        http_log_wrong_secret(http_conn_of(x->request),
-                              users_name_in(g->users, http_header(x->request, "Authorization")));
+        http_log_wrong_secret(
+            http_conn_of(x->request),
+            users_name_in(x->shared->users, http_header(x->request, "Authorization")));
     }
     if (failure) {
         refuse(x, sink, failure);
@@ -122,20 +120,19 @@ static void feed(struct call *call, const struct messages *requests)
 }
 
 /* The body of a client without credentials is not parsed. */
-static void start(struct gateway *g, struct exchange *x, const struct sink *sink,
-                  request_reader *read)
+static void start(struct exchange *x, const struct sink *sink, request_reader *read)
 {
     const struct user *user;
-    struct messages requests = {.pool.spare = &g->entrance->calls->chunks};
+    struct messages requests = {.pool.spare = &x->shared->calls->chunks};
     struct buf why = BUF_INIT;
 
-    if (!identify(g, x, sink, &user)) {
+    if (!identify(x, sink, &user)) {
         return;
     }
     int code = headers_read(x->request, NULL, &why);
     code = code ? code : read(x, &requests, &why);
     if (code == 0) {
-        x->call = call_new(g->entrance, &x->method->method, sink, x);
+        x->call = call_new(x->shared->entrance, &x->method->method, sink, x);
         feed(x->call, &requests);
         exchange_start(x, user);
         return;
@@ -154,26 +151,26 @@ static void start(struct gateway *g, struct exchange *x, const struct sink *sink
 
 /* ---- Paths ---- */
 
-static void serve_v1(struct gateway *g, struct exchange *x)
+static void serve_v1(struct exchange *x)
 {
     const struct user *user;
 
     if (v1_find(x->request)) {
-        if (identify(g, x, &exchange_v1, &user)) {
-            v1_start(g->entrance, x, user);
+        if (identify(x, &exchange_v1, &user)) {
+            v1_start(x->shared->entrance, x, user);
         }
     } else if (!v1_refuse_verb(x)) {
         refuse(x, &exchange_v1, ETCD_NO_PATH);
     }
 }
 
-static void serve_etcd(struct gateway *g, struct exchange *x)
+static void serve_etcd(struct exchange *x)
 {
     if (!x->method) {
         x->method = etcd_find("kv/range");
-        start(g, x, &exchange_v2, read_v2);
+        start(x, &exchange_v2, read_v2);
     } else if (x->method->method.run) {
-        start(g, x, &exchange_v3, read_v3);
+        start(x, &exchange_v3, read_v3);
     } else {
         exchange_v3.end(x, NULL,
                         &(struct call_error){
@@ -181,7 +178,7 @@ static void serve_etcd(struct gateway *g, struct exchange *x)
     }
 }
 
-static void serve_probe(const struct gateway *g, struct exchange *x)
+static void serve_probe(struct exchange *x)
 {
     const char *path = http_path(x->request);
     bool is_haproxy = http_method(x->request) == HTTP_OPTIONS && strcmp(path, "/") == 0;
@@ -195,7 +192,7 @@ static void serve_probe(const struct gateway *g, struct exchange *x)
         return;
     }
     if (is_health) {
-        x->status = etcd_is_healthy(g->entrance->calls) ? 200 : 503;
+        x->status = etcd_is_healthy(x->shared->calls) ? 200 : 503;
         buf_printf(x->body, "{\"health\":\"%s\"}", x->status == 200 ? "true" : "false");
     } else {
         buf_put_str(x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
@@ -204,7 +201,7 @@ static void serve_probe(const struct gateway *g, struct exchange *x)
     exchange_reply(x);
 }
 
-static void serve(struct gateway *g, struct exchange *x)
+void gateway_serve(struct exchange *x)
 {
     if (http_is_gone(x->request)) {
         exchange_cut(x, NULL);
@@ -217,41 +214,24 @@ static void serve(struct gateway *g, struct exchange *x)
     if (is_from_browser(x->request)) {
         refuse(x, is_v1 ? &exchange_v1 : &exchange_v3, ETCD_BROWSER);
     } else if (is_v1) {
-        serve_v1(g, x);
+        serve_v1(x);
     } else if (!x->method && !after(V2_KEYS "/", http_path(x->request))) {
-        serve_probe(g, x);
+        serve_probe(x);
     } else if (has_verb(x, x->method ? HTTP_POST : HTTP_GET)) {
-        serve_etcd(g, x);
+        serve_etcd(x);
     }
 }
 
-/* ---- The server ---- */
-
-static void *on_request(void *gateway, struct http_request *request)
+enum lane gateway_route(struct exchange *x)
 {
-    struct gateway *g = gateway;
-    struct exchange *x = exchange_new(&g->shared, request);
-    const char *path = after("/v3/", http_path(request));
+    const char *path = after("/v3/", http_path(x->request));
 
-    path = path ? path : after("/v3beta/", http_path(request));
+    path = path ? path : after("/v3beta/", http_path(x->request));
     x->method = path ? etcd_find(path) : NULL;
-    enum lane lane = method_lane(x->method ? &x->method->method : v1_find(request));
-    TAILQ_INSERT_TAIL(&g->fresh[lane], x, link);
-    return x;
+    return method_lane(x->method ? &x->method->method : v1_find(x->request));
 }
 
-static void on_gone(void *exchange)
-{
-    struct exchange *x = exchange;
-
-    if (x->call) {
-        calls_abandon(x->call);
-    } else if (x->has_ended) {
-        exchange_cut(x, NULL);
-    }
-}
-
-static int put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out)
+int gateway_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out)
 {
     const struct call_error error = {.code = refusal->code,
                                      .why = refusal->why,
@@ -265,80 +245,4 @@ static int put_refusal(const struct http_refusal *refusal, const char *begin, st
     (void)v1_put_error(&error, out);
     buf_put_u8(out, '\n');
     return refusal->status;
-}
-
-int gateway_open(struct gateway *g, struct event_base *base, struct entrance *entrance,
-                 const struct api_config *port, struct grpc *grpc)
-{
-    const struct http_server_config config = {
-        .listen = port->listen,
-        .connections_max = port->streams_max + GATEWAY_CONNECTIONS_SPARE,
-        .body_max = GATEWAY_BODY_MAX,
-        .idle_ms =
-            UINT32_MAX, /* a LavinMQ that stops sends its revocation once, on an idle connection */
-        .tls = port->tls,
-        .user = g,
-        .http2 = &grpc_handler,
-        .http2_user = grpc,
-        .on_request = on_request,
-        .on_gone = on_gone,
-        .put_refusal = put_refusal};
-
-    *g = (struct gateway){.entrance = entrance,
-                          .shared = {.calls = entrance->calls,
-                                     .owners = port->owners,
-                                     .stats = &g->stats,
-                                     .document = port->document},
-                          .users = port->users};
-    TAILQ_INIT(&g->shared.sending);
-    for (enum lane lane = 0; lane < LANES; lane++) {
-        TAILQ_INIT(&g->fresh[lane]);
-    }
-    int code = http_server_open(base, &config, &g->server);
-    g->shared.server = g->server;
-    return code;
-}
-
-static struct exchange *take_first(struct exchanges *list)
-{
-    struct exchange *x = TAILQ_FIRST(list);
-
-    TAILQ_REMOVE(list, x, link);
-    return x;
-}
-
-void gateway_close(struct gateway *g)
-{
-    for (enum lane lane = 0; lane < LANES; lane++) {
-        while (!TAILQ_EMPTY(&g->fresh[lane])) {
-            exchange_cut(take_first(&g->fresh[lane]), NULL);
-        }
-    }
-    while (!TAILQ_EMPTY(&g->shared.sending)) {
-        exchange_cut(TAILQ_FIRST(&g->shared.sending), NULL);
-    }
-    http_server_close(g->server);
-    mem_cache_done(&g->shared.blocks);
-    buf_done(&g->shared.body);
-    users_free(g->users);
-}
-
-void gateway_take(struct gateway *g)
-{
-    exchanges_send(&g->shared);
-    for (enum lane lane = 0; lane < entrance_lanes(g->entrance); lane++) {
-        struct share share = {0};
-
-        while (!TAILQ_EMPTY(&g->fresh[lane]) && share_take(g->entrance->calls, &share)) {
-            serve(g, take_first(&g->fresh[lane]));
-        }
-    }
-}
-
-mono_ms gateway_due(const struct gateway *g)
-{
-    bool is_idle = TAILQ_EMPTY(&g->fresh[LANE_URGENT]) && TAILQ_EMPTY(&g->fresh[LANE_NORMAL]) &&
-                   !exchanges_have_work(&g->shared);
-
-    return is_idle ? http_server_due(g->server) : g->entrance->calls->now;
 }

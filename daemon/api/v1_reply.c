@@ -2,7 +2,6 @@
 #include <inttypes.h>
 
 #include "api/exchange.h"
-#include "api/v1.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "native/native.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "api/exchange.h"
-#include "api/v1.h"
 #include "api/v1_query.h"
 #include "base/check.h"
 #include "base/err.h"

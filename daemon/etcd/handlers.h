@@ -20,9 +20,10 @@ void etcd_reply_header(struct call *call); /* or the failure of its write */
 void etcd_fail(struct call *call, enum etcd_failure failure);
 bool etcd_failed(struct call *call); /* as call_failed(), but a failed compare is an answer */
 
-call_step etcd_range, etcd_put, etcd_delete, etcd_txn, etcd_compact; /* kv.c */
-call_step etcd_watch;                                                /* watch.c */
-call_step etcd_grant, etcd_revoke, etcd_time_to_live, etcd_leases;   /* lease.c */
+call_step etcd_operate; /* kv.c: each request that a RequestOp can hold */
+call_step etcd_compact;
+call_step etcd_watch;                                              /* watch.c */
+call_step etcd_grant, etcd_revoke, etcd_time_to_live, etcd_leases; /* lease.c */
 call_step etcd_renew;      /* of the call's `lease`. Its answer is a uint64_t: the TTL, or 0 */
 call_step etcd_keep_alive; /* keepalive.c */
 call_step etcd_campaign, etcd_proclaim, etcd_resign, etcd_leader, etcd_observe; /* election.c */

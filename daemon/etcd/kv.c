@@ -342,34 +342,19 @@ static void own_done(struct call *call)
     answer_free(((struct kv_call *)call->own)->below);
 }
 
-static void run(struct call *call, Etcd__RequestOp__RequestCase kind)
+void etcd_operate(struct call *call)
 {
+    const ProtobufCMessage *request = call_request(call);
+    const ProtobufCFieldDescriptor *kind = etcd__request_op__descriptor.fields;
     struct kv_call *own = call_own(call, sizeof *own, own_done);
 
+    while (kind->descriptor != request->descriptor) {
+        kind++;
+    }
     etcd__request_op__init(&own->op);
-    own->op.request_case = kind;
+    own->op.request_case = (Etcd__RequestOp__RequestCase)kind->id;
     own->op.request_txn = call_request(call); /* all members of the oneof share this place */
     compile_and_run(call);
-}
-
-void etcd_range(struct call *call)
-{
-    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE);
-}
-
-void etcd_put(struct call *call)
-{
-    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_PUT);
-}
-
-void etcd_delete(struct call *call)
-{
-    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE);
-}
-
-void etcd_txn(struct call *call)
-{
-    run(call, ETCD__REQUEST_OP__REQUEST_REQUEST_TXN);
 }
 
 /* ---- Compaction ---- */

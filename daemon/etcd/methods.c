@@ -14,13 +14,13 @@
 /* In the order of the manual. A path that ends with a slash stands for all that begin with it. */
 /* clang-format off */
 const struct etcd_method etcd_methods[] = {
-    {"kv/range", SERVER "KV/Range", TAKES(range_request), RUN(etcd_range, READ, 0), 0,
+    {"kv/range", SERVER "KV/Range", TAKES(range_request), RUN(etcd_operate, READ, 0), 0,
      "Reads a key or a range of keys."},
-    {"kv/put", SERVER "KV/Put", TAKES(put_request), RUN(etcd_put, WRITE, 0), 0,
+    {"kv/put", SERVER "KV/Put", TAKES(put_request), RUN(etcd_operate, WRITE, 0), 0,
      "Writes a key."},
-    {"kv/deleterange", SERVER "KV/DeleteRange", TAKES(delete_range_request), RUN(etcd_delete, WRITE, 0), 0,
+    {"kv/deleterange", SERVER "KV/DeleteRange", TAKES(delete_range_request), RUN(etcd_operate, WRITE, 0), 0,
      "Deletes a key or a range. More than 10,000 keys take several revisions."},
-    {"kv/txn", SERVER "KV/Txn", TAKES(txn_request), RUN(etcd_txn, WRITE, 0), 0,
+    {"kv/txn", SERVER "KV/Txn", TAKES(txn_request), RUN(etcd_operate, WRITE, 0), 0,
      "Compares, then runs one of two lists of operations."},
     {"kv/compaction", SERVER "KV/Compact", TAKES(compaction_request), RUN(etcd_compact, UNCOUNTED, 0), 0,
      "This node drops its history before the revision. The history is bounded without it."},

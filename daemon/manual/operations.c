@@ -1,7 +1,7 @@
 #include "manual/lists.h"
 
 #include "manual/roff.h"
-#include "openapi/port.h"
+#include "openapi/schema.h"
 
 /* ---- Paths ---- */
 

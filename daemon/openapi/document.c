@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "http/server.h"
-#include "openapi/port.h"
+#include "openapi/schema.h"
 
 static void set(json_t *object, const char *key, json_t *value)
 {

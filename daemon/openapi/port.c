@@ -1,4 +1,4 @@
-#include "openapi/port.h"
+#include "openapi/schema.h"
 
 #include <string.h>
 

@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "http/operation.h"
+
 enum field_type { /* one of these */
                   F_INTEGER,
                   F_STRING, /* `of`: NULL, or its only values, with blanks between them */
@@ -78,5 +80,24 @@ struct fields { /* of one schema, as an answer has them */
     size_t count;
 };
 void schema_fields(const struct schema *schema, struct fields *out);
+
+/* ---- port.c: the two HTTP ports, as their tables describe them ---- */
+
+struct port {
+    const char *name; /* its section in raftd.conf */
+    const char *title, *help;
+    http_operation_at *operation_at;
+    http_error_at *error_at;                  /* NULL: each outcome has its own help */
+    const char *other_errors, *events, *etag; /* help on these */
+    bool has_users, is_read_only;
+    const char *failure; /* the schema of its errors */
+};
+
+extern const struct port ports[]; /* end at the name NULL */
+
+const struct port *port_find(const char *name); /* NULL: there is none */
+/* The schema of one of an outcome's forms. NULL: the form is a media type. */
+const struct schema *port_schema(const char *form);
+struct schemas port_schemas(const struct port *port); /* all that its answers use */
 
 #endif

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "../lib/transcode.h"
-#include "api/gateway.h"
+#include "api/exchange.h"
 #include "api/grpc_codec.h"
 #include "api/json.h"
 #include "api/json_scan.h"

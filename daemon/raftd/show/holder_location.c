@@ -4,7 +4,6 @@
 
 #include "base/err.h"
 #include "native/lock.h"
-#include "native/lock_name.h"
 #include "raft/membership.h"
 #include "raftd/show/show.h"
 #include "state/own.h"

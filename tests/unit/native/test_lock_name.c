@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
-#include "native/lock_name.h"
+#include "native/lock.h"
 #include "node/locks/contest.h"
 
 static void apply(struct state *s, struct blob *txn)
