@@ -89,7 +89,7 @@ exec sleep infinity
 
 # `systemctl kill` signals one process after the other, so the guardian might release the lock before its turn.
 KILLS = {"raftctl": 'pid=$(systemctl show -P MainPID "$0"); date +%s%N; kill -KILL "$pid"',
-         "unit": 'cd /sys/fs/cgroup; test -d unified && cd unified; date +%s%N; echo 1 >"system.slice/$0/cgroup.kill"'}
+         "unit": 'date +%s%N; echo 1 >"/sys/fs/cgroup/system.slice/$0/cgroup.kill"'}
 
 
 def contend(host: Host, place: int) -> None:

@@ -68,6 +68,9 @@ class Host:
         self.init = ""  # its process id on this system
         self.cgroups: list[pathlib.Path] = []
 
+    def __repr__(self) -> str:
+        return self.name
+
     def boot(self) -> None:
         with self.console.open("a") as console:
             process = self.process = subprocess.Popen(
@@ -75,7 +78,8 @@ class Host:
                  "--register=no", *(["--keep-unit"] if self.cgroups else []), f"--directory={self.root}",
                  f"--machine=rd{os.getpid()}-{self.number}", f"--hostname={self.name}", "--boot",
                  "--network-bridge=raftd-test", "--console=pipe"],
-                stdin=subprocess.DEVNULL, stdout=console, stderr=subprocess.STDOUT)
+                stdin=subprocess.DEVNULL, stdout=console, stderr=subprocess.STDOUT,
+                env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"})  # as on a host, whatever this system has
         self.init = wait_until(lambda: self.find_init(process), 20, f"{self.name} has an init")
         wait_until(lambda: self.run("systemctl", "is-system-running", check=False).strip() in ("running", "degraded"),
                    30, f"{self.name} has booted")
@@ -139,8 +143,8 @@ class Host:
         out = self.run("raftctl", "--json", "--timeout", "30s", *words, check=check)
         return json.loads(out) if out else None
 
-    def show(self, key: str) -> str:
-        return self.run("systemctl", "show", "--value", "-p", key, "raftd").strip()
+    def show(self, key: str, unit: str = "raftd") -> str:
+        return self.run("systemctl", "show", "--value", "-p", key, unit).strip()
 
     def kill(self, name: str) -> None:
         self.run("sh", "-c", f"kill -{name} {self.show('MainPID')}")
@@ -165,8 +169,8 @@ class Host:
         file.write_text(text)
         self.run("systemctl", "daemon-reload")
 
-    def journal(self) -> str:
-        return self.run("journalctl", "-u", "raftd", "-o", "cat")
+    def journal(self, unit: str = "raftd") -> str:
+        return self.run("journalctl", "-u", unit, "-o", "cat")
 
     def ms_of(self, *words: object) -> int:
         began = time.monotonic()

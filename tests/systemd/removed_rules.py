@@ -1,0 +1,87 @@
+"""The tests in units.py have to notice if a rule of docs/design/supervisor.md is removed."""
+import contextlib
+import pathlib
+import shutil
+from collections.abc import Callable, Iterator
+
+import units
+from hosts import ROOT, Failed, Hosts, expect, sh
+
+
+def build_raftctl(tree: pathlib.Path, file: str, old: str, new: str) -> pathlib.Path:
+    """In a copy of the sources, with one change."""
+    if not tree.exists():
+        shutil.copytree(ROOT, tree, symlinks=True,
+                        ignore=lambda folder, names: [x for x in names if folder == str(ROOT) and x.startswith("build")])
+        sh("meson", "setup", "--prefix=/usr", "-Doptimization=0", "-Ddebug=false", "build", cwd=tree)
+    source = tree / "daemon" / file
+    text = source.read_text()
+    expect(text.count(old) == 1, f"{file} has {old!r} once")
+    try:
+        source.write_text(text.replace(old, new))
+        sh("meson", "compile", "-C", "build", "raftctl", cwd=tree, timeout=1200)
+        return next(x for x in (tree / "build").rglob("raftctl") if x.is_file())
+    finally:
+        source.write_text(text)
+
+
+def end_contestants(hosts: Hosts) -> None:
+    """The next test starts them anew."""
+    for host in hosts:
+        host.shell(f"systemctl stop {units.LOCK} {units.REDIS}; rm -f /etc/raftd/locks/db.conf")
+    while hosts[0].ctl("list", "db/")["kvs"]:
+        hosts[0].ctl("evict", "db")
+
+
+@contextlib.contextmanager
+def changed_raftctl(hosts: Hosts, file: str, old: str, new: str) -> Iterator[None]:
+    program = build_raftctl(hosts[0].root.parent / "sources", file, old, new)
+    for host in hosts:
+        (host.root / "usr/bin/raftctl").rename(host.root / "root/raftctl")
+        shutil.copy(program, host.root / "usr/bin/raftctl")
+    yield
+    for host in hosts:
+        (host.root / "root/raftctl").rename(host.root / "usr/bin/raftctl")
+
+
+def failure_of(test: Callable[[Hosts], str], hosts: Hosts, wanted: str) -> str:
+    """It has to fail for the reason that the rule is about."""
+    end_contestants(hosts)
+    try:
+        said = test(hosts)
+    except Failed as error:
+        expect(wanted in str(error), error)
+        end_contestants(hosts)
+        return f"{test.__name__} fails: {error}"
+    raise Failed(f"{test.__name__} passes: {said}")
+
+
+def without_gates(hosts: Hosts) -> str:
+    """U1: the drop-in has no conditions."""
+    with changed_raftctl(hosts, "raftctl/units/gate.c", "put_text(dir, is_service, &text);",
+                         'put_text(dir, is_service, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'):
+        return failure_of(units.starts_on_a_standby, hosts, "two hosts accept writes")
+
+
+def without_the_guardian(hosts: Hosts) -> str:
+    """U5: the guardian kills nothing."""
+    with changed_raftctl(hosts, "raftctl/units/units.c", "return gate_kill(((const struct units *)units)->task.dir);",
+                         "return !units;"):
+        return failure_of(units.raftctl_frozen, hosts, "two hosts accept writes")
+
+
+def with_a_named_group(hosts: Hosts) -> str:
+    """U7: raftctl names its control group to raftd."""
+    with changed_raftctl(hosts, "supervisor/lock.c", " && !settings->resources[i].outlasts_group", " && settings"):
+        return failure_of(units.unit_killed_unnoticed, hosts, "two hosts accept writes")
+
+
+def without_the_clean_up(hosts: Hosts) -> str:
+    """U8: the template has no ExecStopPost=."""
+    with contextlib.ExitStack() as stack:
+        for host in hosts:
+            stack.enter_context(units.drop_in(host, "raftd-lock@.service", "[Service]\nExecStopPost=\n"))
+        return failure_of(units.unit_killed, hosts, "another host")
+
+
+TESTS: list[Callable[[Hosts], str]] = [without_gates, without_the_guardian, with_a_named_group, without_the_clean_up]
