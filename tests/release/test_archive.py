@@ -158,7 +158,7 @@ def test_the_archive_has_licences_and_a_checksum():
     sources = {line.partition("=")[0] for line in versions.splitlines()}
     assert {"glibc", "openssl", "lmdb", "libevent", "libmnl", "libinih", "ncurses", "nghttp2"} <= sources
     assert {f"share/doc/raftd/libraries/{source}.copyright" for source in sources} <= names
-    assert {"lib/systemd/system/raftd.service", "share/man/man1/raftctl.1",
+    assert {"lib/systemd/system/raftd.service", "lib/systemd/system/raftd-lock@.service", "share/man/man1/raftctl.1",
             "share/zsh/site-functions/_raftctl"} <= names
     subprocess.run(["sha256sum", "--check", "SHA256SUMS"], cwd=ARCHIVE.parent, check=True)
     assert f"raftd-{VERSION}-linux-amd64/install" in readme.line("tar -xzf")

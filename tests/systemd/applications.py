@@ -55,6 +55,26 @@ def install_lock_app(host: Host, program: str, argument: str = "") -> None:
               .replace("/usr/bin/app", program))
 
 
+CURIOUS_APP = """#!/bin/sh
+{ raftctl put k x; raftctl evict app; cat /etc/raftd/tls/node.key; } >/tmp/tried.new 2>&1
+mv /tmp/tried.new /tmp/tried
+exec sleep infinity
+"""
+
+
+def rights_of_an_app(hosts: Hosts) -> str:
+    """The application of the installed example cannot write a key, evict a holder, or read the node's key."""
+    host = hosts[0]
+    (host.root / "usr/local/bin/curious-app").write_text(CURIOUS_APP)
+    (host.root / "usr/local/bin/curious-app").chmod(0o755)
+    install_lock_app(host, "/usr/local/bin/curious-app")
+    host.run("systemctl", "start", "lock-app")
+    said = wait_until(lambda: host.run("cat", "/tmp/tried", check=False), 30, "the application has run")
+    host.run("systemctl", "stop", "lock-app")
+    expect(["permission" in line.lower() for line in said.splitlines()] == [True] * 3, said)
+    return "put, evict and node.key are refused"
+
+
 def lock(hosts: Hosts) -> str:
     """The installed example outlasts a restart of raftd. If both stop, as at a shutdown, it releases its lock."""
     def copies() -> list[str]:

@@ -2,6 +2,7 @@
 import members
 import package_tests
 import readme
+import units
 from hosts import Host, Hosts, Load, expect, told
 
 
@@ -36,6 +37,13 @@ def archive_upgrade(hosts: Hosts) -> str:
         expect("still runs" in said and before == (host.conf().read_text(), host.show("MainPID")), said)
         host.shell("systemctl restart raftd && raftctl wait --for caught-up")
     return told(load)
+
+
+def archive_template(hosts: Hosts) -> str:
+    """Redis moves between hosts of both kinds."""
+    said = units.step_downs(hosts)
+    units.free_the_units(hosts)
+    return said
 
 
 def archive_removal(hosts: Hosts) -> str:

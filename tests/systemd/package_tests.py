@@ -4,7 +4,7 @@ import re
 import members
 from hosts import READY_MS_MAX, ROOT, SLOWDOWN, Host, Hosts, expect
 
-NOT_ENABLED = ("raftd-follow", "raftd-api.socket", "raftd-backup.timer")
+NOT_ENABLED = ("raftd-follow", "raftd-api.socket", "raftd-backup.timer", "raftd-lock@db")
 
 
 def install(host: Host) -> None:

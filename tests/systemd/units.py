@@ -128,6 +128,13 @@ def kill_unit(host: Host) -> None:
     host.shell(rf"echo 1 >'/sys/fs/cgroup/system.slice/system-raftd\x2dlock.slice/{LOCK}.service/cgroup.kill'")
 
 
+def free_the_units(hosts: Hosts) -> None:
+    """The steps of a gate's comment."""
+    for host in hosts:
+        host.shell(f"systemctl disable --now {LOCK} {REDIS}; rm -r {GATES}/*.d /etc/raftd/locks/*\n"
+                   f"systemctl daemon-reload; systemctl start {REDIS}; redis-cli -e ping; systemctl stop {REDIS}")
+
+
 def step_down(host: Host, *words: str) -> None:
     host.ctl("step-down", "--lock", "db", *words)
 
@@ -431,7 +438,7 @@ def broken_nginx(hosts: Hosts) -> str:
 
 
 def removal_of_a_holder(hosts: Hosts) -> str:
-    """The package releases the lock before raftd stops. At last, the steps of a gate's comment free the unit."""
+    """The package releases the lock before raftd stops."""
     with redis(hosts, NO_EXPIRY) as (holder, observer):
         said = holder.run("dpkg", "--remove", "raftd")
         expect(f"{GATES}/{REDIS}.d/zz-raftd-lock.conf" in said, said)
@@ -440,9 +447,7 @@ def removal_of_a_holder(hosts: Hosts) -> str:
         expect(is_empty(holder), "the gate still works")
         holder.install()
         holder.run("systemctl", "start", "raftd", LOCK)
-    for host in hosts:
-        host.shell(f"systemctl disable --now {LOCK} {REDIS}; rm -r {GATES}/*.d /etc/raftd/locks/*\n"
-                   f"systemctl daemon-reload; systemctl start {REDIS}; redis-cli -e ping; systemctl stop {REDIS}")
+    free_the_units(hosts)
     return f"the lock moved, and the gates remained; {observer}"
 
 
