@@ -13,7 +13,7 @@ def build_raftctl(tree: pathlib.Path, file: str, old: str, new: str) -> pathlib.
     if not tree.exists():
         shutil.copytree(ROOT, tree, symlinks=True,
                         ignore=lambda folder, names: [x for x in names if folder == str(ROOT) and x.startswith("build")])
-        sh("meson", "setup", "--prefix=/usr", "-Doptimization=0", "-Ddebug=false", "build", cwd=tree)
+        sh("meson", "setup", "--prefix=/usr", "build", cwd=tree)
     source = tree / "daemon" / file
     text = source.read_text()
     expect(text.count(old) == 1, f"{file} has {old!r} once")

@@ -176,11 +176,16 @@ def step_downs(hosts: Hosts) -> str:
     return f"RAFTD_FENCE {fences}; {observer}"
 
 
+def rest(host: Host) -> None:
+    """systemd limits the starts of a unit, and delays a mount that follows others within a second."""
+    host.shell(f"systemctl reset-failed {REDIS} {MOUNT}; sleep 1.5")
+
+
 def time_of_a_move(hosts: Hosts) -> str:
     """Both figures are the time without a write. For the unit's own one, systemctl stops and starts both units."""
     with redis(hosts) as (holder, observer):
         for _ in range(7):
-            holder.shell(f"systemctl reset-failed {REDIS} {MOUNT}")
+            rest(holder)
             step_down(holder)
             holder = await_holder(hosts)
     for host in [*others(hosts, holder), holder]:
@@ -188,7 +193,8 @@ def time_of_a_move(hosts: Hosts) -> str:
     holder.shell(f"touch /run/raftd-lock/db/held; systemctl start {MOUNT}; systemctl start {REDIS}")
     with Observer([holder]) as alone:
         for _ in range(7):
-            holder.shell(f"systemctl reset-failed {REDIS} {MOUNT}; systemctl stop {REDIS}; systemctl stop {MOUNT}\n"
+            rest(holder)
+            holder.shell(f"systemctl stop {REDIS}; systemctl stop {MOUNT}\n"
                          f"systemctl start {MOUNT}; systemctl start {REDIS}")
             alone.await_write()
     for host in [holder, *others(hosts, holder)]:
@@ -359,7 +365,7 @@ def busy_mount(hosts: Hosts) -> str:
                    "cd /var/lib/redis && exec sleep infinity")
         step_down(holder, "--no-wait")
         said = await_status(holder, f"^stuck: {MOUNT}")
-        wait_until(lambda: MOUNT in hosts[0].run("raftctl", "locks"), 10, "raftctl locks names the unit")
+        wait_until(lambda: MOUNT in hosts[0].shell("raftctl locks"), 10, "raftctl locks names the unit")
         time.sleep(5)
         expect(len(observer.copies) == 1 and has_address(holder), "the lock has stayed")
         hosts[0].ctl("evict", "db")
@@ -400,7 +406,7 @@ def refused_units(hosts: Hosts) -> str:
         expect(f"odd.conf:2: {reason}" in said, said)
         host.run("systemctl", "start", unit)
         await_status(host, f"^waiting outside the line: {reason}", unit)
-        wait_until(lambda: reason in hosts[1].run("raftctl", "locks"), 10, "raftctl locks has the reason")
+        wait_until(lambda: reason in hosts[1].shell("raftctl locks"), 10, "raftctl locks has the reason")
         host.run("systemctl", "stop", unit)
     return "a oneshot wrapper and a missing unit stay outside the line, with their reasons"
 
@@ -437,6 +443,51 @@ def broken_nginx(hosts: Hosts) -> str:
     return f"'{said}'; web3 served after {1000 * took:.0f} ms"
 
 
+def nginx_as_a_unit(hosts: Hosts) -> str:
+    """nginx forks, and its workers outlive a killed master. Each host is asked from inside."""
+    unit = "raftd-lock@web"
+
+    def serving() -> Hosts:
+        return [host for host in hosts if host.run("curl", "-sm5", "127.0.0.1", check=False)]
+
+    for host in hosts:
+        write_file(host, "web", "address = 10.0.0.102/24\nunit = nginx\ncheck = curl -fsS -o /dev/null 127.0.0.1\n")
+        host.run("systemctl", "start", unit)
+    for command, moves in (("systemctl reload nginx; systemctl restart nginx; sleep 2", False),
+                           ("raftctl step-down --lock web", True), ("kill -KILL $(cat /run/nginx.pid)", True),
+                           (f"systemctl restart {unit}", True)):
+        old = await_holder(hosts, "web")
+        old.shell(command)
+        wait_until(lambda: (await_holder(hosts, "web") != old) == moves, 30, f"the holder after {command}")
+        expect(serving() == [await_holder(hosts, "web")], f"only the holder serves after {command}")
+    old = await_holder(hosts, "web")
+    with cut_off(old):
+        wait_until(lambda: others(serving(), old), 30, "another host serves")
+        expect(not old.run("pidof", "nginx", check=False), "the host that is cut off has no nginx")
+    for host in hosts:
+        host.run("systemctl", "stop", unit)
+    return "a reload and a restart kept the lock; four moves, with one nginx after each"
+
+
+def other_kinds_of_units(hosts: Hosts) -> str:
+    """Names with escapes, an instance in a slice of its own, a socket and a timer."""
+    host, unit = hosts[0], "raftd-lock@my-odd"
+    names = [r"srv-my\x2ddata.mount", r"my-app@a\x2db.service", "my-job.socket", "my-job.timer"]
+    host.unit(names[0], MOUNT_UNIT.replace("/var/lib/redis", "/srv/my-data"))
+    for name in ("my-app@.service", "my-job.service"):
+        host.unit(name, "[Service]\nExecStart=/bin/sleep infinity\n")
+    host.unit(names[2], "[Socket]\nListenStream=/run/my-job\n")
+    host.unit(names[3], "[Timer]\nOnActiveSec=1d\n")
+    write_file(host, "my-odd", "".join(f"unit = {name}\n" for name in names))
+    host.run("systemctl", "start", unit)
+    await_holder([host], "my-odd")
+    expect([host.show("ActiveState", name) for name in names] == ["active"] * 4, "all units run")
+    host.run("systemctl", "stop", unit)
+    host.run("systemctl", "start", *names)
+    expect([host.show("ActiveState", name) for name in names] == ["inactive"] * 4, "no unit runs without the lock")
+    return ", ".join(names)
+
+
 def removal_of_a_holder(hosts: Hosts) -> str:
     """The package releases the lock before raftd stops."""
     with redis(hosts, NO_EXPIRY) as (holder, observer):
@@ -453,6 +504,6 @@ def removal_of_a_holder(hosts: Hosts) -> str:
 
 TESTS: list[Callable[[Hosts], str]] = [
     first_enabling, step_downs, time_of_a_move, restart_on_the_holder, upgrade_of_raftd, starts_on_a_standby,
-    overridden_gate, refused_units, bad_file, broken_nginx, failed_unit, host_cut_off, raftctl_frozen, systemd_hung,
-    power_cut, drained_in_turn, busy_mount, ignored_sigterm, raftctl_killed, unit_killed, unit_killed_unnoticed,
-    helpers_killed, shutdown, removal_of_a_holder]
+    overridden_gate, refused_units, bad_file, broken_nginx, nginx_as_a_unit, other_kinds_of_units, failed_unit,
+    host_cut_off, raftctl_frozen, systemd_hung, power_cut, drained_in_turn, busy_mount, ignored_sigterm, raftctl_killed,
+    unit_killed, unit_killed_unnoticed, helpers_killed, shutdown, removal_of_a_holder]
