@@ -34,7 +34,9 @@ for unit; do
         printf 'Id=%s\nSlice=system.slice\nLoadState=loaded\nResult=success\nJob=\n' "$unit"
         case $unit in *.socket | *.timer) echo "Triggers=${unit%.*}.service" ;; esac
         if runs "$unit"; then echo ActiveState=active; else echo ActiveState=inactive; fi
-        if [ -e "$gate" ] && grep -q daemon-reload "$HOST/log"; then echo "DropInPaths=$gate"; fi
+        if [ -e "$gate" ] && grep -q daemon-reload "$HOST/log"; then
+            printf 'DropInPaths=%s\n' "$gate" | sed '/\\/{s/\\/&&/g; s/=\(.*\)/="\1"/}'
+        fi
         ;;
     start/*.mount) touch "$HOST/mounted" ;;
     start/*)
@@ -190,6 +192,11 @@ def test_a_unit_must_not_start_one_that_outlasts_the_lock(hosts, unit, advice):
                           env={**os.environ, **hosts[0].env}, capture_output=True, text=True, check=False)
     assert done.returncode == (FAILED if advice else 0) and advice in done.stderr
     assert not advice or "m.conf:2: " in done.stderr
+
+
+def test_a_unit_may_have_an_escape_in_its_name(hosts):
+    hosts[0].lock("--unit", r"srv-my\x2ddata.mount")
+    hosts[0].until_it_runs()
 
 
 def test_units_are_refused_outside_the_template(hosts):

@@ -146,6 +146,15 @@ static void find_group(struct unit *u)
     buf_done(&init);
 }
 
+/* systemctl quotes a path with a backslash, as in srv-my\x2ddata.mount, and doubles that. */
+static const char *unquote(char *paths)
+{
+    for (char *twin = paths; (twin = strstr(twin, "\\\\")); twin++) {
+        memmove(twin, twin + 1, strlen(twin));
+    }
+    return paths;
+}
+
 static void read_unit(char *block, struct unit *u)
 {
     const char *drop_ins = "";
@@ -155,7 +164,7 @@ static void read_unit(char *block, struct unit *u)
         char *value = strsep(&block, "\n");
         const char *name = strsep(&value, "=");
 
-        drop_ins = value && strcmp(name, "DropInPaths") == 0 ? value : drop_ins;
+        drop_ins = value && strcmp(name, "DropInPaths") == 0 ? unquote(value) : drop_ins;
         for (size_t i = 0; value && i < PROPERTIES; i++) {
             if (strcmp(name, properties[i].name) == 0) {
                 (void)snprintf((char *)u + properties[i].offset, properties[i].size, "%s", value);
