@@ -33,6 +33,7 @@ for unit; do
         [ "$unit" = "$1" ] || echo
         printf 'Id=%s\nSlice=system.slice\nLoadState=loaded\nResult=success\nJob=\n' "$unit"
         case $unit in *.socket | *.timer) echo "Triggers=${unit%.*}.service" ;; esac
+        [ ! -e "$HOST/properties" ] || cat "$HOST/properties"
         if runs "$unit"; then echo ActiveState=active; else echo ActiveState=inactive; fi
         if [ -e "$gate" ] && grep -q daemon-reload "$HOST/log"; then
             printf 'DropInPaths=%s\n' "$gate" | sed '/\\/{s/\\/&&/g; s/=\(.*\)/="\1"/}'
@@ -150,6 +151,17 @@ def test_the_guardian_kills_while_raftctl_is_frozen(hosts):
     first.signal(signal.SIGSTOP)
     hosts[1].until_it_runs()
     assert not hosts[0].runs()
+
+
+def test_the_guardian_learns_of_a_new_slice_and_keeps_the_old_one(hosts):
+    a = hosts[0]
+    a.lock()
+    a.until_it_runs()
+    (a.dir / "deaf").touch()  # the list stays while the service runs
+    (a.dir / "properties").write_text("Slice=db.slice\n")
+    groups = a.dir / "run/raftd-lock/m/groups"
+    wait_until(lambda: "/db.slice/db.service\n" in groups.read_text(), 30, "the new group is listed")
+    assert "/system.slice/db.service\n" in groups.read_text()
 
 
 def test_a_service_that_ignores_the_stop_is_killed_after_the_grace(hosts):

@@ -76,10 +76,11 @@ def configure(hosts: Hosts, text: str) -> None:
     for host in hosts:
         host.run("systemctl", "stop", LOCK)
     for host in hosts:
-        host.unit(MOUNT, MOUNT_UNIT)
         write_file(host, "db", text)
-        host.run("systemctl", "enable", REDIS)
-        host.run("systemctl", "enable", "--now", LOCK)
+        if host.show("UnitFileState", LOCK) != "enabled":
+            host.run("systemctl", "enable", "--no-reload", REDIS, LOCK)
+            host.unit(MOUNT, MOUNT_UNIT)
+        host.run("systemctl", "start", LOCK)
 
 
 @contextlib.contextmanager
@@ -277,6 +278,14 @@ def raftctl_frozen(hosts: Hosts) -> str:
         finally:
             holder.run("kill", "-CONT", pid)
     return str(observer)
+
+
+def new_slice(hosts: Hosts) -> str:
+    """A restart moves Redis to another control group. The guardian has to know that."""
+    with redis(hosts) as (holder, _), drop_in(holder, REDIS, ""):
+        (holder.root / f"etc/systemd/system/{REDIS}.d/test.conf").write_text("[Service]\nSlice=db.slice\n")
+        holder.shell(f"systemctl daemon-reload; systemctl restart {REDIS}")
+        return raftctl_frozen(hosts)
 
 
 def systemd_hung(hosts: Hosts) -> str:
@@ -505,5 +514,5 @@ def removal_of_a_holder(hosts: Hosts) -> str:
 TESTS: list[Callable[[Hosts], str]] = [
     first_enabling, step_downs, time_of_a_move, restart_on_the_holder, upgrade_of_raftd, starts_on_a_standby,
     overridden_gate, refused_units, bad_file, broken_nginx, nginx_as_a_unit, other_kinds_of_units, failed_unit,
-    host_cut_off, raftctl_frozen, systemd_hung, power_cut, drained_in_turn, busy_mount, ignored_sigterm, raftctl_killed,
-    unit_killed, unit_killed_unnoticed, helpers_killed, shutdown, removal_of_a_holder]
+    host_cut_off, raftctl_frozen, new_slice, systemd_hung, power_cut, drained_in_turn, busy_mount, ignored_sigterm,
+    raftctl_killed, unit_killed, unit_killed_unnoticed, helpers_killed, shutdown, removal_of_a_holder]

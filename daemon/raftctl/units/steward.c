@@ -55,14 +55,19 @@ static void report(struct steward *s, enum steward_news news, const char *format
     }
 }
 
+/* The list only grows: after a change of Slice=, a service may be in either group. */
 static int list_groups(const struct steward *s)
 {
     struct buf groups = BUF_INIT;
+    char line[sizeof(struct gate_path) + 1];
 
+    (void)gate_get(s->task.dir, "groups", &groups);
+    const size_t size = groups.size;
     for (const struct unit *u = s->systemd.units; u < s->systemd.units + s->systemd.count; u++) {
-        buf_printf(&groups, "%s\n", unit_is_wrapper(u) ? "" : u->group.text);
+        (void)snprintf(line, sizeof line, "%s\n", unit_is_wrapper(u) ? "" : u->group.text);
+        buf_put_str(&groups, strstr(buf_str(&groups), line) ? "" : line);
     }
-    const int code = gate_put(s->task.dir, "groups", &groups);
+    const int code = groups.size > size ? gate_put(s->task.dir, "groups", &groups) : 0;
     buf_done(&groups);
     return code;
 }
@@ -341,6 +346,10 @@ static void hold(struct steward *s)
     for (s->look.last_ms = 0; !s->has_new_order; pause_looking(s)) {
         const bool is_known = is_well && systemctl_show(&s->systemd) == 0;
 
+        if (is_known && list_groups(s)) {
+            is_well = false;
+            report(s, STEWARD_FAILED, "cannot write %s/groups", s->task.dir);
+        }
         for (uint32_t i = 0; is_known && is_well && i < s->systemd.count; i++) {
             is_well = judge(s, &s->systemd.units[i], &lives[i]);
         }
