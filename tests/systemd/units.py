@@ -479,14 +479,13 @@ def nginx_as_a_unit(hosts: Hosts) -> str:
 
 
 def other_kinds_of_units(hosts: Hosts) -> str:
-    """Names with escapes, an instance in a slice of its own, a socket and a timer."""
+    """Names with escapes, an instance in a slice of its own, and a socket with its service."""
     host, unit = hosts[0], "raftd-lock@my-odd"
-    names = [r"srv-my\x2ddata.mount", r"my-app@a\x2db.service", "my-job.socket", "my-job.timer"]
+    names = [r"srv-my\x2ddata.mount", r"my-app@a\x2db.service", "my-job.socket", "my-job.service"]
     host.unit(names[0], MOUNT_UNIT.replace("/var/lib/redis", "/srv/my-data"))
     for name in ("my-app@.service", "my-job.service"):
         host.unit(name, "[Service]\nExecStart=/bin/sleep infinity\n")
     host.unit(names[2], "[Socket]\nListenStream=/run/my-job\n")
-    host.unit(names[3], "[Timer]\nOnActiveSec=1d\n")
     write_file(host, "my-odd", "".join(f"unit = {name}\n" for name in names))
     host.run("systemctl", "start", unit)
     await_holder([host], "my-odd")
