@@ -11,8 +11,8 @@ from hosts import ROOT, Failed, Hosts, expect, sh
 def build_raftctl(tree: pathlib.Path, file: str, old: str, new: str) -> pathlib.Path:
     """In a copy of the sources, with one change."""
     if not tree.exists():
-        shutil.copytree(ROOT, tree, symlinks=True,
-                        ignore=lambda folder, names: [x for x in names if folder == str(ROOT) and x.startswith("build")])
+        shutil.copytree(ROOT, tree, symlinks=True, ignore=lambda folder, names: [
+            x for x in names if folder == str(ROOT) and x.startswith("build")])
         sh("meson", "setup", "--prefix=/usr", "build", cwd=tree)
     source = tree / "daemon" / file
     text = source.read_text()

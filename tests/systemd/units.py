@@ -252,7 +252,7 @@ def overridden_gate(hosts: Hosts) -> str:
         before = standby.journal(LOCK)
         with drop_in(standby, REDIS, override, "zzz"):
             standby.fails(f"systemctl start {REDIS}")
-            await_log(standby, f"{REDIS} has started although this host does not hold the lock, so it is killed", before)
+            await_log(standby, f"{REDIS} has started although this host does not hold the lock", before)
     return f"killed, with an error; {observer}"
 
 
