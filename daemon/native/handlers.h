@@ -48,7 +48,7 @@ bool native_find_holder(struct call *call, struct state_kv *holder);
 /* Of a lock that has a holder: removes the contestants next in line whose members cannot serve them.
  * It applies only while that holder is ahead. NULL: there are none, or no other contestant waits. */
 struct blob *native_pass_stranded(const struct call *call, const struct blob *name);
-call_step native_move;                                                          /* moves.c */
+call_step native_move, native_drain;                                            /* moves.c */
 call_step native_last_run, native_begin_run, native_end_run, native_forget_run; /* once.c */
 
 /* ---- standing.c ---- */

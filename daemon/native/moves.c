@@ -23,6 +23,8 @@ struct move { /* the `memory` of the call */
     mono_ms chosen_at;                 /* at this time */
     uint64_t silent[LOCK_WAITING_MAX]; /* those that have not confirmed */
     uint32_t silent_count;
+    bool
+        drains; /* the lock leaves this member. Until the member is drained, that is only checked */
 };
 
 struct line {
@@ -39,12 +41,6 @@ static const struct node *node_of(const struct call *call)
 static struct move *move_of(const struct call *call)
 {
     return native_of(call)->memory;
-}
-
-/* Such a move leaves this member. Until the member is drained, it is only checked. */
-static bool drains(const struct call *call)
-{
-    return call->method == &native_methods[NATIVE_DRAIN];
 }
 
 /* Another lock with the same lease has made no promise. */
@@ -187,7 +183,7 @@ static const char *trouble_of(const struct call *call, const struct line *line,
         is_silent(move_of(call), contestant->lease)) {
         return "has stopped renewing its lease";
     }
-    if (drains(call) && c.member == call->calls->config.id) {
+    if (move_of(call)->drains && c.member == call->calls->config.id) {
         return "is on the same member";
     }
     if (has_habits) {
@@ -339,7 +335,7 @@ static void moved(struct call *call)
 static void ask_holder(struct call *call, const struct line *line, const struct state_kv *chosen)
 {
     prepare_answer(call, &line->holder, chosen ? chosen : &line->holder);
-    if (drains(call) && !call->calls->is_drained) {
+    if (move_of(call)->drains && !call->calls->is_drained) {
         moved(call);
     } else {
         call_write(call, move_txn(line, chosen), moved);
@@ -428,8 +424,9 @@ static void look(struct call *call)
     if (!r->member_id && first && first != line.holder.create_revision) {
         refuse_for(call, -RD_ETRANSFER, "the lock has moved meanwhile, and its new holder",
                    line.holder.lease, "was not asked to step down");
-    } else if (drains(call) && runs_find(call_state(call), r->key->data, r->key->size).fence ==
-                                   line.holder.create_revision) {
+    } else if (move_of(call)->drains &&
+               runs_find(call_state(call), r->key->data, r->key->size).fence ==
+                   line.holder.create_revision) {
         call_fail(call, -RD_ECONFLICT, "the holder runs a job: try again when it has ended");
     } else if (r->member_id && r->member_id == holder.member && !is_leaving) {
         prepare_answer(call, &line.holder, &line.holder);
@@ -442,7 +439,7 @@ static void look(struct call *call)
                          "does not end its program"
                        : "cannot be asked to step down while a member runs raftd 0.2.0. Finish "
                          "the upgrade, or stop that client");
-    } else if (drains(call) && r->force) {
+    } else if (move_of(call)->drains && r->force) {
         ask_holder(call, &line, NULL);
     } else if (line.count == 0) {
         refuse_empty(call, &line);
@@ -469,14 +466,25 @@ static void name_member(struct call *call)
     call_fail(call, -RD_ENOT_FOUND, call->why);
 }
 
-void native_move(struct call *call)
+static void begin(struct call *call, bool drains)
 {
     const struct blob *name = native_request(call)->key;
 
     native_of(call)->memory = mem_zalloc(sizeof(struct move));
+    move_of(call)->drains = drains;
     if (contestant_begin(call, name->data, name->size)) {
         call_read(call, name_member);
     }
+}
+
+void native_move(struct call *call)
+{
+    begin(call, false);
+}
+
+void native_drain(struct call *call)
+{
+    begin(call, true);
 }
 
 /* ---- Before a release ---- */

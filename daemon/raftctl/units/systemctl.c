@@ -146,13 +146,18 @@ static void find_group(struct unit *u)
     buf_done(&init);
 }
 
-/* systemctl quotes a path with a backslash, as in srv-my\x2ddata.mount, and doubles that. */
-static const char *unquote(char *paths)
+/* systemctl quotes an item with a backslash, as in srv-my\x2ddata.mount, and doubles that. */
+static char *unquote(char *list)
 {
-    for (char *twin = paths; (twin = strstr(twin, "\\\\")); twin++) {
-        memmove(twin, twin + 1, strlen(twin));
+    char *to = list;
+
+    for (const char *from = list; *from; from++) {
+        from += from[0] == '\\' && from[1] == '\\';
+        *to = *from;
+        to += *from != '"';
     }
-    return paths;
+    *to = 0;
+    return list;
 }
 
 static void read_unit(char *block, struct unit *u)
@@ -164,7 +169,8 @@ static void read_unit(char *block, struct unit *u)
         char *value = strsep(&block, "\n");
         const char *name = strsep(&value, "=");
 
-        drop_ins = value && strcmp(name, "DropInPaths") == 0 ? unquote(value) : drop_ins;
+        value = value ? unquote(value) : NULL;
+        drop_ins = value && strcmp(name, "DropInPaths") == 0 ? value : drop_ins;
         for (size_t i = 0; value && i < PROPERTIES; i++) {
             if (strcmp(name, properties[i].name) == 0) {
                 (void)snprintf((char *)u + properties[i].offset, properties[i].size, "%s", value);
