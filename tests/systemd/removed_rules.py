@@ -29,8 +29,8 @@ def end_contestants(hosts: Hosts) -> None:
     """The next test starts them anew."""
     for host in hosts:
         host.shell(f"systemctl stop {units.LOCK} {units.REDIS}; rm -f /etc/raftd/locks/db.conf")
-    while hosts[0].ctl("list", "db/")["kvs"]:
-        hosts[0].ctl("evict", "db")
+    while locks := hosts[0].ctl("locks")["locks"]:
+        hosts[0].ctl("remove-lease", locks[0]["lease"])
 
 
 @contextlib.contextmanager
@@ -81,7 +81,8 @@ def without_the_clean_up(hosts: Hosts) -> str:
     with contextlib.ExitStack() as stack:
         for host in hosts:
             stack.enter_context(units.drop_in(host, "raftd-lock@.service", "[Service]\nExecStopPost=\n"))
-        return failure_of(units.unit_killed, hosts, "another host")
+        said = failure_of(units.unit_killed, hosts, "another host")
+    return said
 
 
 TESTS: list[Callable[[Hosts], str]] = [without_gates, without_the_guardian, with_a_named_group, without_the_clean_up]

@@ -29,6 +29,7 @@ def late_address(hosts: Hosts) -> str:
     """A host gets its address after its services were started. A unit that requires a leader waits for it."""
     host = hosts[2]
     host.unit("needs.service", NEEDS_A_LEADER)
+    before = host.conf().read_text()
     host.edit(("\nlisten = 0.0.0.0:7400", f"\nlisten = {host.address}:7400"))
     host.run("systemctl", "stop", "raftd-wait-online", "raftd")
     host.run("ip", "address", "del", f"{host.address}/24", "dev", "host0")
@@ -40,6 +41,7 @@ def late_address(hosts: Hosts) -> str:
     began = time.monotonic()
     wait_until(lambda: host.run("systemctl", "is-active", "needs", check=False) == "active\n", 30, "it is started")
     took = time.monotonic() - began
+    host.conf().write_text(before)  # a host gets its address only after the boot
     host.run("systemctl", "stop", "needs")
     host.run("systemctl", "reset-failed", "raftd")
     return f"raftd-wait-online waited, all started {took:.1f} s after the address came"

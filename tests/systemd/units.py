@@ -17,6 +17,7 @@ ADDRESS = "10.0.0.101"
 FILE = f"address = {ADDRESS}/24\nunit = {MOUNT}\nunit = {REDIS}\ncheck = redis-cli -e ping\n"
 MOUNT_UNIT = "[Mount]\nWhat=tmpfs\nWhere=/var/lib/redis\nType=tmpfs\nOptions=mode=1777\n"
 GATES = "/usr/local/lib/systemd/system"
+UPGRADE = "DPKG_ROOT= dpkg-reconfigure redis-server"  # runs the scripts of an upgrade, as dpkg does
 NO_EXPIRY = "ttl = 1h\n"  # only a release moves the lock
 IGNORES_ITS_STOP = "[Service]\nKillSignal=SIGHUP\n"  # Redis ignores it, and its unit has no time limit
 
@@ -209,7 +210,7 @@ def restart_on_the_holder(hosts: Hosts) -> str:
     """A restart of Redis, an upgrade of its package and a crash keep the lock."""
     with redis(hosts) as (holder, observer):
         before = status(holder)
-        for command in (f"systemctl restart {REDIS}", "dpkg-reconfigure redis-server", "pkill -KILL -x redis-server"):
+        for command in (f"systemctl restart {REDIS}", UPGRADE, "pkill -KILL -x redis-server"):
             copies = len(observer.copies)
             holder.shell(command)
             wait_until(lambda: len(observer.copies) > copies, 30, f"a new Redis runs after {command}")
@@ -231,12 +232,11 @@ def upgrade_of_raftd(hosts: Hosts) -> str:
 
 
 def starts_on_a_standby(hosts: Hosts) -> str:
-    """dpkg-reconfigure runs the scripts of an upgrade."""
     with redis(hosts) as (holder, observer):
         standby = others(hosts, holder)[0]
         before = standby.show("ExecMainStartTimestampMonotonic", REDIS)
         for command in (f"systemctl start {REDIS} {MOUNT}", f"systemctl revert {REDIS}; systemctl restart {REDIS}",
-                        "dpkg-reconfigure redis-server"):
+                        UPGRADE):
             standby.shell(command)
             expect(is_empty(standby), f"{command} has started Redis")
         expect(standby.show("ExecMainStartTimestampMonotonic", REDIS) in (before, "0"), "Redis has never run")
