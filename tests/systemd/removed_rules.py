@@ -44,23 +44,23 @@ def changed_raftctl(hosts: Hosts, file: str, old: str, new: str) -> Iterator[Non
         (host.root / "root/raftctl").rename(host.root / "usr/bin/raftctl")
 
 
-def failure_of(test: Callable[[Hosts], str], hosts: Hosts, wanted: str) -> str:
-    """It has to fail for the reason that the rule is about."""
+def failure_of(test: Callable[[Hosts], str], hosts: Hosts, *reasons: str) -> str:
+    """It has to fail for a reason that the rule is about."""
     end_contestants(hosts)
     try:
         said = test(hosts)
     except Failed as error:
-        expect(wanted in str(error), error)
+        expect(any(reason in str(error) for reason in reasons), error)
         end_contestants(hosts)
         return f"{test.__name__} fails: {error}"
     raise Failed(f"{test.__name__} passes: {said}")
 
 
 def without_gates(hosts: Hosts) -> str:
-    """U1: the drop-in has no conditions."""
+    """U1: the drop-in has no conditions. By U2, Redis may be killed before its first write."""
     with changed_raftctl(hosts, "raftctl/units/gate.c", "put_text(dir, is_service, &text);",
                          'put_text(dir, is_service, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'):
-        return failure_of(units.starts_on_a_standby, hosts, "two hosts accept writes")
+        return failure_of(units.starts_on_a_standby, hosts, "two hosts accept writes", "has started Redis")
 
 
 def without_the_guardian(hosts: Hosts) -> str:
