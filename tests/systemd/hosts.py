@@ -81,10 +81,10 @@ class Host:
                 stdin=subprocess.DEVNULL, stdout=console, stderr=subprocess.STDOUT,
                 env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"})  # as on a host, whatever this system has
         self.init = wait_until(lambda: self.find_init(process), 20, f"{self.name} has an init")
-        wait_until(lambda: self.run("systemctl", "is-system-running", check=False).strip() in ("running", "degraded"),
-                   30, f"{self.name} has booted")
         self.run("ip", "address", "add", f"{self.address}/24", "dev", "host0")
         self.run("ip", "link", "set", "host0", "up")
+        wait_until(lambda: self.run("systemctl", "is-system-running", check=False).strip() in ("running", "degraded"),
+                   30, f"{self.name} has booted")
 
     def reboot(self) -> None:
         assert self.process

@@ -41,7 +41,7 @@ def late_address(hosts: Hosts) -> str:
     began = time.monotonic()
     wait_until(lambda: host.run("systemctl", "is-active", "needs", check=False) == "active\n", 30, "it is started")
     took = time.monotonic() - began
-    host.conf().write_text(before)  # a host gets its address only after the boot
+    host.conf().write_text(before)
     host.run("systemctl", "stop", "needs")
     host.run("systemctl", "reset-failed", "raftd")
     return f"raftd-wait-online waited, all started {took:.1f} s after the address came"
