@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/ttl.h"
 
 struct block {
     struct call call;
@@ -261,6 +262,31 @@ raft_id call_member_mark(const struct call *call)
 void call_note_renewal(struct call *call)
 {
     ties_renew(&call->calls->ties, call_state(call), call->lease, call->owner);
+}
+
+/* The last four are the delays that a holder outlasts with TTLs of 1, 3, 2 and 10 s. */
+const uint32_t call_delay_bounds_ms[] = {25, 100, 200, 350, 700, 1200, 1400, 4000};
+
+void call_note_delay(const struct call *call)
+{
+    struct calls *calls = call->calls;
+    const struct timer *due = timers_find(&calls->renewals, call->lease);
+    const uint64_t ttl_ms = call->time.ttl_s * 1000;
+
+    if (due) {
+        const uint64_t delay_ms = calls->now - mono_earlier(due->at, call->began);
+
+        for (uint32_t i = 0; i < CALL_DELAY_BOUNDS; i++) {
+            calls->delays.within[i] += delay_ms <= call_delay_bounds_ms[i];
+        }
+        calls->delays.count++;
+        calls->delays.sum_ms += delay_ms;
+    }
+    timers_set(&calls->renewals, call->lease,
+               call->began + ttl_pace_ms(ttl_ms, ttl_is_short(ttl_ms)));
+    while ((due = timers_first(&calls->renewals)) && !state_lease(call_state(call), due->id)) {
+        timers_remove(&calls->renewals, due->id);
+    }
 }
 
 bool call_lacks_level(const struct call *call)

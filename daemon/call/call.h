@@ -14,6 +14,7 @@
 #include "call/pool.h"
 #include "call/ties.h"
 #include "node/node.h"
+#include "node/timers.h"
 #include "state/watch.h"
 
 enum {
@@ -186,6 +187,13 @@ struct calls_config {
     void *arg;
 };
 
+enum { CALL_DELAY_BOUNDS = 8 };
+extern const uint32_t call_delay_bounds_ms[CALL_DELAY_BOUNDS];
+
+struct call_delays { /* of the answers to holders of locks, since their renewals were due */
+    uint64_t within[CALL_DELAY_BOUNDS], count, sum_ms;
+};
+
 struct calls {
     struct calls_config config;
     mono_ms now;
@@ -194,6 +202,8 @@ struct calls {
     bool is_drained;          /* contestants on this member stay outside their lines */
     mono_ms review_at;
     struct call_count counts[CALL_KINDS];
+    struct call_delays delays;
+    struct timers renewals; /* when the next one of each holder of a lock is due */
     struct entrance entrances[CALLS_ENTRANCES_MAX];
     uint32_t entrances_count;
     struct call_slot {
@@ -246,6 +256,8 @@ const struct state *call_state(const struct call *call);
 raft_id call_member_mark(const struct call *call);
 /* Its client means to renew its `lease`. ASK_RENEW notes this, too, but a read before it may fail. */
 void call_note_renewal(struct call *call);
+void call_note_delay(
+    const struct call *call); /* its renewal tells the client that it holds a lock */
 bool call_lacks_level(const struct call *call); /* it needs level 2, and this node is at level 1 */
 struct buf *call_text(struct call *call);       /* empty, and shared by all steps */
 mono_ms call_patience(const struct call *call);

@@ -93,6 +93,7 @@ void calls_done(struct calls *calls)
 {
     each_call(calls, cut_at_stop);
     ties_done(&calls->ties);
+    timers_clear(&calls->renewals);
     mem_free(calls->slots);
     mem_cache_done(&calls->blocks);
     pool_done(&calls->scratch);

@@ -226,6 +226,9 @@ static void reply_standing(struct call *call)
     jw_str(&json, "cluster_id", UUID_TEXT(&cluster));
     native_put_standing(call, &own, &holder, &json);
     jw_object_end(&json);
+    if (holder.lease == call->lease) {
+        call_note_delay(call);
+    }
     plan_marks(call, 0);
     call_reply(call, json.out);
 }

@@ -86,22 +86,23 @@ bool known_names_us(const struct node *n, const struct peer_hello *hello)
 
 /* A voter refuses votes for the length of its own election timeout, not ours. Learners count,
  * because they may soon be voters. */
-uint32_t known_shortest_timeout(const struct node *n)
+struct known_timeouts known_timeouts(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    uint32_t shortest = n->config.raft.election_timeout_ms;
+    uint32_t shortest = n->config.raft.election_timeout_ms, longest = shortest;
 
     for (uint32_t i = 0; i < n->known.count; i++) {
         const struct peer_hello *hello = &n->known.items[i].hello;
         uint32_t theirs = membership_find(m, hello->id) ? hello->election_timeout_ms : 0;
         shortest = theirs && theirs < shortest ? theirs : shortest;
+        longest = theirs > longest ? theirs : longest;
     }
-    return shortest;
+    return (struct known_timeouts){shortest, longest};
 }
 
 void known_update_lease_base(struct node *n)
 {
-    raft_set_lease_base(n->raft, known_shortest_timeout(n));
+    raft_set_lease_base(n->raft, known_timeouts(n).shortest);
 }
 
 const struct peer_hello *node_peer_hello(const struct node *n, raft_id id)

@@ -43,7 +43,11 @@ const struct peer_binding *known_binding(const struct peer_hello *hello, raft_id
 /* Does the sender list this node, with this data directory, as a member? */
 bool known_names_us(const struct node *n, const struct peer_hello *hello);
 /* The shortest election timeout of the members limits every lease. */
-uint32_t known_shortest_timeout(const struct node *n);
+struct known_timeouts { /* the election timeouts of the members, as far as their hellos are known */
+    uint32_t shortest, longest;
+};
+
+struct known_timeouts known_timeouts(const struct node *n);
 void known_update_lease_base(struct node *n);
 /* A member that is known to run a release before 0.3.0; 0: none. */
 raft_id known_earlier_member(const struct node *n);

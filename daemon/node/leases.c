@@ -1,8 +1,8 @@
+#include "base/ttl.h"
 #include "node/internal.h"
 #include "state/own.h"
 
 enum {
-    TTL_MIN_MS = 2000,
     TTL_MIN_TIMEOUTS = 4,
     ASKS_MAX = 1024,     /* more are dropped, and their senders ask again */
     REVOKING_MAX = 1024, /* so that clients' writes do not wait behind all expired leases */
@@ -14,12 +14,13 @@ enum {
 static const mono_ms REVOKING = UINT64_MAX;        /* as a timer: the revocation is in the log */
 static const uint64_t ROUNDS = UINT64_C(1) << 63U; /* tokens below it belong to reads.c */
 
+/* An election may need any member, and a short TTL has no time to spare for a slower one. */
 uint64_t node_lease_ttl_s(const struct node *n, uint64_t wanted_ms)
 {
-    uint64_t ms = TTL_MIN_TIMEOUTS * (uint64_t)n->config.raft.election_timeout_ms;
+    const uint64_t timeout_ms =
+        ttl_is_short(wanted_ms) ? known_timeouts(n).longest : n->config.raft.election_timeout_ms;
+    const uint64_t ms = mono_later(TTL_MIN_TIMEOUTS * timeout_ms, wanted_ms);
 
-    ms = ms > TTL_MIN_MS ? ms : TTL_MIN_MS;
-    ms = ms > wanted_ms ? ms : wanted_ms;
     return (ms - 1) / 1000 + 1;
 }
 

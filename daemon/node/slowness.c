@@ -68,7 +68,7 @@ static uint64_t majority_ms(const struct node *n, bool of_votes, mono_ms now)
 /* A lease has to last until the next heartbeat is answered. It lasts 0.8 T, and delays vary. */
 bool slowness_of_answers(const struct node *n, mono_ms now, char *text, size_t size)
 {
-    uint32_t timeout_ms = known_shortest_timeout(n);
+    uint32_t timeout_ms = known_timeouts(n).shortest;
     uint64_t ms = majority_ms(n, false, now);
 
     if (ms == 0 || ms == UINT64_MAX ||

@@ -1,5 +1,7 @@
 #include "supervisor/deadline.h"
 
+#include "base/ttl.h"
+
 void deadline_init(struct deadline *d, uint64_t grace_ms)
 {
     *d = (struct deadline){.grace_ms = grace_ms, .ask_at = UINT64_MAX};
@@ -40,7 +42,7 @@ void deadline_skip_answer(struct deadline *d)
 
 void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now)
 {
-    uint64_t at = d->asked_at + remaining_ms / 4;
+    uint64_t at = d->asked_at + ttl_pace_ms(remaining_ms, d->is_short);
     uint64_t earliest = now + DEADLINE_PACE_MS;
 
     deadline_ask_by(d, at > earliest ? at : earliest);
@@ -109,18 +111,18 @@ uint64_t deadline_kill_at(const struct deadline *d)
     return before(d->ends_at, deadline_margin_ms(d));
 }
 
-/* At most a quarter of the claim is used to stop, although many programs need longer: the rest is
+/* Only a small part of the claim is used to stop, although many programs need longer: the rest is
  * the time in which raftd has to answer. */
 uint64_t deadline_term_at(const struct deadline *d)
 {
-    uint64_t quarter = d->longest_ms / 4;
+    uint64_t pace_ms = ttl_pace_ms(d->longest_ms, d->is_short);
 
-    return before(deadline_kill_at(d), quarter < d->grace_ms ? quarter : d->grace_ms);
+    return before(deadline_kill_at(d), pace_ms < d->grace_ms ? pace_ms : d->grace_ms);
 }
 
 uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now)
 {
     uint64_t open_ms = d->open ? now - d->asked_at : 0;
 
-    return open_ms >= d->longest_ms / 4 ? open_ms : 0;
+    return open_ms >= ttl_pace_ms(d->longest_ms, d->is_short) ? open_ms : 0;
 }

@@ -9,6 +9,8 @@
  *      asked                          term_at        kill_at   ends_at
  *        |------ longest_ms --------------|- quarter ---|- tenth -|
  *
+ * With a short TTL, each quarter is a tenth.
+ *
  * Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_DEADLINE_H
 #define RAFTD_SUPERVISOR_DEADLINE_H
@@ -42,6 +44,7 @@ struct deadline {
     uint64_t ends_at;    /* end of the claims: the program must not run after it */
     uint64_t asked_at;
     uint64_t ask_at; /* UINT64_MAX: not before deadline_wake() */
+    bool is_short;   /* as the TTL was that the user asked for */
     bool open;       /* a question is not answered yet */
     bool lost;
 };

@@ -29,7 +29,12 @@ uint32_t lifetime_linger_ms(const struct lifetime *l)
 
 uint64_t lifetime_put_by(const struct lifetime *l, uint64_t ends_at)
 {
-    return mono_left(lifetime_linger_ms(l), ends_at);
+    return mono_left(l->margin_ms ? 2 * l->margin_ms : lifetime_linger_ms(l), ends_at);
+}
+
+uint64_t lifetime_gone_by(const struct lifetime *l, uint64_t ends_at)
+{
+    return mono_later(lifetime_put_by(l, ends_at), l->put_at) + lifetime_linger_ms(l);
 }
 
 /* If no renewal comes, one last put uses the rest of the lease. */
@@ -45,9 +50,11 @@ static uint64_t next_put(const struct lifetime *l, uint64_t ends_at, uint64_t no
 }
 
 /* raftctl does not leave this to the kernel, whose timer stands still while the machine sleeps. */
-static uint64_t removal(const struct lifetime *l)
+uint64_t lifetime_removal(const struct lifetime *l, uint64_t ends_at)
 {
-    return l->put_at ? l->put_at + length_ms(l) : UINT64_MAX;
+    const uint64_t silent_at = l->margin_ms ? mono_left(l->margin_ms, ends_at) : UINT64_MAX;
+
+    return l->put_at ? mono_earlier(l->put_at + length_ms(l), silent_at) : UINT64_MAX;
 }
 
 enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uint64_t now)
@@ -55,12 +62,12 @@ enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uin
     if (now >= next_put(l, ends_at, now)) {
         return LIFETIME_PUT;
     }
-    return now >= removal(l) ? LIFETIME_REMOVE : LIFETIME_WAIT;
+    return now >= lifetime_removal(l, ends_at) ? LIFETIME_REMOVE : LIFETIME_WAIT;
 }
 
 uint64_t lifetime_due(const struct lifetime *l, uint64_t ends_at, uint64_t now)
 {
-    return mono_earlier(next_put(l, ends_at, now), removal(l));
+    return mono_earlier(next_put(l, ends_at, now), lifetime_removal(l, ends_at));
 }
 
 bool lifetime_put(struct lifetime *l, bool is_new, uint64_t now)

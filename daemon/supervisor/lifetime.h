@@ -5,6 +5,9 @@
  *       |------- seconds -------------|-- LIFETIME_LATE_MS --|
  *       |------------------------ linger --------------------|
  *
+ * A short TTL has no time for that. A filter then silences the address from ends_at - margin until it is
+ * surely gone, and the puts go on until ends_at - 2 * margin.
+ *
  * Pure: all times are arguments, on mono_now_ms()'s clock. Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_LIFETIME_H
 #define RAFTD_SUPERVISOR_LIFETIME_H
@@ -18,14 +21,14 @@ enum {
     LIFETIME_LATE_MS = 1250,
     LIFETIME_PUT_MS = 100, /* a put may return so long after lifetime_put_by() */
     LIFETIME_SECONDS_MAX = 2,
-    LIFETIME_TTL_MIN_MS = 3000,
 };
 
 enum lifetime_step { LIFETIME_WAIT, LIFETIME_PUT, LIFETIME_REMOVE };
 
 struct lifetime {
     uint32_t seconds;
-    uint64_t put_at; /* 0: the address is not there */
+    uint64_t margin_ms; /* 0: there is no filter */
+    uint64_t put_at;    /* 0: the address is not there */
     uint64_t announce_at, announce_ms;
 };
 
@@ -33,6 +36,9 @@ struct lifetime lifetime_of(uint64_t ttl_ms);
 uint32_t lifetime_linger_ms(const struct lifetime *l);
 /* A put must reach the kernel before this time. `ends_at` is the end of the lease. */
 uint64_t lifetime_put_by(const struct lifetime *l, uint64_t ends_at);
+/* When raftctl has to remove it, and when the kernel has done so after any put that came in time. */
+uint64_t lifetime_removal(const struct lifetime *l, uint64_t ends_at);
+uint64_t lifetime_gone_by(const struct lifetime *l, uint64_t ends_at);
 
 enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uint64_t now);
 /* When to ask again, unless `ends_at` changes. UINT64_MAX: never. */

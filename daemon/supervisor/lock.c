@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/human.h"
 #include "supervisor/standing.h"
 
 enum {
@@ -60,8 +61,18 @@ static void ask(const struct step *x)
 
 static enum deadline_verdict take_lease(const struct step *x)
 {
-    x->t->lease = x->in->answer.lease;
-    x->s->settings.ttl_ms = x->in->answer.ttl_ms ? x->in->answer.ttl_ms : x->s->settings.ttl_ms;
+    const struct answer *a = &x->in->answer;
+    uint64_t *ttl_ms = &x->s->settings.ttl_ms;
+
+    if (a->ttl_ms >= *ttl_ms + 1000) { /* not only to a whole second */
+        STEP_NOTE(
+            x,
+            "the TTL is %s instead of %s, so that the lock outlasts an election. For a shorter "
+            "one, lower election_timeout in [raft] on all members to a quarter of it",
+            human_duration_text(a->ttl_ms).text, human_duration_text(*ttl_ms).text);
+    }
+    x->t->lease = a->lease;
+    *ttl_ms = a->ttl_ms ? a->ttl_ms : *ttl_ms;
     deadline_skip_answer(&x->t->deadline);
     return DEADLINE_NONE;
 }

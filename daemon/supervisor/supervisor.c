@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/ttl.h"
 #include "supervisor/standing.h"
 #include "supervisor/words.h"
 
@@ -33,7 +34,8 @@ static void begin_tenure(struct supervisor *s)
     s->missing[0] = 0;
     s->retry = (struct retry){0};
     deadline_init(&s->tenure.deadline, s->settings.grace_ms);
-    for (uint32_t i = 0; i < s->settings.resources_count; i++) {
+    s->tenure.deadline.is_short = s->is_short;
+    for (uint32_t i = 0; !s->is_short && i < s->settings.resources_count; i++) {
         const uint64_t linger_ms = s->settings.resources[i].linger_ms;
         uint64_t *least_ms = &s->tenure.deadline.least_ms;
 
@@ -45,6 +47,7 @@ void supervisor_init(struct supervisor *s, const struct supervisor_settings *set
 {
     rd_assert(settings->resources_count - 1 < SUPERVISOR_RESOURCES_MAX);
     *s = (struct supervisor){.settings = *settings, .began = now};
+    s->is_short = settings->kind == &claim_of_lock && ttl_is_short(settings->ttl_ms);
     begin_tenure(s);
 }
 
@@ -371,11 +374,12 @@ static void talk(const struct step *x)
     }
 }
 
-/* S2. A resource that lingers has to be gone before the claim is. */
+/* S2. A resource that lingers has to be gone or silent before the claim ends. */
 static bool has_time_for(const struct step *x, const struct resource_traits *traits)
 {
     const struct deadline *d = &x->t->deadline;
-    const uint64_t needs_ms = traits->linger_ms ? traits->linger_ms + PREPARE_MS / 2 : 0;
+    const uint64_t linger_ms = d->is_short ? 2 * deadline_margin_ms(d) : traits->linger_ms;
+    const uint64_t needs_ms = traits->linger_ms ? linger_ms + PREPARE_MS / 2 : 0;
 
     return x->now < deadline_term_at(d) && x->now + needs_ms <= d->ends_at;
 }

@@ -36,7 +36,8 @@ enum phase {
 enum resource_state { RESOURCE_DOWN, RESOURCE_STARTING, RESOURCE_UP, RESOURCE_STOPPING };
 
 struct resource_traits { /* what ends it if raftctl is dead */
-    uint32_t linger_ms;  /* the kernel does, so long after the last process; 0: it ends with them */
+    uint32_t linger_ms;  /* the kernel does, so long after the last process; 0: it ends with them.
+                          * With a short TTL, it also does at deadline_kill_at() */
     bool outlasts_group; /* an empty control group proves nothing about it */
 };
 
@@ -102,6 +103,7 @@ struct supervisor { /* read only, outside this directory */
     struct tenure tenure;
     struct outcome outcome;
     mono_ms began;
+    bool is_short;    /* the lock's TTL was, before raftd raised it */
     uint64_t guarded; /* the entry that the last EFFECT_GUARD was for */
 
     enum { LINK_CLOSED, LINK_OPENING, LINK_OPEN } link;

@@ -3,10 +3,10 @@
 enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5, SILENT_MS = 1000, SHUN_MS = 10000 };
 
 /* A hand-over must be fast. */
-struct vacancy vacancy_begin(bool is_hand_over, uint64_t now)
+struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now)
 {
     return (struct vacancy){.began = now,
-                            .probes_left = is_hand_over ? 1 : PROBES,
+                            .probes_left = is_hand_over && !is_short ? 1 : PROBES,
                             .pause_ms = is_hand_over ? BRIEF_MS : PAUSE_MS};
 }
 

@@ -20,8 +20,8 @@ struct vacancy {
     uint64_t shunned_until, silent_at;
 };
 
-/* `is_hand_over`: raftctl has waited behind the previous holder. */
-struct vacancy vacancy_begin(bool is_hand_over, uint64_t now);
+/* `is_hand_over`: raftctl has waited behind the previous holder. `is_short`: the TTL is. */
+struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now);
 /* `is_answered`: since the last step. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now);
 

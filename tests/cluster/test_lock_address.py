@@ -38,7 +38,7 @@ class Host:
         keeper = stack.enter_context(subprocess.Popen(["unshare", "--net", "sh", "-c", "echo && exec cat"],
                                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         keeper.stdout.readline()
-        self.inside = ["nsenter", f"--net=/proc/{keeper.pid}/ns/net"]
+        self.pid, self.inside = keeper.pid, ["nsenter", f"--net=/proc/{keeper.pid}/ns/net"]
         ip(f"link add {self.port} up master lan type veth "
            f"peer name {self.interface} address {self.mac} netns {keeper.pid}")
         self.ip(f"link set {self.interface} up")
@@ -342,7 +342,7 @@ def test_refusals_come_before_the_line(lan):
         return job.err
 
     revision = lan.node.status()["revision"]
-    assert "Use --ttl 3s or more" in refusal(V4, "--ttl", "2s")
+    assert "use --ttl 3s or more" in refusal(V4, "--ttl", "2s", "--force")
     assert "is not an IP address" in refusal("10.9.0.100:80")
     assert "not the address of a host" in refusal("10.9.0.255")
     assert "not the address of a host" in refusal("224.0.0.1") and "of a host" in refusal("10.1.1.0/24")

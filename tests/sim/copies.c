@@ -87,6 +87,8 @@ static void give_deadline(struct copy *c, uint32_t number)
     if (!lingers(c, number) && c->sim->now < p->kill_at) {
         p->term_at = when(c, deadline_term_at(d));
         p->kill_at = when(c, deadline_kill_at(d));
+    } else if (lingers(c, number) && d->is_short) { /* the filter */
+        p->kill_at = when(c, deadline_kill_at(d));
     } else if (lingers(c, number) && clock_of(c) + LINGER_MS < d->ends_at) {
         p->kill_at = when(c, d->ends_at - SLACK_MS);
     }
@@ -241,6 +243,7 @@ static void begin(struct copy *c)
         settings.resources[i] = others[sim_dice(s, c->kind == &claim_of_lock ? 3 : 1)];
     }
     if (c->kind == &claim_of_lock) {
+        settings.ttl_ms -= 1000 * sim_dice(s, 3);
         settings.stays = sim_dice(s, 2);
         settings.doubt_ms = sim_dice(s, 2) * 500;
         settings.prefer_ms = 200 + sim_dice(s, 2000);

@@ -127,7 +127,7 @@ def systemd_hangs(host: Host) -> Iterator[None]:
 
 
 def kill_unit(host: Host) -> None:
-    host.shell(rf"echo 1 >'/sys/fs/cgroup/system.slice/system-raftd\x2dlock.slice/{LOCK}.service/cgroup.kill'")
+    host.shell(f"echo 1 >'/sys/fs/cgroup/system.slice/{LOCK}.service/cgroup.kill'")
 
 
 def free_the_units(hosts: Hosts) -> None:

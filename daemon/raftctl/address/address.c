@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "base/human.h"
 #include "base/mono.h"
+#include "base/ttl.h"
 #include "raftctl/address/announce.h"
 #include "raftctl/address/host.h"
 #include "raftctl/address/others.h"
@@ -16,6 +16,7 @@
 
 enum {
     LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */
+    LEFT_MS = 25,      /* between two looks at a copy that a killed holder has left */
     NO_LINK_MS = 1000, /* a holder outlasts this time without a link */
 };
 
@@ -64,6 +65,9 @@ static int take_off(struct address *a)
 {
     int code = *a->put_on ? netlink_remove(&a->cidr, *a->put_on) : 0;
 
+    if (code == 0 && *a->put_on && a->filter.handle) {
+        filter_remove(&a->filter, *a->put_on);
+    }
     a->lifetime.put_at = 0;
     *a->put_on = code ? *a->put_on : 0;
     return code;
@@ -124,13 +128,33 @@ static int put(struct address *a, uint64_t ends_at)
     return code;
 }
 
-static int not_put(const struct address *a, int code, struct ctl_error *e)
+/* Each time, because an interface may be new, or another program may have removed the filter. */
+static int put_filtered(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
-    return ctl_fail(e, -RD_EINVALID, "cannot add %s to %s: %s", cidr_text(&a->cidr).text,
-                    a->link.name, code == -ETIME ? "the lease ends too soon" : err_text(code));
+    *a->put_on = a->link.index;
+    if (a->filter.times && filter_attach(&a->filter, a->link.index, !a->lifetime.put_at, e)) {
+        return e->code;
+    }
+    const int code = put(a, ends_at);
+    if (code) {
+        (void)ctl_fail(e, -RD_EINVALID, "cannot add %s to %s: %s", cidr_text(&a->cidr).text,
+                       a->link.name, code == -ETIME ? "the lease ends too soon" : err_text(code));
+    }
+    return code;
 }
 
 /* ---- The address ---- */
+
+static void renew(struct resource *r, struct scene *c)
+{
+    const struct deadline *d = &c->supervisor->tenure.deadline;
+    struct address *a = r->self;
+
+    if (a->filter.times) {
+        a->lifetime.margin_ms = deadline_margin_ms(d);
+        filter_set(&a->filter, deadline_kill_at(d), lifetime_gone_by(&a->lifetime, d->ends_at));
+    }
+}
 
 static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
@@ -139,24 +163,33 @@ static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
     if (why_down(a)) {
         return ctl_fail(e, -RD_EINVALID, "the lock is given up: %s", a->why_down);
     }
-    int code = netlink_survey(&a->cidr, a->link.index, &s);
-    if (code == 0 && s.found_on) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "the lock is given up: this host has %s already. Use one lock for each "
-                        "address, and do not configure it in another way",
-                        cidr_text(&a->cidr).text);
+    const int code = netlink_survey(&a->cidr, a->link.index, &s);
+    if (code) {
+        return ctl_fail(e, -RD_EINVALID, "cannot list the addresses of this host: %s",
+                        err_text(code));
     }
-    code = code ? code : put(a, ends_at);
-    return code ? not_put(a, code, e) : 0;
+    if (s.found_on) {
+        (void)ctl_fail(e, -RD_EINVALID,
+                       "the lock is given up: this host has %s already. Use one lock for each "
+                       "address, and do not configure it in another way",
+                       cidr_text(&a->cidr).text);
+        return -EEXIST;
+    }
+    return put_filtered(a, ends_at, e);
 }
 
 /* Another host may succeed, and this one at its next start. */
-static void start(struct resource *r, struct scene *c)
+static void try_to_start(struct address *a, const struct scene *c)
 {
-    struct address *a = r->self;
+    struct resource *r = &a->resource;
+    const int code = put_first(a, c->supervisor->tenure.deadline.ends_at, &r->error);
 
-    a->gone_at = a->down_since = a->retry_at = 0;
-    if (put_first(a, c->supervisor->tenure.deadline.ends_at, &r->error)) {
+    if (code == -EEXIST && mono_now_ms() < a->waits_until) {
+        r->due = ctl_deadline(LEFT_MS);
+        return;
+    }
+    a->waits_until = 0;
+    if (code) {
         resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
         r->report.trouble.ending = ENDING_DIED;
         return;
@@ -168,10 +201,21 @@ static void start(struct resource *r, struct scene *c)
     (void)resource_report(r, EVENT_UP);
 }
 
+/* Only with a filter can the address outlast the lease of the previous holder on this host. */
+static void start(struct resource *r, struct scene *c)
+{
+    struct address *a = r->self;
+
+    a->gone_at = a->down_since = a->retry_at = 0;
+    a->waits_until = a->filter.times ? ctl_deadline(lifetime_linger_ms(&a->lifetime)) : 0;
+    renew(r, c);
+    try_to_start(a, c);
+}
+
 static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl_error *e)
 {
     const char *why = why_down(a);
-    int code = why ? -ENETDOWN : put(a, ends_at);
+    const int code = why ? ctl_fail(e, -RD_EINVALID, "%s", why) : put_filtered(a, ends_at, e);
 
     if (code == 0 || code == -ETIME) {
         a->down_since = code ? a->down_since : 0;
@@ -179,10 +223,7 @@ static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl
     }
     a->down_since = a->down_since ? a->down_since : now;
     a->retry_at = now + LOOK_MS;
-    if (now < a->down_since + NO_LINK_MS) {
-        return 0;
-    }
-    return why ? ctl_fail(e, -RD_EINVALID, "%s", why) : not_put(a, code, e);
+    return now < a->down_since + NO_LINK_MS ? 0 : code;
 }
 
 /* The address stays while the program stops, unless the next holder may be starting. */
@@ -200,7 +241,8 @@ static void keep(struct address *a, const struct tenure *t, uint64_t now)
     if (a->prober >= 0 && a->lifetime.put_at) {
         others_watch(a, now);
     }
-    r->due = mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at);
+    r->due = mono_earlier(mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at),
+                          a->filter.times ? lifetime_removal(&a->lifetime, ends_at) : UINT64_MAX);
 }
 
 /* If the removal fails, the kernel's has to be awaited. */
@@ -227,6 +269,8 @@ static void turn(struct resource *r, struct scene *c)
 
     if (a->gone_at) {
         make_sure_it_is_gone(a, mono_now_ms());
+    } else if (a->waits_until) {
+        try_to_start(a, c);
     } else {
         keep(a, &c->supervisor->tenure, mono_now_ms());
     }
@@ -268,7 +312,7 @@ static int parse(struct address *a, const char *text, struct ctl_error *e)
 
 static int open_sockets(struct address *a, bool probes, struct ctl_error *e)
 {
-    a->announcer = host_open(&a->cidr, e);
+    a->announcer = host_open(&a->cidr, a->filter.handle, e);
     if (a->announcer < 0) {
         return a->announcer;
     }
@@ -282,12 +326,12 @@ static int open_sockets(struct address *a, bool probes, struct ctl_error *e)
                        cidr_text(&a->cidr).text, err_text(a->prober));
         return host_refuse(a->prober, e);
     }
-    return 0;
+    return a->filter.handle ? filter_load(&a->filter, &a->cidr, e) : 0;
 }
 
 /* A trouble of the network may pass, so only --dry-run refuses it. */
 static int open_one(struct addresses *all, struct address *a, const struct invocation *inv,
-                    struct ctl_error *e)
+                    bool is_short, struct ctl_error *e)
 {
     int code = parse(a, inv->addresses.text[a - all->items], e);
 
@@ -298,6 +342,9 @@ static int open_one(struct addresses *all, struct address *a, const struct invoc
         }
     }
     code = code ? code : find(a, e);
+    if (is_short || inv->set[OPT_CLEAN_UP]) { /* its record has the TTL as raftd has raised it */
+        filter_init(&a->filter, &a->cidr);
+    }
     if (inv->set[OPT_CLEAN_UP]) {
         *a->put_on = code ? 0 : a->link.index;
         return 0;
@@ -312,17 +359,16 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
                    struct ctl_error *e)
 {
     static const struct resource_kind kind = {
-        .why_unfit = why_unfit, .start = start, .turn = turn, .stop = stop};
+        .why_unfit = why_unfit, .start = start, .turn = turn, .renew = renew, .stop = stop};
 
     if (!inv->addresses.count) {
         return 0;
     }
-    if (ttl_ms < LIFETIME_TTL_MIN_MS) {
+    if (ttl_is_short(ttl_ms) && inv->set[OPT_FORCE]) {
         (void)ctl_fail(e, -RD_EINVALID,
-                       "--ttl %s is too short for --address: the kernel could not remove the "
-                       "address before the lease ends. Use --ttl %ds or more",
-                       human_duration_text(ttl_ms).text, LIFETIME_TTL_MIN_MS / 1000);
-        return lock_file_blame(inv, inv->line[OPT_TTL], e);
+                       "--force does not work with a TTL below 3s, because a new holder then has "
+                       "to look for the previous one. Leave it out, or use --ttl 3s or more");
+        return lock_file_blame(inv, inv->line[OPT_FORCE], e);
     }
     uint32_t *shared = mmap(NULL, OPTION_VALUES_MAX * sizeof *shared, PROT_READ | PROT_WRITE,
                             MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -340,7 +386,7 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
                               .prober = -1,
                               .put_on = &shared[all->count]};
         a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
-        if (open_one(all, a, inv, e)) {
+        if (open_one(all, a, inv, ttl_is_short(ttl_ms), e)) {
             return lock_file_blame(inv, inv->addresses.line[all->count], e);
         }
     }

@@ -3,6 +3,7 @@
 #ifndef RAFTD_RAFTCTL_ADDRESS_ADDRESS_H
 #define RAFTD_RAFTCTL_ADDRESS_ADDRESS_H
 
+#include "raftctl/address/filter.h"
 #include "raftctl/address/netlink.h"
 #include "raftctl/address/source.h"
 #include "raftctl/process/resource.h"
@@ -15,6 +16,7 @@ struct address {
     struct link link;
     const char *interface; /* its name; NULL: it is found by the subnet */
     struct lifetime lifetime;
+    struct filter filter; /* only with a short TTL; otherwise its handle is 0 */
     int announcer;
     int prober;                 /* -1 with --force */
     uint64_t probe_at, warn_at; /* of a holder; warn_at is 0 until its first probe */
@@ -24,6 +26,8 @@ struct address {
     bool told_unannounced;
     uint64_t down_since; /* 0: the link works */
     uint64_t retry_at;
+    uint64_t
+        waits_until;  /* for the end of a copy that a killed holder has left; 0: it does not wait */
     uint64_t gone_at; /* the kernel has removed it by then; 0: it is not being stopped */
     int not_removed;  /* the error of the first removal */
     char why_down[128];

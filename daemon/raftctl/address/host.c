@@ -124,22 +124,24 @@ int host_find(const char *interface, struct cidr *c, struct link *link, struct c
 /* ---- Capabilities ---- */
 
 /* A capability that is not inheritable is not ambient either. This process keeps it. */
-static void keep_from_programs(void)
+static void keep_from_programs(bool has_filter)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
 
     if (syscall(SYS_capget, &header, sets) == 0) {
         sets[0].inheritable &= ~(1U << CAP_NET_ADMIN | 1U << CAP_NET_RAW);
+        sets[CAP_TO_INDEX(CAP_BPF)].inheritable &=
+            has_filter ? ~(uint32_t)CAP_TO_MASK(CAP_BPF) : ~0U;
         (void)syscall(SYS_capset, &header, sets);
     }
 }
 
-int host_open(const struct cidr *c, struct ctl_error *e)
+int host_open(const struct cidr *c, bool has_filter, struct ctl_error *e)
 {
     int code = netlink_may_change();
     int fd = code ? code : announce_open(c);
 
-    keep_from_programs();
+    keep_from_programs(has_filter);
     return fd < 0 ? refuse_socket(fd, e) : fd;
 }

@@ -11,8 +11,8 @@
 int host_find(const char *interface, struct cidr *c, struct link *link, struct ctl_error *e);
 
 /* Checks that this process may change and announce addresses, and keeps its programs from inheriting
- * the capabilities for that. Returns a socket for announce(), or the error. */
-int host_open(const struct cidr *c, struct ctl_error *e);
+ * the capabilities for that, and for a filter. Returns a socket for announce(), or the error. */
+int host_open(const struct cidr *c, bool has_filter, struct ctl_error *e);
 
 /* Gives the error the exit status for this -errno, which depends on whether it can pass. Returns e->code. */
 int host_refuse(int code, struct ctl_error *e);

@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include <linux/ip.h>
+#include <linux/pkt_cls.h>
 #include <linux/rtnetlink.h>
 
+#include "base/mem.h"
 #include "raftctl/address/timely.h"
 #include "supervisor/lifetime.h"
 
@@ -120,6 +122,32 @@ int netlink_link(uint32_t index, const char *name, struct link *out)
     return ask(&r);
 }
 
+static int take_sender(const struct nlmsghdr *m, void *arg)
+{
+    const struct ifinfomsg *info = mnl_nlmsg_get_payload(m);
+    struct links *all = arg;
+
+    if ((uint32_t)info->ifi_index == all->own ||
+        (!(info->ifi_flags & IFF_LOOPBACK) && !attribute(m, sizeof *info, IFLA_MASTER, 1))) {
+        all->indexes = mem_grow(all->indexes, all->count, &all->capacity, sizeof *all->indexes);
+        all->indexes[all->count++] = (uint32_t)info->ifi_index;
+    }
+    return MNL_CB_OK;
+}
+
+int netlink_links(struct links *out)
+{
+    struct request r = {.take = take_sender, .arg = out};
+    int code = -EINTR;
+
+    (void)begin(&r, RTM_GETLINK, NLM_F_DUMP, sizeof(struct ifinfomsg));
+    mnl_attr_put_u32(&r.head, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    for (int i = 0; i < LIST_ATTEMPTS && code == -EINTR; i++) {
+        code = ask(&r);
+    }
+    return code;
+}
+
 int netlink_keep_secondaries(uint32_t index)
 {
     static const uint16_t path[] = {IFLA_AF_SPEC, AF_INET, IFLA_INET_CONF};
@@ -137,6 +165,52 @@ int netlink_keep_secondaries(uint32_t index)
         mnl_attr_nest_end(&r.head, nests[--depth]);
     }
     return ask(&r);
+}
+
+/* ---- Filters ---- */
+
+int netlink_put_hook(uint32_t index)
+{
+    struct request r = {0};
+    struct tcmsg *tc = begin(&r, RTM_NEWQDISC, NLM_F_CREATE, sizeof *tc);
+
+    *tc = (struct tcmsg){
+        .tcm_ifindex = (int)index, .tcm_handle = TC_H_MAJ(TC_H_CLSACT), .tcm_parent = TC_H_CLSACT};
+    mnl_attr_put_strz(&r.head, TCA_KIND, "clsact");
+    return ask(&r);
+}
+
+static void begin_filter(struct request *r, uint16_t type, uint16_t flags, uint32_t index,
+                         uint32_t handle)
+{
+    struct tcmsg *tc = begin(r, type, flags, sizeof *tc);
+
+    *tc = (struct tcmsg){.tcm_ifindex = (int)index,
+                         .tcm_handle = handle,
+                         .tcm_parent = TC_H_MAKE(TC_H_CLSACT, TC_H_MIN_EGRESS),
+                         .tcm_info = 1U << 16U | htons(ETH_P_ALL)}; /* the priority is 1 */
+    mnl_attr_put_strz(&r->head, TCA_KIND, "bpf");
+}
+
+int netlink_put_filter(uint32_t index, uint32_t handle, int program, bool replaces)
+{
+    struct request r = {0};
+
+    begin_filter(&r, RTM_NEWTFILTER, NLM_F_CREATE | (replaces ? 0 : NLM_F_EXCL), index, handle);
+    struct nlattr *options = mnl_attr_nest_start(&r.head, TCA_OPTIONS);
+    mnl_attr_put_u32(&r.head, TCA_BPF_FD, (uint32_t)program);
+    mnl_attr_put_strz(&r.head, TCA_BPF_NAME, "raftctl");
+    mnl_attr_put_u32(&r.head, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
+    mnl_attr_nest_end(&r.head, options);
+    return ask(&r);
+}
+
+void netlink_remove_filter(uint32_t index, uint32_t handle)
+{
+    struct request r = {0};
+
+    begin_filter(&r, RTM_DELTFILTER, 0, index, handle);
+    (void)ask(&r);
 }
 
 /* ---- The addresses of the host ---- */

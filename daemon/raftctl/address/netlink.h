@@ -23,6 +23,20 @@ struct link {
 /* By its index, or by its name if that is 0. -ENODEV: there is none. */
 int netlink_link(uint32_t index, const char *name, struct link *out);
 
+struct links {         /* through which this host sends: not lo, and no port of a bridge or bond */
+    uint32_t own;      /* this one counts in any case */
+    uint32_t *indexes; /* the caller frees them, also after an error. One may be there twice */
+    uint32_t count, capacity;
+};
+
+int netlink_links(struct links *out);
+
+/* The qdisc clsact, unless it is there. -EINVAL: one of the kind ingress is in its place. */
+int netlink_put_hook(uint32_t index);
+/* A BPF program, as the first of the egress filters. -EEXIST: it is there, and `replaces` is false. */
+int netlink_put_filter(uint32_t index, uint32_t handle, int program, bool replaces);
+void netlink_remove_filter(uint32_t index, uint32_t handle);
+
 struct survey {         /* of the addresses of this host, for one address and one interface */
     uint32_t found_on;  /* an interface that has the address; 0: none */
     uint32_t found_s;   /* the rest of its lifetime; UINT32_MAX: it has no end */

@@ -64,9 +64,10 @@ static const char *why_taken(struct resource *r, struct scene *c)
 
 static void start(struct resource *r, struct scene *c)
 {
+    const struct tenure *t = &c->supervisor->tenure;
     struct addresses *all = r->self;
 
-    all->vacancy = vacancy_begin(c->supervisor->tenure.has_waited, mono_now_ms());
+    all->vacancy = vacancy_begin(t->has_waited, t->deadline.is_short, mono_now_ms());
     all->told_answered = false;
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         a->probe_at = all->vacancy.began + VACANCY_DOUBT_MS;

@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
@@ -401,6 +403,18 @@ static _Noreturn void guardian_run(struct guardian *g, const struct spawn *comma
     _exit(0);
 }
 
+/* A unit can raise the priority of raftctl alone, with SCHED_RESET_ON_FORK. Its guardian needs it, too. */
+static void share_priority(pid_t pid)
+{
+    const int policy = sched_getscheduler(0);
+    struct sched_param param;
+
+    if (policy > 0 && policy & SCHED_RESET_ON_FORK && sched_getparam(0, &param) == 0 &&
+        sched_setscheduler(pid, policy, &param) == 0) {
+        (void)setpriority(PRIO_PROCESS, (id_t)pid, getpriority(PRIO_PROCESS, 0));
+    }
+}
+
 int guard_start(const struct spawn *command, const struct guard_times *times, uint64_t grace_ms,
                 struct guard *out)
 {
@@ -427,6 +441,7 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
     if (!command->argv) {
         (void)setpgid(pid, pid);
     }
+    share_priority(pid);
     (void)close(gate);
     *out = (struct guard){.pid = pid, .fd = ends[0]};
     return 0;

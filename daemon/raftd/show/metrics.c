@@ -110,6 +110,17 @@ static void put_requests(struct buf *out, const struct metric *m, const struct m
     put_results(out, m->name, "change", v->counts.changes);
 }
 
+static void put_delays(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    for (uint32_t i = 0; i < CALL_DELAY_BOUNDS; i++) {
+        buf_printf(out, "%s_bucket{le=\"%g\"} %" PRIu64 "\n", m->name, call_delay_bounds_ms[i] / MS,
+                   v->delays.within[i]);
+    }
+    buf_printf(out, "%s_bucket{le=\"+Inf\"} %" PRIu64 "\n", m->name, v->delays.count);
+    buf_printf(out, "%s_sum %.3f\n", m->name, (double)v->delays.sum_ms / MS);
+    buf_printf(out, "%s_count %" PRIu64 "\n", m->name, v->delays.count);
+}
+
 /* ---- One series for each member; only the leader knows their progress ---- */
 
 static void put_members(struct buf *out, const struct metric *m, const struct metrics_view *v)
@@ -253,6 +264,7 @@ static const struct metric metrics[] = {
     {"raftd_lock_stuck", GAUGE, "1 while the holder of a lock cannot stop its work, and so keeps the lock.", LOCKS(is_stuck)},
     {"raftd_lock_changes_total", COUNTER, "How often a lock got a new holder.", LOCKS(holders)},
     {"raftd_lock_failures_total", COUNTER, "Holders of a lock that died, failed their check, or whose lease expired.", LOCKS(failures)},
+    {"raftd_lock_renewal_delay_seconds", "histogram", "Time from when a renewal of raftctl lock was due until this node answered that holder. It outlasts 0.7 of a TTL below 3 s, and 0.4 of a longer one.", BY(put_delays)},
     {"raftd_locks_left_out", GAUGE, "Held locks that have no series, because of the limit of names or of [http] show_locks.", BY(put_left_out)},
     {"raftd_locks_abandoned", GAUGE, "Abandoned locks (status: abandoned_locks), also if [http] show_locks is no.", NUMBER(status.abandoned_locks)},
     {"raftd_locks_no_standby", GAUGE, "Services without a standby (status: no_standby_locks), also if [http] show_locks is no.", NUMBER(status.no_standby_locks)},

@@ -17,6 +17,7 @@ struct metrics_view {
     struct api_stats api;
     struct dns_stats dns;
     struct call_count writes, reads;
+    struct call_delays delays;
     uint64_t watches_cancelled; /* these three of the admin socket */
     uint32_t watches, holders;
     uint64_t group_leases, group_revocations;

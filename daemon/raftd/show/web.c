@@ -194,6 +194,7 @@ static void put_metrics(void *server, struct buf *out)
         .counts = s->counts,
         .writes = s->calls.counts[CALL_WRITE],
         .reads = s->calls.counts[CALL_READ],
+        .delays = s->calls.delays,
         .watches_cancelled = s->socket->watches_cancelled,
         .dns = dns_stats_get(s->dns),
         .watches = s->watches,

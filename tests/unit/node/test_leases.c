@@ -102,19 +102,26 @@ static void beat_faster(raft_id id, struct node_config *c)
     c->raft.heartbeat_ms = 50;
 }
 
-static void a_ttl_is_at_least_two_seconds_and_four_timeouts(void **state)
+static void a_ttl_is_at_least_four_timeouts(void **state)
 {
-    struct rig *g = cluster(state, 2, 1);
+    struct rig *g = cluster(state, 2, 2);
 
     g->configure = beat_faster;
     g->timeout_ms[1] = 200;
-    g->timeout_ms[2] = 1001;
+    g->timeout_ms[2] = 250;
     rig_restart(g, 1);
     rig_restart(g, 2);
-    assert_int_equal(node_lease_ttl_s(g->nodes[1], 0), 2);
+    rig_run(g, 1000);
+    assert_int_equal(node_lease_ttl_s(g->nodes[1], 0), 1);
     assert_int_equal(node_lease_ttl_s(g->nodes[1], 2000), 2);
     assert_int_equal(node_lease_ttl_s(g->nodes[1], 2001), 3);
-    assert_int_equal(node_lease_ttl_s(g->nodes[2], 1), 5);
+    g->timeout_ms[2] = 1001;
+    rig_restart(g, 2);
+    rig_run(g, 1000);
+    assert_int_equal(node_lease_ttl_s(g->nodes[2], 3000), 5);
+    assert_int_equal(node_lease_ttl_s(g->nodes[1], 1000),
+                     5); /* a short one outlasts the slowest member */
+    assert_int_equal(node_lease_ttl_s(g->nodes[1], 3000), 3);
 }
 
 static void expiry_spares_an_id_that_was_granted_again(void **state)
@@ -704,7 +711,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         rig_test(a_lease_expires_with_its_keys),
         rig_test(a_single_voter_renews_and_revokes),
-        rig_test(a_ttl_is_at_least_two_seconds_and_four_timeouts),
+        rig_test(a_ttl_is_at_least_four_timeouts),
         rig_test(expiry_spares_an_id_that_was_granted_again),
         rig_test(each_member_renews_without_an_entry),
         rig_test(a_question_for_the_time_does_not_renew),

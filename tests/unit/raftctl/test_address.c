@@ -95,12 +95,47 @@ static void live(uint64_t ttl_ms, uint64_t answer_ms, uint32_t count)
 static void lasts_while_renewals_come_and_ends_before_the_lease(void **state)
 {
     (void)state;
-    for (uint64_t ttl_ms = LIFETIME_TTL_MIN_MS; ttl_ms <= 20000; ttl_ms += 1000) {
+    for (uint64_t ttl_ms = 3000; ttl_ms <= 20000; ttl_ms += 1000) {
         for (uint64_t answer_ms = 0; answer_ms <= 650; answer_ms += 13) {
             live(ttl_ms, answer_ms, 0);
             live(ttl_ms, answer_ms, 20);
         }
     }
+}
+
+/* Renewals come until `lost_at`. The filter is silent from the removal until the kernel has done it, too. */
+static void with_a_filter_it_lasts_until_a_tenth_is_left(void **state)
+{
+    (void)state;
+    for (uint64_t ttl_ms = 1000; ttl_ms <= 4000; ttl_ms += 1000) {
+        for (uint64_t lost_at = 100000; lost_at < 103000; lost_at += 37) {
+            struct lifetime l = {.seconds = 1, .margin_ms = ttl_ms / 10};
+            uint64_t now = 100000, ends_at = now + ttl_ms;
+            enum lifetime_step step;
+
+            for (; (step = lifetime_step(&l, ends_at, now)) != LIFETIME_REMOVE; now++) {
+                ends_at = now <= lost_at && now % l.margin_ms == 0 ? now + ttl_ms : ends_at;
+                if (step == LIFETIME_PUT) {
+                    assert_true(now < ends_at - 2 * l.margin_ms);
+                    (void)lifetime_put(&l, !l.put_at, now);
+                }
+                assert_true(l.put_at + lifetime_linger_ms(&l) <= lifetime_gone_by(&l, ends_at));
+                assert_true(l.put_at + lifetime_linger_ms(&l) <= lifetime_gone_by(&l, now));
+            }
+            assert_in_range(ends_at - now, l.margin_ms, l.margin_ms + 1);
+        }
+    }
+}
+
+static void with_a_short_ttl_a_hand_over_probes_three_times(void **state)
+{
+    struct vacancy v = vacancy_begin(true, true, 1000);
+
+    (void)state;
+    for (uint64_t now = 1000; now < 1015; now++) {
+        assert_int_equal(vacancy_step(&v, false, now), now % 5 ? VACANCY_WAIT : VACANCY_PROBE);
+    }
+    assert_int_equal(vacancy_step(&v, false, 1015), VACANCY_FREE);
 }
 
 static void is_not_put_after_a_pause(void **state)
@@ -175,7 +210,7 @@ enum { WON_AT = 100000 };
 /* Another host answers for `answers_ms`. Returns the time until the verdict. */
 static uint64_t vetted(bool is_hand_over, uint64_t answers_ms, enum vacancy_step verdict)
 {
-    struct vacancy v = vacancy_begin(is_hand_over, WON_AT);
+    struct vacancy v = vacancy_begin(is_hand_over, false, WON_AT);
     uint64_t now = WON_AT;
     enum vacancy_step step = vacancy_step(&v, false, now);
 
@@ -191,7 +226,7 @@ static uint64_t vetted(bool is_hand_over, uint64_t answers_ms, enum vacancy_step
 static void only_a_lasting_answer_refuses_the_address(void **state)
 {
     const struct lifetime longest = lifetime_of(60000);
-    struct vacancy paused = vacancy_begin(false, WON_AT);
+    struct vacancy paused = vacancy_begin(false, false, WON_AT);
 
     (void)state;
     assert_int_equal(vetted(false, 0, VACANCY_FREE), 210);
@@ -205,7 +240,7 @@ static void only_a_lasting_answer_refuses_the_address(void **state)
 
 static uint64_t shunned_ms(uint64_t answers_ms)
 {
-    struct vacancy v = vacancy_begin(false, WON_AT);
+    struct vacancy v = vacancy_begin(false, false, WON_AT);
     uint64_t now = WON_AT;
 
     assert_false(vacancy_is_shunned(&v, true, now));
@@ -230,6 +265,8 @@ int main(void)
         cmocka_unit_test(reads_the_usual_spellings),
         cmocka_unit_test(knows_subnets_and_hosts),
         cmocka_unit_test(lasts_while_renewals_come_and_ends_before_the_lease),
+        cmocka_unit_test(with_a_filter_it_lasts_until_a_tenth_is_left),
+        cmocka_unit_test(with_a_short_ttl_a_hand_over_probes_three_times),
         cmocka_unit_test(is_not_put_after_a_pause),
         cmocka_unit_test(announcements_become_rare),
         cmocka_unit_test(only_a_lasting_answer_refuses_the_address),

@@ -124,6 +124,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .answer = {.to = choice(line, queries, COUNT(queries)),
                    .has_more = has(line, "more"),
                    .lease = number(line, "lease=", 0),
+                   .ttl_ms = number(line, "ttl=", 0),
                    .revision = number(line, "revision=", 0),
                    .holds = has(line, "holds"),
                    .fence = number(line, "fence=", 0),

@@ -1,0 +1,28 @@
+/* filter.h - a BPF program on tc's egress hook, with which the kernel silences an address at a deadline.
+ *
+ * It drops IP, ARP and neighbour discovery from the address, but only between two times. So it needs no
+ * process, and does nothing if it is forgotten. Linux answers for an address on each interface, so each
+ * one gets the filter. The functions return 0 or the error. Threads: one. */
+#ifndef RAFTD_RAFTCTL_ADDRESS_FILTER_H
+#define RAFTD_RAFTCTL_ADDRESS_FILTER_H
+
+#include "raftctl/address/cidr.h"
+#include "raftctl/client/error.h"
+
+struct filter {
+    int program;
+    uint32_t handle;          /* the same in each process, for one address */
+    volatile uint64_t *times; /* NULL: it is not loaded */
+};
+
+void filter_init(struct filter *f, const struct cidr *c); /* enough for filter_remove() */
+/* Also tries it out on this host. */
+int filter_load(struct filter *f, const struct cidr *c, struct ctl_error *e);
+/* On mono_now_ms()'s clock. */
+void filter_set(const struct filter *f, uint64_t from, uint64_t until);
+/* To each interface that lacks it. `own` is that of the address. `replaces`: also a filter that an earlier
+ * process has left. */
+int filter_attach(const struct filter *f, uint32_t own, bool replaces, struct ctl_error *e);
+void filter_remove(const struct filter *f, uint32_t own);
+
+#endif
