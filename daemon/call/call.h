@@ -14,7 +14,7 @@
 #include "call/pool.h"
 #include "call/ties.h"
 #include "node/node.h"
-#include "node/timers.h"
+#include "state/timers.h"
 #include "state/watch.h"
 
 enum {

@@ -49,7 +49,7 @@
 #include "node/quota.h"
 #include "node/proposals.h"
 #include "node/writes.h"
-#include "node/timers.h"
+#include "state/timers.h"
 #include "node/stopwatches.h"
 #include "node/leases.h"
 #include "node/invitations.h"

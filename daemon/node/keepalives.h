@@ -6,8 +6,8 @@
 #ifndef RAFTD_NODE_KEEPALIVES_H
 #define RAFTD_NODE_KEEPALIVES_H
 
-#include "node/timers.h"
 #include "node/types.h"
+#include "state/timers.h"
 
 struct node;
 

@@ -3,9 +3,9 @@
 #ifndef RAFTD_NODE_LEASES_H
 #define RAFTD_NODE_LEASES_H
 
-#include "node/timers.h"
 #include "node/types.h"
 #include "raft/raft.h"
+#include "state/timers.h"
 
 struct node;
 

@@ -7,7 +7,7 @@ node_sources = files(
   'leader_report.c', 'health.c', 'address.c', 'locks/eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c', 'trust.c',
   # Requests of clients
   'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
-  'timers.c', 'stopwatches.c', 'leases.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',
+  'stopwatches.c', 'leases.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',
   # The history of locks

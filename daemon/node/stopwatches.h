@@ -16,8 +16,8 @@
 #ifndef RAFTD_NODE_STOPWATCHES_H
 #define RAFTD_NODE_STOPWATCHES_H
 
-#include "node/timers.h"
 #include "state/state.h"
+#include "state/timers.h"
 
 struct node;
 

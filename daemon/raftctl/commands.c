@@ -339,7 +339,7 @@ const struct command command_table[] = {
      .details =
          "When a lease expires or is removed, its keys are deleted. It expires one TTL after its "
          "last renewal. A change of the leader can extend it, and never ends it early. raftd "
-         "raises the TTL to whole seconds, and to at least 2s and four election timeouts.",
+         "raises the TTL to whole seconds, and to at least four election timeouts: 2s by default.",
      .examples = "  lease=$(raftctl add-lease --ttl 10s)\n"
                  "  raftctl put workers/a up --lease $lease\n"
                  "  while sleep 3; do raftctl renew-lease $lease; [ $? != 7 ] || break; done\n",

@@ -119,8 +119,7 @@ static void a_ttl_is_at_least_four_timeouts(void **state)
     rig_restart(g, 2);
     rig_run(g, 1000);
     assert_int_equal(node_lease_ttl_s(g->nodes[2], 3000), 5);
-    assert_int_equal(node_lease_ttl_s(g->nodes[1], 1000),
-                     5); /* a short one outlasts the slowest member */
+    assert_int_equal(node_lease_ttl_s(g->nodes[1], 1000), 5); /* by the slowest member */
     assert_int_equal(node_lease_ttl_s(g->nodes[1], 3000), 3);
 }
 

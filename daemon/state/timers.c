@@ -1,4 +1,4 @@
-#include "node/timers.h"
+#include "state/timers.h"
 
 static int by_id(const struct timer *a, const struct timer *b)
 {

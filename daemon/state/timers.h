@@ -1,8 +1,8 @@
 /* timers.h - one timer for each key lease, found by id and by time. Each call takes O(log n). */
-#ifndef RAFTD_NODE_TIMERS_H
-#define RAFTD_NODE_TIMERS_H
+#ifndef RAFTD_STATE_TIMERS_H
+#define RAFTD_STATE_TIMERS_H
 
-#include "raft/types.h"
+#include "base/mono.h"
 #include "state/tree.h"
 
 struct timer {
