@@ -77,7 +77,7 @@ class Host:
                 [*self.in_cgroup(), "nsenter", f"--net=/run/netns/{self.namespace}", "systemd-nspawn", "--quiet",
                  "--register=no", *(["--keep-unit"] if self.cgroups else []), f"--directory={self.root}",
                  f"--machine=rd{os.getpid()}-{self.number}", f"--hostname={self.name}", "--boot",
-                 "--network-bridge=raftd-test", "--console=pipe"],
+                 "--network-bridge=raftd-test", "--system-call-filter=bpf", "--console=pipe"],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=subprocess.STDOUT,
                 env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"})  # as on a host, whatever this system has
         self.init = wait_until(lambda: self.find_init(process), 20, f"{self.name} has an init")

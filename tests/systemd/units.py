@@ -280,6 +280,23 @@ def raftctl_frozen(hosts: Hosts) -> str:
     return str(observer)
 
 
+def short_ttl(hosts: Hosts) -> str:
+    """The template has the rights for the filter, and only raftd, raftctl and its guardians have a raised priority."""
+    with redis(hosts, "ttl = 2s\n") as (holder, observer):
+        nice = {tuple(line.split()) for line in holder.run("ps", "-eo", "comm=,ni=").splitlines()}
+        expect({("raftd", "-15"), ("raftctl", "-15"), ("exec-guard", "-15"), ("exec-check", "0"),
+                ("redis-server", "0")} <= nice, nice)
+        expect("raftctl" in holder.shell("tc filter show dev host0 egress"), "the holder has the filter")
+        with cut_off(holder):
+            kill_unit(holder)
+            observer.await_move(holder)
+        wait_until(lambda: not holder.shell("tc filter show dev host0 egress"), 10, "the filter is removed")
+        holder = await_holder(hosts)
+        with cut_off(holder):
+            observer.await_move(holder)
+    return str(observer)
+
+
 def new_slice(hosts: Hosts) -> str:
     """A restart moves Redis to another control group. The guardian has to know that."""
     with redis(hosts) as (holder, _), drop_in(holder, REDIS, ""):
@@ -513,5 +530,5 @@ def removal_of_a_holder(hosts: Hosts) -> str:
 TESTS: list[Callable[[Hosts], str]] = [
     first_enabling, step_downs, time_of_a_move, restart_on_the_holder, upgrade_of_raftd, starts_on_a_standby,
     overridden_gate, refused_units, bad_file, broken_nginx, nginx_as_a_unit, other_kinds_of_units, failed_unit,
-    host_cut_off, raftctl_frozen, new_slice, systemd_hung, power_cut, drained_in_turn, busy_mount, ignored_sigterm,
-    raftctl_killed, unit_killed, unit_killed_unnoticed, helpers_killed, shutdown, removal_of_a_holder]
+    host_cut_off, raftctl_frozen, short_ttl, new_slice, systemd_hung, power_cut, drained_in_turn, busy_mount,
+    ignored_sigterm, raftctl_killed, unit_killed, unit_killed_unnoticed, helpers_killed, shutdown, removal_of_a_holder]
