@@ -1,11 +1,15 @@
-"""A few rounds of service_rounds.py (scripts/soak runs a hundred), and that each of its checks can fail."""
+"""A few rounds of service_rounds.py and calm_holder.py (scripts/soak runs many), and that each check can fail."""
+import os
+import signal
 import subprocess
 
 import pytest
 
+from calm_holder import Calm
 from lan import ip
 from service_clients import Health
-from service_rounds import ADDRESS, BROKEN, EVENTS, FLOATING, RESTART, Rounds, StandbyRounds, why_unavailable
+from service_hosts import ADDRESS, FLOATING
+from service_rounds import BROKEN, EVENTS, RESTART, Rounds, SilentRounds, StandbyRounds, silent_table, why_unavailable
 
 
 def test_clients_follow_the_holder(make_cluster):
@@ -39,6 +43,32 @@ def test_clients_pass_a_broken_standby(make_cluster):
                 ip(f"address add {FLOATING['IPv6']}/64 dev {broken.interface} nodad", broken.inside)
                 with pytest.raises(AssertionError, match=f"the address is on two hosts: {FLOATING['IPv6']}"):
                     rounds.until(lambda: None, "a violation")
+
+
+def test_a_silent_host_does_not_answer(make_cluster):
+    if reason := why_unavailable():
+        pytest.skip(reason)
+    with SilentRounds(make_cluster(3), seed=1, ttl_s=2) as rounds:
+        print(silent_table([rounds.run(["cut off, and all processes are killed"])]))
+
+        other = rounds.machines[rounds.settle()[0].host % 3 + 1].host
+        other.cut()
+        ip(f"address add {ADDRESS}/24 dev {other.interface}", other.inside)
+        with pytest.raises(AssertionError, match="two hosts answer"):
+            rounds.until(lambda: None, "a violation")
+
+
+def test_the_calm_campaign_reports_a_stop(make_cluster):
+    if reason := why_unavailable():
+        pytest.skip(reason)
+    with Calm(make_cluster(3), seed=1, ttl_s=2) as calm:
+        with calm.fault("the program is killed"):
+            os.kill(calm.copies.starts()[-1].pid, signal.SIGKILL)
+            calm.until(lambda: calm.copies.starts()[1:], "another copy starts")
+        calm.finish()
+    assert calm.buckets["+Inf"]
+    with pytest.raises(AssertionError, match="stop 1: the program is killed: n. was stopped"):
+        calm.summary()
 
 
 @pytest.mark.parametrize("member, fence, sent, overlaps", [

@@ -54,13 +54,32 @@ class Client:
         return max(b.at - a.at for a, b in itertools.pairwise(self.answers[first:]))
 
 
-class Health:
-    """The answers 200 to /health/lock/NAME. An answer was true at some moment between its request and its arrival. So
-    two members overlap if one still answers 200 to a request that was sent after its successor's 200 had arrived."""
+class Succession:
+    """Answers of holders, whose numbers grow. An answer was true at some moment between its request and its arrival. So
+    two holders overlap if one still answers a request that was sent after its successor's answer had arrived."""
 
     def __init__(self) -> None:
-        self.arrived: list[float] = []  # when each new highest fence arrived
-        self.fences: list[int] = []
+        self.arrived: list[float] = []  # when each new highest number arrived
+        self.numbers: list[int] = []
+
+    def highest(self, number: int, sent: float) -> int:
+        """Of this number, and those that had arrived before its request."""
+        known = bisect.bisect_left(self.arrived, sent)
+        return max([number, *self.numbers[:known][-1:]])
+
+    def is_new(self, number: int, arrived: float) -> bool:
+        if self.numbers and number <= self.numbers[-1]:
+            return False
+        self.arrived.append(arrived)
+        self.numbers.append(number)
+        return True
+
+
+class Health:
+    """The answers 200 to /health/lock/NAME."""
+
+    def __init__(self) -> None:
+        self.fences = Succession()
         self.members: dict[int, int] = {}  # by fence
         self.count = 0
         self.violations: list[str] = []
@@ -68,20 +87,15 @@ class Health:
     def note(self, member: int, fence: int, sent: float, arrived: float) -> bool:
         """True for the first answer of a new holder."""
         self.count += 1
-        known = bisect.bisect_left(self.arrived, sent)
-        highest = max([fence, *self.fences[:known][-1:]])
+        highest = self.fences.highest(fence, sent)
         if highest > fence or self.members.setdefault(fence, member) != member:
             self.violations.append(f"two members with 200: n{member} with fence {fence}, and "
                                    f"n{self.members[highest]} with fence {highest}")
-        if self.fences and fence <= self.fences[-1]:
-            return False
-        self.arrived.append(arrived)
-        self.fences.append(fence)
-        return True
+        return self.fences.is_new(fence, arrived)
 
     def latest(self) -> int | None:
         """The member of the newest holder."""
-        return self.members[self.fences[-1]] if self.fences else None
+        return self.members[self.fences.numbers[-1]] if self.fences.numbers else None
 
 
 class Floating:
@@ -100,6 +114,10 @@ class Floating:
             self.added.append(host)
             if len(self.hosts) > 1:
                 self.doubled.append(sorted(self.hosts))
+
+    def stay(self, host: int) -> int | None:
+        """The number of the address's present stay on that host, counted over all hosts from 1."""
+        return len(self.added) - self.added[::-1].index(host) if host in self.hosts else None
 
 
 class Dig:
@@ -150,6 +168,7 @@ class Clients(threading.Thread):
         self.open: dict[socket.socket, float] = {}  # when each request was sent, oldest first
         self.selector = selectors.DefaultSelector()
         self.events = AddressEvents()
+        self.events.setblocking(False)
         self.selector.register(self.events, selectors.EVENT_READ, self.note_address)
         self.digs = [Dig(member, lambda address: self.get((address, WEB_PORT), "/", self.clients["dig"].note))
                      for member in members]
@@ -193,8 +212,10 @@ class Clients(threading.Thread):
             self.ask_health()  # an overlap is most likely now
 
     def note_address(self) -> None:
-        address, host, has_it = self.events.read()
-        self.floating[address].note(host, has_it)
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                address, host, has_it = self.events.read()
+                self.floating[address].note(host, has_it)
 
     def send_requests(self, pace: int) -> None:
         for name, target in self.targets.items():

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """service_rounds.py - a web server under a lock, and its clients, while it is moved and while each part fails.
 
-usage: service_rounds.py [--rounds N] [--standby-rounds N] [--seed S] [--compare DIR]
+usage: service_rounds.py [--rounds N] [--standby-rounds N] [--silent-rounds N] [--ttl S]... [--without-filter]
+                         [--seed S] [--compare DIR]
 
 Three hosts are network namespaces on a bridge. Each runs raftd, and a web server under `raftctl lock --address
 --check`, which is started again as by systemd. Three clients follow the holder: through HAProxy with
@@ -19,6 +20,12 @@ Prints the table of docs/performance.md: the longest time between two answers in
 In the standby rounds (default: half as many), the web server runs on all hosts, as with keepalived. `raftctl lock
 --config` holds an IPv4 and an IPv6 address. The next in line is healthy or broken, or a preferred host returns. They
 print a second table, and also check that both addresses end on one host, and never reach a host known to be broken.
+In the silent rounds (default: a quarter as many, for each TTL), the holder's host falls silent, or its unit is killed.
+The lock has both addresses, and a TTL of 1 s, 2 s or 3 s. keepalived has `advert_int 0.1`, or its default beside 3 s.
+They print a third table. Below 3 s an address may stay on the silent host. But two hosts may never answer for it, on
+any interface (see service_witness.py).
+--without-filter runs only silent rounds below 3 s that leave no process, and deletes the filters of that host. Now
+that check has to fail, at least once for each TTL.
 --compare DIR repeats the rounds of the first table with raftd and raftctl of that build directory, such as the one
 that `tests/upgrade/build 0.3.0` prints. A last table has the medians of both builds. It does not change the status.
 Needs root, cgroup2, HAProxy, dig, curl and keepalived. Exit status: 0 if all checks passed, 1 if one failed, 77 if
@@ -28,7 +35,6 @@ import argparse
 import collections
 import contextlib
 import functools
-import os
 import pathlib
 import random
 import re
@@ -46,46 +52,20 @@ import lib_path  # noqa: F401
 import cgroups
 from campaign import run_campaign, say
 from copies import Copies
-from harness import BUILD, ELECTION_TIMEOUT_S, RAFTCTL, RAFTD, ROOT, Cluster, Node, new_network, wait_until
+from harness import BUILD, RAFTCTL, RAFTD, Cluster, Node, new_network, wait_until
 from lan import BRIDGE_ADDRESS, Host, ip, make_bridge
-from service_clients import DNS_PORT, HTTP_PORT, LOCK, PACE_S, WEB_PORT, Clients, Copy
+from service_clients import LOCK, PACE_S, WEB_PORT, Clients, Copy
+from service_hosts import (ADDRESS, CHECK_OPTIONS, FLOATING, KEEPALIVED_ADDRESS, TTL_S, Fault, Machine, all_frozen,
+                           all_killed, cut_off, cut_off_and_frozen, cut_off_and_killed, haproxy, keepalived_machine,
+                           keepalived_state, main_frozen, main_killed, main_terminated, power_lost, program_frozen,
+                           program_killed, raftctl_unit, unit_killed, urgent_machine, web_server, web_stopped, web_unit,
+                           without_filters, write_keepalived_conf)
+from service_witness import Witness
 from shaped import can_make_namespaces
-from unit import Unit
 
-TTL_S = 6 * ELECTION_TIMEOUT_S
-EXEC_STOP_S = 0.5  # as in conf/examples/lock-address.conf
-ADDRESS, KEEPALIVED_ADDRESS = "10.0.0.100", "10.0.0.200"
-FLOATING = {"address": ADDRESS, "IPv6": "fd00::100",  # by the name of the client
-            "keepalived": KEEPALIVED_ADDRESS, "keepalived IPv6": "fd00::120"}
 PREFER_S = 30  # raftctl's wait, and keepalived's preempt_delay
 OF_RAFTD = ("address", "dig", "HAProxy")  # clients
-CHECK = f"{shutil.which('curl')} -fs --noproxy 127.0.0.1 -o /dev/null http://127.0.0.1:{WEB_PORT}/"
-CHECK_OPTIONS = {"check": CHECK, "check-interval": "1s", "check-timeout": "1s", "check-failures": "2"}
-WEB = f'exec {sys.executable} -IS {pathlib.Path(__file__).with_name("service_web.py")} "$0" "$began"'
 KEEPALIVED_PATIENCE_S = 6  # if it has not moved its address by then, it will not
-KEEPALIVED_CONF = """
-global_defs {{
-    script_user root
-    vrrp_higher_prio_send_advert true
-}}
-vrrp_script web {{
-    script "{check}"
-    fall 2
-}}
-vrrp_instance web {{
-    interface {host.interface}
-    virtual_router_id 1
-    priority {priority}
-    {preemption}
-    virtual_ipaddress {{
-        {address}/24
-    }}
-    {more}
-    track_script {{
-        web
-    }}
-}}
-"""
 
 Found = TypeVar("Found")
 
@@ -95,167 +75,6 @@ def why_unavailable() -> str | None:
         return "needs root, to make network namespaces"
     missing = [program for program in ("haproxy", "dig", "curl", "keepalived") if not shutil.which(program)]
     return f"needs {', '.join(missing)}" if missing else cgroups.why_unavailable()
-
-
-def web_server(host: Host, directory: pathlib.Path, first: str = ":") -> list[object]:
-    return ["bash", "-c", f"began=$EPOCHREALTIME; {first}; {WEB}", host.number, directory]
-
-
-class Machine:
-    """A host and its services. The first unit has the address: it is raftctl's or keepalived's."""
-
-    def __init__(self, host: Host, units: list[Unit], node: Node | None = None, copies: Copies | None = None) -> None:
-        self.host, self.units, self.node, self.copies = host, units, node, copies
-
-    def stop(self) -> None:
-        if self.node:
-            self.node.kill()
-        for unit in self.units:
-            unit.stop()
-
-    def start(self) -> None:
-        if self.node:
-            self.node.start()
-        for unit in self.units:
-            unit.start()
-
-    def freeze(self, frozen: bool) -> None:
-        if self.node:
-            (self.node.pause if frozen else self.node.resume)()
-        for unit in self.units:
-            unit.freeze(frozen)
-
-
-def raftctl_unit(host: Host, node: Node, *options: object) -> Unit:
-    """It also puts the node on that host."""
-    node.network = host.holder.pid
-    node.address, node.http = f"{host.address}:7400", f"{host.address}:{HTTP_PORT}"
-    node.options["dns.listen"] = f"{host.address}:{DNS_PORT}"
-    words = node.command("lock", LOCK, "--ttl", f"{TTL_S:g}s", "--value", f"{host.address}:{WEB_PORT}",
-                         *options, as_json=False)
-    return Unit([*host.inside, *words], node.dir / "unit.log", EXEC_STOP_S)
-
-
-def web_unit(host: Host, directory: pathlib.Path) -> Unit:
-    return Unit([*host.inside, *web_server(host, directory)], directory / "web.log")
-
-
-def write_keepalived_conf(host: Host, directory: pathlib.Path, preemption: str = "nopreempt", more: str = "") -> None:
-    (directory / "keepalived.conf").write_text(KEEPALIVED_CONF.format(
-        check=CHECK, host=host, address=KEEPALIVED_ADDRESS, priority=250 - 25 * host.number, preemption=preemption,
-        more=more))
-
-
-def keepalived_machine(host: Host, directory: pathlib.Path) -> Machine:
-    """All timers have their defaults. The web server runs on each host."""
-    directory.mkdir()
-    conf = directory / "keepalived.conf"
-    words = ["sh", "-c", 'rm -f "$0"/*.pid && exec "$@"', directory, "keepalived", "--vrrp", "--dont-fork",
-             "--log-console", "--no-syslog", "--use-file", conf, "--pid", directory / "main.pid", "--vrrp_pid",
-             directory / "vrrp.pid"]
-    return Machine(host, [Unit([*host.inside, *words], directory / "keepalived.log"), web_unit(host, directory)])
-
-
-def keepalived_state(machine: Machine) -> str:
-    states: list[str] = re.findall(r"Starting Keepalived|Entering (\w+)", machine.units[0].log.read_text())
-    return states[-1] if states else ""
-
-
-def haproxy(directory: pathlib.Path) -> Unit:
-    conf = directory / "haproxy.cfg"
-    example = (ROOT / "conf/examples/haproxy-lock.cfg").read_text()
-    conf.write_text(re.sub(r"(?m)^ *(log|option tcplog).*\n", "", example))
-    return Unit(["haproxy", "-db", "-f", conf], directory / "haproxy.log")
-
-
-# ---- Faults. Each lasts until the clients are served again ----
-
-@contextlib.contextmanager
-def program_killed(_: Machine, copy: Copy) -> Iterator[None]:
-    os.kill(copy.pid, signal.SIGKILL)
-    yield
-
-
-@contextlib.contextmanager
-def program_frozen(_: Machine, copy: Copy) -> Iterator[None]:
-    process = os.pidfd_open(copy.pid)
-    signal.pidfd_send_signal(process, signal.SIGSTOP)
-    yield
-    with contextlib.suppress(ProcessLookupError):
-        signal.pidfd_send_signal(process, signal.SIGCONT)
-    os.close(process)
-
-
-@contextlib.contextmanager
-def web_stopped(machine: Machine, _: Copy) -> Iterator[None]:
-    machine.units[1].stop()
-    yield
-    machine.units[1].start()
-
-
-@contextlib.contextmanager
-def main_terminated(machine: Machine, _: Copy) -> Iterator[None]:
-    machine.units[0].signal(signal.SIGTERM)
-    yield
-
-
-@contextlib.contextmanager
-def main_killed(machine: Machine, _: Copy) -> Iterator[None]:
-    machine.units[0].signal(signal.SIGKILL)
-    yield
-
-
-@contextlib.contextmanager
-def main_frozen(machine: Machine, _: Copy) -> Iterator[None]:
-    """keepalived's main process only watches the one that works, so both are frozen."""
-    unit = machine.units[0]
-    unit.signal(signal.SIGSTOP) if machine.node else unit.freeze()
-    yield
-    unit.signal(signal.SIGCONT) if machine.node else unit.freeze(False)
-
-
-@contextlib.contextmanager
-def unit_killed(machine: Machine, _: Copy) -> Iterator[None]:
-    machine.units[0].kill()
-    yield
-
-
-@contextlib.contextmanager
-def all_killed(machine: Machine, _: Copy) -> Iterator[None]:
-    machine.stop()
-    yield
-    machine.start()
-
-
-@contextlib.contextmanager
-def power_lost(machine: Machine, _: Copy) -> Iterator[None]:
-    machine.host.cut()
-    machine.stop()
-    machine.host.forget_addresses()
-    yield
-    machine.host.join()
-    machine.start()
-
-
-@contextlib.contextmanager
-def all_frozen(machine: Machine, copy: Copy) -> Iterator[None]:
-    machine.freeze(True)
-    if machine.copies:
-        machine.copies.excuse()
-    yield
-    machine.freeze(False)
-    if machine.node:
-        wait_until(lambda: not os.path.exists(f"/proc/{copy.pid}"), 10, "the copy on the thawed host has ended")
-
-
-@contextlib.contextmanager
-def cut_off(machine: Machine, _: Copy) -> Iterator[None]:
-    machine.host.cut()
-    yield
-    machine.host.join()
-
-
-Fault = Callable[[Machine, Copy], contextlib.AbstractContextManager[None]]
 
 
 class Event(NamedTuple):
@@ -291,6 +110,17 @@ STANDBY_EVENTS = {  # a name is the first two cells of its row
         ("the host loses power", power_lost, ("healthy", BROKEN))) for standby in standbys},
     RETURN: Event(None),
 }
+
+SILENT_EVENTS = {
+    "the host is cut off": Event(cut_off, holder_leads=False),
+    "the host is cut off, and has raftd's leader": Event(cut_off, holder_leads=True),
+    "its whole unit is killed": Event(unit_killed, holder_leads=False),
+    "cut off, and all processes are killed": Event(cut_off_and_killed, holder_leads=False),
+    "cut off, and all processes are frozen": Event(cut_off_and_frozen, holder_leads=False),
+}
+UNFILTERED_EVENTS = {name: event._replace(fault=without_filters(event.fault)) for name, event in SILENT_EVENTS.items()
+                     if event.fault and name.startswith("cut off, and")}
+TTLS_S = (1, 2, 3)
 
 
 def duration(seconds: float) -> str:
@@ -334,6 +164,9 @@ class Rounds:
         for number in (4, 5, 6):
             write_keepalived_conf(self.machines[number].host, self.cluster.dir / f"k{number}")
 
+    def clients(self, hosts: Sequence[Host], targets: dict[str, tuple[str, int]]) -> Clients:
+        return Clients([host.address for host in hosts], targets)
+
     def __enter__(self) -> Self:
         directory = self.cluster.dir
         with contextlib.ExitStack() as stack:
@@ -347,8 +180,7 @@ class Rounds:
             self.prepare()
             targets = {client: (address, WEB_PORT) for client, address in FLOATING.items()
                        if client in (*self.of_raftd, *self.of_keepalived)}
-            self.watch = stack.enter_context(Clients([host.address for host in hosts[:3]],
-                                                     {"HAProxy": (BRIDGE_ADDRESS, 80), **targets}))
+            self.watch = stack.enter_context(self.clients(hosts[:3], {"HAProxy": (BRIDGE_ADDRESS, 80), **targets}))
             stack.callback(self.cluster.shut_down)
             self.cluster.formed()
             for unit in (haproxy(directory), *(unit for machine in machines for unit in machine.units)):
@@ -359,11 +191,12 @@ class Rounds:
     def __exit__(self, *_: object) -> None:
         self.stack.close()
 
+    def address_violations(self) -> list[str]:
+        return [f"the address is on two hosts: {address} on {both}"
+                for address in self.addresses for both in self.watch.floating[address].doubled]
+
     def violations(self) -> list[str]:
-        return [*self.copies.violations(),
-                *(f"the address is on two hosts: {address} on {both}"
-                  for address in self.addresses for both in self.watch.floating[address].doubled),
-                *self.watch.health.violations[:3],
+        return [*self.copies.violations(), *self.address_violations(), *self.watch.health.violations[:3],
                 *([f"the clients failed: {self.watch.failure!r}"] if self.watch.failure else [])]
 
     def until(self, predicate: Callable[[], Found | None], what: str) -> Found:
@@ -589,11 +422,88 @@ class StandbyRounds(Rounds):
         return table(columns, rows, totals)
 
 
-def run_rounds(kind: type[Rounds], cluster: Cluster, rounds: int, seed: int) -> Rounds:
+class SilentRounds(Rounds):
+    """The lock has both addresses and a low TTL. A witness asks each of raftd's hosts for them."""
+    events = SILENT_EVENTS
+    of_raftd = ("address", "IPv6")
+
+    def __init__(self, cluster: Cluster, seed: int, ttl_s: int) -> None:
+        super().__init__(cluster, seed)
+        self.ttl_s = ttl_s
+        self.is_short = ttl_s < 3
+
+    def raftd_machine(self, host: Host, node: Node) -> Machine:
+        return urgent_machine(host, node, self.copies, self.ttl_s)
+
+    def prepare(self) -> None:
+        for number in (4, 5, 6):
+            write_keepalived_conf(self.machines[number].host, self.cluster.dir / f"k{number}",
+                                  more="version 3\nadvert_int 0.1" if self.is_short else "")
+
+    def clients(self, hosts: Sequence[Host], targets: dict[str, tuple[str, int]]) -> Clients:
+        self.witness = Witness(hosts, self.addresses, targets)
+        return self.witness
+
+    def address_violations(self) -> list[str]:
+        return [*self.witness.violations(), *([] if self.is_short else super().address_violations())]
+
+    def settle(self) -> tuple[Copy, Copy]:
+        now = time.monotonic()
+        self.until(lambda: self.witness.hears_all(now), "the witness gets each kind of answer")
+        return super().settle()
+
+    def record(self, name: str, times: dict[str, float], doubled_before: int) -> str:
+        return super().record(name, {**times, "both": max(times[client] for client in self.of_raftd)}, doubled_before)
+
+    def summary(self) -> str:
+        return f"{self.rounds.total()} rounds with a TTL of {self.ttl_s} s"
+
+
+class UnfilteredRounds(SilentRounds):
+    """Shows that the witness notices a missing filter."""
+    events = UNFILTERED_EVENTS
+    failed = 0  # rounds
+
+    def address_violations(self) -> list[str]:
+        return []
+
+    def one_round(self, name: str) -> str:
+        before = len(self.witness.overlaps)
+        super().one_round(name)
+        overlaps = self.witness.overlaps[before:]
+        self.failed += bool(overlaps)
+        if not overlaps:
+            return "the kernel has removed the addresses in time"
+        return (f"two hosts answered for {duration(overlaps[-1].at - overlaps[0].at)}: "
+                + ", ".join(sorted({str(overlap.way) for overlap in overlaps})))
+
+    def summary(self) -> str:
+        assert self.failed, "without the filter, the witness never heard two hosts"
+        return f"Without the filter, the check failed in {self.failed} of {super().summary()}, as it has to."
+
+
+def silent_table(runs: Sequence[SilentRounds]) -> str:
+    beside = {"keepalived": [run for run in runs if not run.is_short],
+              "keepalived, `advert_int 0.1`": [run for run in runs if run.is_short]}
+    beside = {title: some for title, some in beside.items() if some}
+    rows = [[name, *(spread(run.times[name]["both"]) for run in runs),
+             *(spread([gap for run in some for gap in run.times[name]["keepalived"]]) for some in beside.values()),
+             f"{sum(run.doubled[name] for run in runs)} of {sum(run.rounds[name] for run in runs)}"]
+            for name in SILENT_EVENTS if runs[0].rounds[name]]
+    stayed = sum(len(run.watch.floating[ADDRESS].doubled) for run in runs)
+    totals = (f"In these {sum(run.rounds.total() for run in runs)} rounds, the program never ran twice. In {stayed} of "
+              "them, the silent host still had the IPv4 address when the next one added it. Of "
+              f"{sum(run.witness.count for run in runs):,} answers to the witness, none came from a host after its "
+              "successor had answered.")
+    return table(["event", *(f"`--ttl {run.ttl_s}s`" for run in runs), *beside, "its address on two hosts"],
+                 [f"| {' | '.join(row)} |" for row in rows], totals)
+
+
+def run_rounds(run: Rounds, rounds: int, seed: int) -> Rounds:
     """Each event happens once before any happens again."""
-    draw, events = random.Random(seed), list(kind.events)
+    draw, events = random.Random(seed), list(run.events)
     names = [name for _ in range(0, rounds, len(events)) for name in draw.sample(events, len(events))]
-    with kind(cluster, seed) as run:
+    with run:
         return run.run(names[:rounds])
 
 
@@ -619,6 +529,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=100)
     parser.add_argument("--standby-rounds", type=int, metavar="N", help="default: half of --rounds")
+    parser.add_argument("--silent-rounds", type=int, metavar="N", help="for each TTL (default: a quarter of --rounds)")
+    parser.add_argument("--ttl", type=int, choices=TTLS_S, action="append", help="of the silent rounds (default: all)")
+    parser.add_argument("--without-filter", action="store_true", help="show that two hosts answer without the filter")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
                         help="of what happens and when (default: random)")
     parser.add_argument("--compare", type=build_directory, metavar="DIR",
@@ -628,23 +541,31 @@ def main() -> int:
         say(f"service_rounds: skipped: it {reason}")
         return 77
     standby_rounds = options.rounds // 2 if options.standby_rounds is None else options.standby_rounds
-    repeat = f"--rounds {options.rounds} --standby-rounds {standby_rounds} --seed {options.seed}"
-    repeat += f" --compare {options.compare}" if options.compare else ""
+    silent_rounds = options.rounds // 4 if options.silent_rounds is None else options.silent_rounds
+    repeat = " ".join([*sys.argv[1:], "--seed", str(options.seed)])
+    parts: list[tuple[Callable[[Cluster, int], Rounds], pathlib.Path, int]]
+    if options.without_filter:
+        parts = [(functools.partial(UnfilteredRounds, ttl_s=ttl_s), BUILD, silent_rounds)
+                 for ttl_s in options.ttl or TTLS_S[:2]]
+    else:
+        parts = [(Rounds, BUILD, options.rounds), (Rounds, options.compare, options.rounds),
+                 (StandbyRounds, BUILD, standby_rounds),
+                 *((functools.partial(SilentRounds, ttl_s=ttl_s), BUILD, silent_rounds)
+                   for ttl_s in options.ttl or TTLS_S)]
     runs: list[Rounds] = []
-
-    def measure(kind: type[Rounds], cluster: Cluster, rounds: int) -> Rounds:
-        runs.append(run_rounds(kind, cluster, rounds, options.seed))
-        return runs[-1]
-    parts = [(Rounds, BUILD, options.rounds), (Rounds, options.compare, options.rounds),
-             (StandbyRounds, BUILD, standby_rounds)]
     for kind, build, rounds in filter(all, parts):
         say(f"service_rounds: {rounds} rounds, seed {options.seed}, build {build}")
         cluster = Cluster(3, name="service")
         for node in cluster:
             node.build = build
-        run = functools.partial(measure, kind, cluster, rounds)
+        runs.append(kind(cluster, options.seed))
+        run = functools.partial(run_rounds, runs[-1], rounds, options.seed)
         if status := run_campaign("service_rounds", cluster, run, repeat):
             return status
+    if options.without_filter:
+        return 0
+    if silent_rounds:
+        say(silent_table([run for run in runs if isinstance(run, SilentRounds)]))
     if options.compare and options.rounds:
         say(f"\nThe medians of {BUILD} against {options.compare}:\n\n{comparison(*runs[:2])}")
     return 0

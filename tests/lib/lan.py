@@ -31,6 +31,7 @@ class Host:
         self.address, self.interface, self.port = f"10.0.0.{number}", f"eth{number}", f"port{number}"
         self.holder = hold_namespace()
         self.inside = ["nsenter", f"--net=/proc/{self.holder.pid}/ns/net"]  # the words before a command
+        self.ports: dict[str, str] = {}  # the other end of each interface
         self.plug(self.interface, self.port, INDEXES + number)
         ip(f"address add {self.address}/24 dev {self.interface}", self.inside)
 
@@ -38,6 +39,12 @@ class Host:
         ip(f"link add name {port} index {INDEXES ** 2 + index} up master lan type veth "
            f"peer name {interface} index {index} netns {self.holder.pid}")
         ip(f"link set {interface} up", self.inside)
+        self.ports[interface] = port
+
+    def add_second_interface(self) -> None:
+        """It has no address, and its other end is not on the bridge."""
+        self.plug("second", f"side{self.number}", 2 * INDEXES + self.number)
+        ip(f"link set side{self.number} nomaster")
 
     def add_ipv6(self) -> None:
         ip(f"address add fd00::{self.number}/64 dev {self.interface} nodad", self.inside)
