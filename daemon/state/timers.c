@@ -1,5 +1,7 @@
 #include "state/timers.h"
 
+#include "base/mem.h"
+
 static int by_id(const struct timer *a, const struct timer *b)
 {
     return TREE_ORDER(a->id, b->id);
