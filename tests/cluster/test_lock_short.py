@@ -128,7 +128,8 @@ def test_it_is_refused_if_the_filter_cannot_work(lan):
 
 def test_it_needs_cap_bpf_which_the_program_does_not_inherit(lan):
     def run(host, capabilities):
-        host.inside += ["setpriv", "--securebits=+noroot", f"--inh-caps={capabilities}", f"--ambient-caps={capabilities}"]
+        host.inside += ["setpriv", "--securebits=+noroot", f"--inh-caps={capabilities}",
+                        f"--ambient-caps={capabilities}"]
         job = lan.lock(host, V4, *SHORT, command=("grep", "CapEff", "/proc/self/status"))
         job.wait()
         return job
@@ -156,7 +157,8 @@ def test_a_raised_ttl_gets_a_note_and_a_late_renewal_shows_in_the_metric(make_cl
 
 def test_only_raftctl_and_its_guardian_have_the_priority_of_the_unit(make_cluster):
     node = make_cluster(1).formed()[1]
-    with Exec(node, "sleep", "1d", lock="m", prefix=("nice", "-n", "-5", "chrt", "--reset-on-fork", "--other", "0")) as job:
+    as_in_the_unit = ("nice", "-n", "-5", "chrt", "--reset-on-fork", "--other", "0")
+    with Exec(node, "sleep", "1d", lock="m", prefix=as_in_the_unit) as job:
         pids = holding(job).pid, job.guardian, job.commands()[0].pid
         raised = os.getpriority(os.PRIO_PROCESS, 0) - 5
         assert [os.getpriority(os.PRIO_PROCESS, pid) for pid in pids] == [raised, raised, max(raised, 0)]
