@@ -1,15 +1,14 @@
 """A few rounds of service_rounds.py and calm_holder.py (scripts/soak runs many), and that each check can fail."""
-import os
-import signal
 import subprocess
+import time
 
 import pytest
 
 from calm_holder import Calm
 from lan import ip
 from service_clients import Health
-from service_hosts import ADDRESS, FLOATING
-from service_rounds import BROKEN, EVENTS, RESTART, Rounds, SilentRounds, StandbyRounds, silent_table, why_unavailable
+from service_hosts import ADDRESS, FLOATING, cut_off_and_killed
+from service_rounds import BROKEN, EVENTS, RESTART, Rounds, StandbyRounds, why_unavailable
 
 
 def test_clients_follow_the_holder(make_cluster):
@@ -45,30 +44,25 @@ def test_clients_pass_a_broken_standby(make_cluster):
                     rounds.until(lambda: None, "a violation")
 
 
-def test_a_silent_host_does_not_answer(make_cluster):
-    if reason := why_unavailable():
-        pytest.skip(reason)
-    with SilentRounds(make_cluster(3), seed=1, ttl_s=2) as rounds:
-        print(silent_table([rounds.run(["cut off, and all processes are killed"])]))
-
-        other = rounds.machines[rounds.settle()[0].host % 3 + 1].host
-        other.cut()
-        ip(f"address add {ADDRESS}/24 dev {other.interface}", other.inside)
-        with pytest.raises(AssertionError, match="two hosts answer"):
-            rounds.until(lambda: None, "a violation")
-
-
-def test_the_calm_campaign_reports_a_stop(make_cluster):
+def test_a_silent_holder_is_reported_and_does_not_answer(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
     with Calm(make_cluster(3), seed=1, ttl_s=2) as calm:
-        with calm.fault("the program is killed"):
-            os.kill(calm.copies.starts()[-1].pid, signal.SIGKILL)
+        with calm.fault("silence"), cut_off_and_killed(calm.machines[calm.holder], None):
             calm.until(lambda: calm.copies.starts()[1:], "another copy starts")
+            now = time.monotonic()
+            calm.until(lambda: calm.witness.hears_all(now), "its host answers")
         calm.finish()
-    assert calm.buckets["+Inf"]
-    with pytest.raises(AssertionError, match="stop 1: the program is killed: n. was stopped"):
-        calm.summary()
+        assert calm.buckets["+Inf"]
+        with pytest.raises(AssertionError, match="stop 1: silence: n. was stopped"):
+            calm.summary()
+
+        other = calm.machines[calm.cluster.others(calm.holder)[0]].host
+        other.cut()
+        ip(f"address add {ADDRESS}/24 dev {other.interface}", other.inside)
+        with pytest.raises(AssertionError, match="two hosts answer"):
+            calm.until(lambda: None, "a violation")
+        other.join()
 
 
 @pytest.mark.parametrize("member, fence, sent, overlaps", [

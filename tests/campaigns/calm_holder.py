@@ -46,6 +46,7 @@ class Calm:
 
     def __init__(self, cluster: Cluster, seed: int, ttl_s: int) -> None:
         self.cluster, self.ttl_s = cluster, ttl_s
+        self.nodes: dict[int, Node] = {node.id: node for node in cluster}
         self.random = random.Random(seed)
         self.copies = Copies(cluster.dir)
         self.history = History()
@@ -91,7 +92,7 @@ class Calm:
 
     def until(self, predicate: Callable[[], Found | None], what: str) -> Found:
         def checked() -> Found | None:
-            failures = [each.failure for each in (self.witness, *self.writers) if each.failure]
+            failures = filter(None, [self.witness.failure, *(writer.failure for writer in self.writers)])
             violations = [*self.copies.violations(), *self.witness.violations(), *self.witness.health.violations[:3],
                           *(f"a client failed: {failure!r}" for failure in failures)]
             assert not violations, "\n".join(violations)
@@ -105,7 +106,7 @@ class Calm:
         now, writes = time.monotonic(), self.history.count
         self.until(lambda: self.history.count > writes and self.witness.hears_all(now), "writes and addresses work")
         copy = self.until(lambda: self.witness.clients["address"].latest(now), "the client is served")
-        return self.cluster[copy.host]
+        return self.nodes[copy.host]
 
     @contextlib.contextmanager
     def fault(self, name: str) -> Iterator[None]:
@@ -148,7 +149,7 @@ class Calm:
 
     def transfer(self, node: Node) -> None:
         with self.fault(f"leadership is transferred to {self.place(node)}"):
-            self.until(lambda: node.ctl("transfer", node.id).code == 0, f"n{node.id} leads")
+            self.until(lambda: not node.ctl("transfer", node.id).code, f"n{node.id} leads")
 
     def one_cycle(self) -> None:
         for node in self.random.sample(self.cluster.nodes, 3):
@@ -200,7 +201,8 @@ def main() -> int:
                 calm.one_cycle()
             calm.finish()
         return calm
-    return run_campaign("calm_holder", cluster, run, repeat)
+    status: int = run_campaign("calm_holder", cluster, run, repeat)
+    return status
 
 
 if __name__ == "__main__":

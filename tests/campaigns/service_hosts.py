@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator, Sequence
 
 import lib_path  # noqa: F401
@@ -49,6 +50,7 @@ vrrp_instance web {{
 }}
 """
 FAST_ELECTIONS = {"raft.election_timeout": "200ms", "raft.heartbeat_interval": "40ms"}  # for a TTL of 1 s
+LONG_TTL_S = 3  # below it, a filter silences the addresses
 NICE = -15  # as in conf/raftd.service.in and conf/examples/lock-app.service
 
 
@@ -61,6 +63,7 @@ class Machine:
 
     def __init__(self, host: Host, units: list[Unit], node: Node | None = None, copies: Copies | None = None) -> None:
         self.host, self.units, self.node, self.copies = host, units, node, copies
+        self.refreshes_s = 0.0  # for at least this long after a cut, raftctl still refreshes its addresses
 
     def stop(self) -> None:
         if self.node:
@@ -102,7 +105,9 @@ def urgent_machine(host: Host, node: Node, copies: Copies, ttl_s: int) -> Machin
     unit = raftctl_unit(host, node, "--address", f"{ADDRESS}/24", "--address", f"{FLOATING['IPv6']}/64",
                         "--", *web_server(host, copies.directory, copies.prologue),
                         ttl_s=ttl_s, prefix=[*nice, "chrt", "--reset-on-fork", "--other", "0"])
-    return Machine(host, [unit], node, copies)
+    machine = Machine(host, [unit], node, copies)
+    machine.refreshes_s = 0.65 * ttl_s if ttl_s < LONG_TTL_S else 0
+    return machine
 
 
 def web_unit(host: Host, directory: pathlib.Path) -> Unit:
@@ -226,15 +231,19 @@ def cut_off(machine: Machine, _: Copy) -> Iterator[None]:
 
 @contextlib.contextmanager
 def cut_off_and_killed(machine: Machine, copy: Copy) -> Iterator[None]:
-    """Its kernel runs on, and keeps the addresses."""
-    with cut_off(machine, copy), all_killed(machine, copy):
-        yield
+    """Its kernel runs on. The processes end late, so that it keeps the addresses beyond the lease."""
+    with cut_off(machine, copy):
+        time.sleep(machine.refreshes_s)
+        with all_killed(machine, copy):
+            yield
 
 
 @contextlib.contextmanager
 def cut_off_and_frozen(machine: Machine, copy: Copy) -> Iterator[None]:
-    with cut_off(machine, copy), all_frozen(machine, copy):
-        yield
+    with cut_off(machine, copy):
+        time.sleep(machine.refreshes_s)
+        with all_frozen(machine, copy):
+            yield
 
 
 Fault = Callable[[Machine, Copy], contextlib.AbstractContextManager[None]]

@@ -55,11 +55,11 @@ from copies import Copies
 from harness import BUILD, RAFTCTL, RAFTD, Cluster, Node, new_network, wait_until
 from lan import BRIDGE_ADDRESS, Host, ip, make_bridge
 from service_clients import LOCK, PACE_S, WEB_PORT, Clients, Copy
-from service_hosts import (ADDRESS, CHECK_OPTIONS, FLOATING, KEEPALIVED_ADDRESS, TTL_S, Fault, Machine, all_frozen,
-                           all_killed, cut_off, cut_off_and_frozen, cut_off_and_killed, haproxy, keepalived_machine,
-                           keepalived_state, main_frozen, main_killed, main_terminated, power_lost, program_frozen,
-                           program_killed, raftctl_unit, unit_killed, urgent_machine, web_server, web_stopped, web_unit,
-                           without_filters, write_keepalived_conf)
+from service_hosts import (ADDRESS, CHECK_OPTIONS, FLOATING, KEEPALIVED_ADDRESS, LONG_TTL_S, TTL_S, Fault, Machine,
+                           all_frozen, all_killed, cut_off, cut_off_and_frozen, cut_off_and_killed, haproxy,
+                           keepalived_machine, keepalived_state, main_frozen, main_killed, main_terminated, power_lost,
+                           program_frozen, program_killed, raftctl_unit, unit_killed, urgent_machine, web_server,
+                           web_stopped, web_unit, without_filters, write_keepalived_conf)
 from service_witness import Witness
 from shaped import can_make_namespaces
 
@@ -430,7 +430,7 @@ class SilentRounds(Rounds):
     def __init__(self, cluster: Cluster, seed: int, ttl_s: int) -> None:
         super().__init__(cluster, seed)
         self.ttl_s = ttl_s
-        self.is_short = ttl_s < 3
+        self.is_short = ttl_s < LONG_TTL_S
 
     def raftd_machine(self, host: Host, node: Node) -> Machine:
         return urgent_machine(host, node, self.copies, self.ttl_s)
@@ -456,7 +456,8 @@ class SilentRounds(Rounds):
         return super().record(name, {**times, "both": max(times[client] for client in self.of_raftd)}, doubled_before)
 
     def summary(self) -> str:
-        return f"{self.rounds.total()} rounds with a TTL of {self.ttl_s} s"
+        return "\n".join(f"median with a TTL of {self.ttl_s} s: {name}: {statistics.median(times['both']):.3f} s"
+                         for name, times in self.times.items())
 
 
 class UnfilteredRounds(SilentRounds):
@@ -479,7 +480,8 @@ class UnfilteredRounds(SilentRounds):
 
     def summary(self) -> str:
         assert self.failed, "without the filter, the witness never heard two hosts"
-        return f"Without the filter, the check failed in {self.failed} of {super().summary()}, as it has to."
+        return (f"Without the filter, the check failed in {self.failed} of {self.rounds.total()} rounds with a TTL of "
+                f"{self.ttl_s} s, as it has to.")
 
 
 def silent_table(runs: Sequence[SilentRounds]) -> str:
