@@ -269,6 +269,7 @@ const uint32_t call_delay_bounds_ms[] = {25, 100, 200, 350, 700, 1200, 1400, 400
 
 void call_note_delay(const struct call *call)
 {
+    enum { FORGET_MS = 60000 }; /* a holder that is so late has most likely left */
     struct calls *calls = call->calls;
     const struct timer *due = timers_find(&calls->renewals, call->lease);
     const uint64_t ttl_ms = call->time.ttl_s * 1000;
@@ -284,7 +285,7 @@ void call_note_delay(const struct call *call)
     }
     timers_set(&calls->renewals, call->lease,
                call->began + ttl_pace_ms(ttl_ms, ttl_is_short(ttl_ms)));
-    while ((due = timers_first(&calls->renewals)) && !state_lease(call_state(call), due->id)) {
+    while ((due = timers_first(&calls->renewals)) && due->at + FORGET_MS < calls->now) {
         timers_remove(&calls->renewals, due->id);
     }
 }
