@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <sched.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -86,6 +85,7 @@ struct guardian {
     int fuse[2];  /* see lay_fuse(); zeros: there is none */
     pid_t leader; /* the program, and its group if it has one */
     pid_t raftctls_group;
+    int raftctls_nice;
     uint64_t grace_ms;
     struct guard_times times;
     uint64_t stopped_at; /* SIGTERM was sent; 0: not yet */
@@ -320,6 +320,14 @@ static void lay_fuse(struct guardian *g, pid_t group)
     }
 }
 
+/* A unit can raise the priority of raftctl alone, with SCHED_RESET_ON_FORK. The guardian needs it, too, and
+ * takes it after the fork of the program. */
+static void become_guardian(const struct guardian *g, const struct spawn *command)
+{
+    spawn_rename(command, GUARDIAN_NAME);
+    (void)setpriority(PRIO_PROCESS, 0, g->raftctls_nice);
+}
+
 /* The program runs only after the guardian has left raftctl's group. On a terminal the guardian also
  * leaves the session: else the kernel would take it for a shell that can continue the group, and ^Z
  * would stop a program that no shell controls. */
@@ -345,7 +353,7 @@ static void start_command(struct guardian *g, const struct spawn *command)
         lay_fuse(g, pid);
     }
     g->leader = pid;
-    spawn_rename(command, GUARDIAN_NAME);
+    become_guardian(g, command);
     report(g, GUARD_STARTED, pid);
     (void)close(gate);
     close_others(g);
@@ -390,7 +398,7 @@ static _Noreturn void guardian_run(struct guardian *g, const struct spawn *comma
     if (command->argv && !g->alone) {
         guard_command(g, command);
     } else {
-        spawn_rename(command, GUARDIAN_NAME);
+        become_guardian(g, command);
         close_others(g);
     }
     if (command->enforce) {
@@ -403,22 +411,11 @@ static _Noreturn void guardian_run(struct guardian *g, const struct spawn *comma
     _exit(0);
 }
 
-/* A unit can raise the priority of raftctl alone, with SCHED_RESET_ON_FORK. Its guardian needs it, too. */
-static void share_priority(pid_t pid)
-{
-    const int policy = sched_getscheduler(0);
-    struct sched_param param;
-
-    if (policy > 0 && policy & SCHED_RESET_ON_FORK && sched_getparam(0, &param) == 0 &&
-        sched_setscheduler(pid, policy, &param) == 0) {
-        (void)setpriority(PRIO_PROCESS, (id_t)pid, getpriority(PRIO_PROCESS, 0));
-    }
-}
-
 int guard_start(const struct spawn *command, const struct guard_times *times, uint64_t grace_ms,
                 struct guard *out)
 {
     static struct guardian g; /* only the guardian writes it */
+    const int own_nice = getpriority(PRIO_PROCESS, 0);
     pid_t self = getpid();
     int ends[2], gate;
 
@@ -431,6 +428,7 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
         g.orders = ends[1];
         g.times = *times;
         g.grace_ms = grace_ms;
+        g.raftctls_nice = own_nice;
         guardian_run(&g, command, self);
     }
     (void)close(ends[1]);
@@ -441,7 +439,6 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
     if (!command->argv) {
         (void)setpgid(pid, pid);
     }
-    share_priority(pid);
     (void)close(gate);
     *out = (struct guard){.pid = pid, .fd = ends[0]};
     return 0;
