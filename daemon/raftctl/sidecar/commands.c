@@ -73,6 +73,7 @@ static void warn_of_remote_control(const struct invocation *inv)
     for (size_t i = 0; argv[0] && i < sizeof remotes / sizeof remotes[0]; i++) {
         const char *name = remotes[i].program, *found = is_shell ? strstr(argv[2], name) : NULL;
 
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe): that of string.h keeps nothing */
         if (strcmp(basename(argv[0]), name) == 0 || (found && found[strlen(name)] == ' ')) {
             ctl_warn(
                 inv->command->name,

@@ -36,7 +36,7 @@ static int size_without_comment(const char *script)
         if (*at == '\\' && quote != '\'' && at[1]) {
             at++;
         } else if (quote ? *at == quote : *at == '"' || *at == '\'') {
-            quote ^= *at;
+            quote = (char)(quote ^ *at);
         }
     }
     return (int)(strchr(at, '\n') ? strlen(script) : (size_t)(at - script));
