@@ -50,10 +50,16 @@ static bool leads_still(const struct sickness *x)
            x->leader->view.term == x->term;
 }
 
-/* In true time: the shortest TTL on the host's clock, and some messages. */
+/* A shorter lag is only a slow disk, whatever the shortest TTL is. */
+static uint64_t lag_limit_s(const struct sim_host *h)
+{
+    return mono_later(2, (4 * (uint64_t)h->timeout_ms + 999) / 1000);
+}
+
+/* In true time: that limit on the host's clock, and some messages. */
 static sim_us time_to_notice(const struct sim *s, const struct sim_host *h)
 {
-    return (sim_us)((double)node_lease_ttl_s(h->node, 0) * 1e6 / h->rate) + sim_timeouts(s, 3);
+    return (sim_us)((double)lag_limit_s(h) * 1e6 / h->rate) + sim_timeouts(s, 3);
 }
 
 static void check_renewals(struct sim *s, struct sickness *x)
@@ -94,7 +100,7 @@ static void form_line(struct sim *s, const struct sickness *x)
 /* By the slowest clock: two leases expire, and the host notices its lag and ends its calls. */
 static sim_us duration(const struct sim *s, const struct sickness *x)
 {
-    uint64_t ttl_s = owners_ttl_max_s(s) + node_lease_ttl_s(x->host->node, 0);
+    uint64_t ttl_s = owners_ttl_max_s(s) + lag_limit_s(x->host);
 
     return 4 * ttl_s * 1000000 + time_to_notice(s, x->host) +
            sim_timeouts(s, 2 * CALL_ISOLATED_T + 20);
