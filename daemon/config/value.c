@@ -252,7 +252,7 @@ static int set_text(const struct option *o, const char *value, struct config *c,
 /* Writes a number the way users write it for this kind of option. */
 static struct human_text number_text(enum option_kind kind, uint64_t value)
 {
-    struct human_text out;
+    struct human_text out = {""};
 
     if (kind == OPTION_DURATION) {
         units_duration_text(value, out.text, sizeof out.text);

@@ -2,6 +2,8 @@
 #ifndef RAFTD_STATE_TIMERS_H
 #define RAFTD_STATE_TIMERS_H
 
+#include <stdbool.h>
+
 #include "base/mono.h"
 #include "state/tree.h"
 

@@ -46,8 +46,7 @@ static int look_job(const void *data_dir, void *answer)
     if (code == 0 && holds == STORE_HOLDS_STORE) {
         struct look *l = mem_zalloc(sizeof *l);
         code = look_at_dir(data_dir, l);
-        *out = code ? (struct node_data){0}
-                    : (struct node_data){.kind = kind_of(l), .id = l->found.id};
+        *out = (struct node_data){.kind = code ? 0 : kind_of(l), .id = code ? 0 : l->found.id};
         mem_free(l);
     } else if (code == 0) {
         *out =
