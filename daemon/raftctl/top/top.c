@@ -259,8 +259,8 @@ static void put_for_scripts(const struct result *r, struct buf *out)
         }
     }
     locks_put_hosts(r->answer, all, &notes);
-    for (const char *line = buf_str(&notes); *line; line += strcspn(line, "\n") + 1) {
-        ctl_note(r->ctl, "%.*s", (int)strcspn(line, "\n"), line);
+    for (const char *line = buf_str(&notes), *end; (end = strchr(line, '\n')); line = end + 1) {
+        ctl_note(r->ctl, "%.*s", (int)(end - line), line);
     }
     buf_done(&notes);
     json_decref(all);
