@@ -19,7 +19,7 @@
 
 enum { LINKS_MAX = 40 };
 
-/* ---- Who can change the file ---- */
+/* ---- The permissions of the file ---- */
 
 static int fail_to_read(const char *path, int error, struct ctl_error *e)
 {
