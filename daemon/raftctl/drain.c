@@ -87,7 +87,7 @@ static enum state move(struct drain *d, const json_t *lock, struct buf *name, js
                                 .fence = answer_number(lock, "fence", 0)};
     int code = order(d, req, e);
 
-    if (!json_is_true(json_object_get(row, "had_standby"))) {
+    if (!answer_says(row, "had_standby")) {
         (void)json_object_set(row, "had_standby", json_boolean(code == 0));
     }
     if (code == -RD_ENO_TARGET && d->is_set && d->inv->set[OPT_FORCE]) {
@@ -102,10 +102,9 @@ static enum state move(struct drain *d, const json_t *lock, struct buf *name, js
 
 static bool waits_here(const struct drain *d, const json_t *lock)
 {
-    const json_t *members = json_object_get(lock, "waiting_members");
 
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        if ((uint64_t)json_integer_value(json_array_get(members, i)) == d->self) {
+    ANSWER_FOREACH (member, json_object_get(lock, "waiting_members")) {
+        if ((uint64_t)json_integer_value(member) == d->self) {
             return true;
         }
     }
@@ -157,13 +156,13 @@ static int look(struct drain *d, struct ctl_error *e)
     const char *name;
     d->status = 0;
     (void)json_object_clear(d->rows);
-    for (size_t i = 0; i < json_array_size(locks); i++) {
-        examine(d, json_array_get(locks, i));
+    ANSWER_FOREACH (lock, locks) {
+        examine(d, lock);
     }
     json_object_foreach(d->seen, name, row)
     {
         if (code == 0 && !json_object_get(d->rows, name)) {
-            report(d, name, json_is_true(json_object_get(row, "had_standby")) ? LOST : LEFT, "");
+            report(d, name, answer_says(row, "had_standby") ? LOST : LEFT, "");
         }
     }
     json_decref(all);
@@ -210,7 +209,7 @@ int drain_member(struct ctl *ctl, const struct invocation *inv, struct buf *answ
     const json_t *node = json_object_get(status, "node");
 
     d.self = answer_number(node, "id", 0);
-    d.is_set = json_is_true(json_object_get(node, "drained"));
+    d.is_set = answer_says(node, "drained");
     const int code = status ? empty(&d, e) : e->code;
     if (code && d.is_set) {
         (void)ctl_fail(e, code, "this member is drained, but may still hold locks: %s", e->message);

@@ -58,26 +58,15 @@ static void end_as_any_process(void)
     }
 }
 
-/* The command decides what these signals mean, so they wait until it is known. Returns the
- * previous mask. */
-static sigset_t hold_stops(void)
-{
-    sigset_t stops, before;
-
-    (void)sigemptyset(&stops);
-    (void)sigaddset(&stops, SIGHUP);
-    (void)sigaddset(&stops, SIGINT);
-    (void)sigaddset(&stops, SIGTERM);
-    (void)pthread_sigmask(SIG_BLOCK, &stops, &before);
-    return before;
-}
-
 int main(int argc, char **argv)
 {
-    const sigset_t mask = hold_stops();
+    /* The command decides what these signals mean, so they wait until it is known. */
+    const sigset_t stops = ctl_signals((const int[]){SIGHUP, SIGINT, SIGTERM, 0});
+    sigset_t mask;
     struct invocation inv;
     struct ctl_error e;
 
+    (void)pthread_sigmask(SIG_BLOCK, &stops, &mask);
     if (stdfd_ensure()) {
         return 1; /* there is no stderr to report it to */
     }

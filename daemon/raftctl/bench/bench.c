@@ -67,28 +67,23 @@ static double ops_per_s(const struct load_stats *s)
     return s->elapsed_us ? (double)s->ops * 1e6 / (double)s->elapsed_us : 0;
 }
 
-static json_t *number(uint64_t v)
-{
-    return json_integer((json_int_t)v);
-}
-
 static int print_json(const struct bench *b, struct ctl_error *e)
 {
     const struct load_stats *s = &b->run;
     double rate = (double)(uint64_t)(ops_per_s(s) * 10 + 0.5) / 10;
     json_t *by_code = json_pack("{}");
     json_t *all = json_pack(
-        "{s:o, s:o, s:f, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "ops", number(s->ops),
-        "errors", number(s->errors), "ops_per_s", rate, "p50_us",
-        number(histogram_at(&s->latency_us, 500)), "p99_us",
-        number(histogram_at(&s->latency_us, 990)), "max_us", number(s->latency_us.max), "op",
-        b->phase.op == LOAD_PUT ? "put" : "get", "clients", number(b->phase.clients), "connections",
-        number(b->config.connections), "size", number(b->config.value_size), "elapsed_ms",
-        number(s->elapsed_us / 1000), "errors_by_code", by_code);
+        "{s:o, s:o, s:f, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "ops", ctl_number(s->ops),
+        "errors", ctl_number(s->errors), "ops_per_s", rate, "p50_us",
+        ctl_number(histogram_at(&s->latency_us, 500)), "p99_us",
+        ctl_number(histogram_at(&s->latency_us, 990)), "max_us", ctl_number(s->latency_us.max),
+        "op", b->phase.op == LOAD_PUT ? "put" : "get", "clients", ctl_number(b->phase.clients),
+        "connections", ctl_number(b->config.connections), "size", ctl_number(b->config.value_size),
+        "elapsed_ms", ctl_number(s->elapsed_us / 1000), "errors_by_code", by_code);
 
     for (uint32_t i = 0; i < s->codes_count; i++) {
         (void)json_object_set_new(by_code, ctl_code_name(s->codes[i].code),
-                                  number(s->codes[i].count));
+                                  ctl_number(s->codes[i].count));
     }
     return ctl_print_json(all, e);
 }

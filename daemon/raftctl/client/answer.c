@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/base64.h"
 
@@ -45,6 +46,17 @@ uint64_t answer_number(const json_t *object, const char *key, uint64_t absent)
     const json_t *v = json_object_get(object, key);
 
     return json_is_integer(v) ? (uint64_t)json_integer_value(v) : absent;
+}
+
+bool answer_says(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+bool answer_is(const json_t *object, const char *key, const char *text)
+{
+    const char *own = answer_text(object, key);
+    return own && strcmp(own, text) == 0;
 }
 
 const char *answer_or_dash(const json_t *object, const char *key)

@@ -10,6 +10,13 @@
 #include "base/human.h"
 #include "raftctl/client/terminal.h"
 
+/* Loops over an array, which may be NULL. It declares `row`, which is borrowed. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): `row` is a name */
+#define ANSWER_FOREACH(row, rows)                                                                  \
+    for (size_t row##_at = 0; row##_at != SIZE_MAX; row##_at = SIZE_MAX)                           \
+        for (json_t * row; (row = json_array_get(rows, row##_at)) != NULL; row##_at++)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
 /* The object in a JSON text, owned by the caller. NULL: it is not JSON. */
 json_t *answer_parse(const struct buf *text);
 
@@ -18,6 +25,9 @@ const char *answer_text(const json_t *object, const char *key);
 
 /* The number in a field. `absent`: there is none. */
 uint64_t answer_number(const json_t *object, const char *key, uint64_t absent);
+
+bool answer_says(const json_t *object, const char *key);                 /* is the field `true`? */
+bool answer_is(const json_t *object, const char *key, const char *text); /* has it this text? */
 
 /* Append the bytes of the field `key`, or those of `key`_base64. false: there is neither. */
 bool answer_bytes(const json_t *object, const char *key, struct buf *out);

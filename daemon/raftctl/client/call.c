@@ -176,7 +176,6 @@ static int await(struct ctl *ctl, const struct command *command, uint64_t id, ui
     mind_interrupts(false);
     progress_end(&w.progress, &w.words);
     ctl_say(&w.words);
-    buf_done(&w.words);
     return code;
 }
 

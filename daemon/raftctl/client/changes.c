@@ -144,8 +144,8 @@ void render_bootstrap(const struct result *r, struct buf *out)
 void render_member(const struct result *r, struct buf *out)
 {
     const char *role = answer_text(r->answer, "role");
-    const bool joins = r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] && role &&
-                       strcmp(role, "learner") == 0;
+    const bool joins = r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] &&
+                       answer_is(r->answer, "role", "learner");
 
     terminal_printf(out, "node %s is a %s", answer_digits(r->answer, "id").text,
                     role ? role : "member");
@@ -209,10 +209,8 @@ static bool is_silent(struct ctl *ctl, uint64_t id)
     bool silent = false;
     json_t *json = command_query(ctl, "members",
                                  (struct admin_request){.timeout_ms = SILENT_ASK_MS}, &ignored);
-    const json_t *members = json_object_get(json, "members");
 
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *m = json_array_get(members, i);
+    ANSWER_FOREACH (m, json_object_get(json, "members")) {
         if (answer_number(m, "id", 0) == id) {
             silent = json_is_false(json_object_get(m, "answers"));
         }
@@ -261,8 +259,7 @@ static size_t put_locks_of(const json_t *locks, uint64_t member, struct buf *out
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < json_array_size(locks); i++) {
-        const json_t *lock = json_array_get(locks, i);
+    ANSWER_FOREACH (lock, locks) {
         if (answer_number(lock, "member", 0) == member && count++ < LOCKS_NAMED) {
             terminal_printf(out, "%s%s", count > 1 ? ", " : "", answer_or_dash(lock, "name"));
         }

@@ -49,69 +49,52 @@ bool command_requires(const struct command *command, enum option_id option)
 /* ---- Near misses ---- */
 
 /* Names of the same commands in etcdctl, consul, redis-cli and shells. */
-static const char *const elsewhere[][2] = {
-    {"member list", "members"},
-    {"member add", "add-server"},
-    {"member remove", "remove-server"},
-    {"member promote", "promote"},
-    {"member update", "set-address"},
-    {"endpoint health", "health"},
-    {"snapshot restore", "restore"},
-    {"snapshot status", "check"},
-    {"kv put", "put"},
-    {"kv get", "get"},
-    {"kv delete", "del"},
-    {"kv export", "export"},
-    {"kv import", "import"},
-    {"operator raft", "members"},
-    {"lease grant", "add-lease"},
-    {"lease keep-alive", "renew-lease"},
-    {"lease revoke", "remove-lease"},
-    {"lease", "leases"},
-    {"ttl", "leases"},
-    {"delete", "del"},
-    {"rm", "del"},
-    {"unset", "del"},
-    {"set", "put"},
-    {"ls", "list"},
-    {"keys", "list"},
-    {"scan", "list"},
-    {"member", "members"},
-    {"peers", "members"},
-    {"nodes", "members"},
-    {"move-leader", "transfer"},
-    {"add", "add-server"},
-    {"remove", "remove-server"},
-    {"join", "add-server"},
-    {"leave", "remove-server"},
-    {"force-leave", "remove-server"},
-    {"txn", "batch"},
-    {"kv", "list"},
-    {"dump", "export"},
-    {"monitor", "watch"},
-    {"subscribe", "watch"},
-    {"ping", "health"},
-    {"info", "status"},
-    {"endpoint", "status"},
-    {"snapshot", "backup"},
-    {"save", "backup"},
-    {"elect", "lock"},
-    {"flock", "lock"},
+static const struct {
+    const char *command;
+    const char *others[6]; /* up to NULL */
+} elsewhere[] = {
+    {"members", {"member list", "operator raft", "member", "peers", "nodes"}},
+    {"add-server", {"member add", "add", "join"}},
+    {"remove-server", {"member remove", "remove", "leave", "force-leave"}},
+    {"promote", {"member promote"}},
+    {"set-address", {"member update"}},
+    {"health", {"endpoint health", "ping"}},
+    {"restore", {"snapshot restore"}},
+    {"check", {"snapshot status"}},
+    {"put", {"kv put", "set"}},
+    {"get", {"kv get"}},
+    {"del", {"kv delete", "delete", "rm", "unset"}},
+    {"export", {"kv export", "dump"}},
+    {"import", {"kv import"}},
+    {"add-lease", {"lease grant"}},
+    {"renew-lease", {"lease keep-alive"}},
+    {"remove-lease", {"lease revoke"}},
+    {"leases", {"lease", "ttl"}},
+    {"list", {"ls", "keys", "scan", "kv"}},
+    {"transfer", {"move-leader"}},
+    {"batch", {"txn"}},
+    {"watch", {"monitor", "subscribe"}},
+    {"status", {"info", "endpoint"}},
+    {"backup", {"snapshot", "save"}},
+    {"lock", {"elect", "flock"}},
 };
 
+/* Two words count more than one. */
 static const char *by_other_word(const char *name, const char *next)
 {
     const size_t size = strlen(name);
-
+    const char *found = NULL;
     for (size_t i = 0; i < sizeof elsewhere / sizeof elsewhere[0]; i++) {
-        const char *other = elsewhere[i][0];
-        if (strncasecmp(other, name, size) == 0 &&
-            (other[size] == 0 ||
-             (other[size] == ' ' && next && strcasecmp(other + size + 1, next) == 0))) {
-            return elsewhere[i][1];
+        for (const char *const *other = elsewhere[i].others; *other; other++) {
+            if (strcasecmp(*other, name) == 0) {
+                found = elsewhere[i].command;
+            } else if (next && strncasecmp(*other, name, size) == 0 && (*other)[size] == ' ' &&
+                       strcasecmp(*other + size + 1, next) == 0) {
+                return elsewhere[i].command;
+            }
         }
     }
-    return NULL;
+    return found;
 }
 
 /* The command that begins with `name`, as replace-server with "replace". NULL: none, or several. */

@@ -2,6 +2,7 @@
 #ifndef RAFTD_RAFTCTL_CLIENT_CTL_H
 #define RAFTD_RAFTCTL_CLIENT_CTL_H
 
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -32,6 +33,17 @@ struct ctl {
     struct client *client;          /* owned; NULL: not connected */
     const struct command *commands; /* borrowed: the table of all commands */
 };
+
+/* The list ends with 0. */
+static inline sigset_t ctl_signals(const int *numbers)
+{
+    sigset_t set;
+    (void)sigemptyset(&set);
+    for (; *numbers; numbers++) {
+        (void)sigaddset(&set, *numbers);
+    }
+    return set;
+}
 
 /* The time `ms` from now, on mono_now_ms()'s clock. */
 static inline uint64_t ctl_deadline(uint64_t ms)

@@ -155,7 +155,6 @@ static struct key_item *next_answered(struct import *i, const char *step)
         progress_tick(&i->progress, mono_now_ms(), &shown);
         ctl_say(&shown);
         buf_done(&words);
-        buf_done(&shown);
     }
     return &i->list.items[i->answered++];
 }
@@ -285,7 +284,6 @@ static int write_all(struct import *i, struct ctl_error *e)
     }
     progress_end(&i->progress, &words);
     ctl_say(&words);
-    buf_done(&words);
     if (code == 0 && i->list.count) {
         (void)ctl_fail(e, -RD_ECONFLICT, "another client changes this key all the time");
         code = fail_at(i, &i->list.items[0], e);

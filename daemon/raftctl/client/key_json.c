@@ -180,11 +180,11 @@ static bool lacks_values(const json_t *kvs)
 {
     bool has_permanent = false;
 
-    for (size_t i = 0; i < json_array_size(kvs); i++) {
-        if (field(json_array_get(kvs, i), "value")) {
+    ANSWER_FOREACH (kv, kvs) {
+        if (field(kv, "value")) {
             return false;
         }
-        has_permanent = has_permanent || !has_lease(json_array_get(kvs, i));
+        has_permanent = has_permanent || !has_lease(kv);
     }
     return has_permanent;
 }
@@ -207,7 +207,7 @@ static int take_list(struct reader *r, json_t *list)
     for (size_t i = 0; code == 0 && i < json_array_size(kvs); i++) {
         code = take_key(r, json_array_get(kvs, i), is_etcd);
     }
-    if (json_is_true(json_object_get(list, "more"))) {
+    if (answer_says(list, "more")) {
         r->cut = json_incref(list);
         r->cut_line = r->line;
     }

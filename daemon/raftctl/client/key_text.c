@@ -15,11 +15,6 @@ static const char lease_comment[] = "# lease ";
 
 /* ---- Writing ---- */
 
-static void put_byte(uint8_t byte, struct buf *out)
-{
-    buf_printf(out, "\\x%02x", byte);
-}
-
 /* Escape the first and last character if they would be read as something else. */
 static void put_text(const struct buf *text, bool escape_first, struct buf *out)
 {
@@ -28,13 +23,11 @@ static void put_text(const struct buf *text, bool escape_first, struct buf *out)
     const bool escape_last = size > escape_first && data[size - 1] == ' ';
 
     if (escape_first) {
-        put_byte(*data++, out);
+        buf_printf(out, "\\x%02x", *data++);
         size--;
     }
     terminal_escaped(out, data, size - escape_last);
-    if (escape_last) {
-        put_byte(' ', out);
-    }
+    buf_put_str(out, escape_last ? "\\x20" : "");
 }
 
 static bool begins_with(const struct buf *text, const char *bytes)

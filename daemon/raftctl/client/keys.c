@@ -230,7 +230,7 @@ void render_list(const struct result *r, struct buf *out)
         ctl_note(r->ctl, "no keys%s%s", prefix ? " begin with " : "",
                  prefix ? r->inv->args[0] : "");
     }
-    if (json_is_true(json_object_get(r->answer, "more"))) {
+    if (answer_says(r->answer, "more")) {
         struct buf next = BUF_INIT;
         (void)answer_bytes(r->answer, "next", &next);
         if (next.size) {

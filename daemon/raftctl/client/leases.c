@@ -113,7 +113,7 @@ static void put_keys(const json_t *lease, size_t count_max, struct buf *out)
             terminal_escaped(out, json_string_value(key), json_string_length(key));
         }
     }
-    if (count > count_max || json_is_true(json_object_get(lease, "more_keys"))) {
+    if (count > count_max || answer_says(lease, "more_keys")) {
         buf_put_str(out, " ...");
     }
 }

@@ -45,14 +45,9 @@ bool lock_state_is(const json_t *answer)
     return json_object_get(answer, "lock") || json_object_get(answer, "lock_base64");
 }
 
-static bool has_state(const json_t *answer, const char *state)
-{
-    return strcmp(answer_or_dash(answer, "state"), state) == 0;
-}
-
 bool lock_state_is_held(const json_t *answer)
 {
-    return has_state(answer, "held") || has_state(answer, "starting");
+    return answer_is(answer, "state", "held") || answer_is(answer, "state", "starting");
 }
 
 void lock_state_put(const json_t *answer, struct buf *out)
@@ -71,7 +66,7 @@ void lock_state_put(const json_t *answer, struct buf *out)
     if (name) {
         terminal_printf(out, " (%s)", name);
     }
-    if (!has_state(answer, "held")) {
+    if (!answer_is(answer, "state", "held")) {
         terminal_printf(out, ", %s", answer_or_dash(answer, "state"));
     }
 }
@@ -81,6 +76,6 @@ int lock_state_judge(const json_t *answer, struct ctl_error *e)
     if (answer_number(answer, "fence", 0)) {
         return 0;
     }
-    return ctl_fail(e, has_state(answer, "free") ? -RD_ENOT_FOUND : -RD_ENO_LEADER, "%s",
+    return ctl_fail(e, answer_is(answer, "state", "free") ? -RD_ENOT_FOUND : -RD_ENO_LEADER, "%s",
                     answer_or_dash(answer, "reason"));
 }

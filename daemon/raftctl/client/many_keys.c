@@ -32,7 +32,7 @@ static json_t *ask(struct ctl *ctl, struct admin_request *req, struct ctl_error 
 /* Remember where the next part begins. NULL: there is none. */
 static int go_on(const json_t *page, struct blob **from, struct ctl_error *e)
 {
-    const bool has_more = json_is_true(json_object_get(page, "more"));
+    const bool has_more = answer_says(page, "more");
     struct buf next = BUF_INIT;
 
     if (has_more && !answer_bytes(page, "next", &next)) {
@@ -90,13 +90,11 @@ static void put_pair(const json_t *pair, struct buf *out)
 static int print_page(void *arg, const json_t *page, struct ctl_error *e)
 {
     struct exported *x = arg;
-    const json_t *pairs = json_object_get(page, "kvs");
     struct buf out = BUF_INIT;
 
     buf_put_str(&out, x->json || x->has_begun ? "" : key_text_head);
     x->has_begun = true;
-    for (size_t i = 0; i < json_array_size(pairs); i++) {
-        const json_t *pair = json_array_get(pairs, i);
+    ANSWER_FOREACH (pair, json_object_get(page, "kvs")) {
         if (!x->with_leased && answer_text(pair, "lease")) {
             x->left_out++;
         } else if (x->json) {

@@ -177,11 +177,8 @@ int moves_evict(struct ctl *ctl, const struct invocation *inv, struct buf *answe
         code = await_next(&w, inv, e);
         (void)json_object_set(evicted, "next", w.now ? w.now : json_null());
     }
-    if (code == 0) {
-        ctl_put_json(evicted, answer);
-    }
+    ctl_put_new_json(evicted, answer);
     json_decref(w.now);
-    json_decref(evicted);
     admin_request_done(&req);
     return code;
 }
@@ -235,8 +232,7 @@ static int await_chosen(struct wait *w, const struct invocation *inv, json_t *mo
     if (code == 0) {
         (void)json_object_update(json_object_get(move, "to"), w->now);
         (void)json_object_del(json_object_get(move, "to"), "starting");
-        (void)json_object_set_new(move, "took_ms",
-                                  json_integer((json_int_t)(mono_now_ms() - w->began)));
+        (void)json_object_set_new(move, "took_ms", ctl_number(mono_now_ms() - w->began));
     }
     json_decref(w->now);
     return code;
@@ -260,10 +256,7 @@ static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin
     if (code == 0 && !inv->set[OPT_NO_WAIT]) {
         code = await_chosen(&w, inv, move, e);
     }
-    if (code == 0) {
-        ctl_put_json(move, answer);
-    }
-    json_decref(move);
+    ctl_put_new_json(move, answer);
     return code;
 }
 

@@ -16,6 +16,11 @@ static int put_piece(const char *piece, size_t size, void *out)
     return 0;
 }
 
+json_t *ctl_number(uint64_t number)
+{
+    return json_integer((json_int_t)number);
+}
+
 void ctl_put_json(const json_t *value, struct buf *out)
 {
     (void)json_dump_callback(value, put_piece, out, JSON_COMPACT | JSON_REAL_PRECISION(12));
@@ -30,14 +35,11 @@ void ctl_put_new_json(json_t *value, struct buf *out)
 void ctl_error_json(const struct ctl_error *e, struct buf *out)
 {
     json_t *leader = e->leader ? json_integer(e->leader) : NULL;
-    json_t *error = json_pack("{s:{s:s, s:s, s:o?}}", "error", "code", ctl_code_name(e->code),
-                              "message", e->message, "leader", leader);
-
-    if (e->line) {
-        (void)json_object_set_new(json_object_get(error, "error"), "line",
-                                  json_integer((json_int_t)e->line));
-    }
-    ctl_put_new_json(error, out);
+    json_t *line = e->line ? ctl_number(e->line) : NULL;
+    ctl_put_new_json(json_pack("{s:{s:s, s:s, s:o?, s:o*}}", "error", "code",
+                               ctl_code_name(e->code), "message", e->message, "leader", leader,
+                               "line", line),
+                     out);
 }
 
 int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_error *e)
@@ -88,7 +90,7 @@ void ctl_say(struct buf *words)
     if (words->size) { /* an empty buffer may have no data */
         (void)fwrite(words->data, 1, words->size, stderr);
     }
-    words->size = 0;
+    buf_done(words);
 }
 
 void ctl_warn(const char *command, const char *format, ...)

@@ -27,6 +27,8 @@ int ctl_printf(struct ctl_error *e, const char *format, ...) __attribute__((form
 /* Append stdin to `in` until it has `size` bytes or more. 1; 0: stdin has ended before; -errno. */
 int ctl_read(struct buf *in, size_t size);
 
+json_t *ctl_number(uint64_t number); /* a new JSON value */
+
 /* Append a value as compact JSON. */
 void ctl_put_json(const json_t *value, struct buf *out);
 void ctl_put_new_json(json_t *value, struct buf *out); /* takes over the reference */
@@ -43,7 +45,7 @@ void ctl_note(const struct ctl *ctl, const char *format, ...) __attribute__((for
 /* A problem in a command that continues: "raftctl: COMMAND: ..." on stderr, also with -q. */
 void ctl_warn(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Write a text to stderr as it is, and empty the buffer. */
+/* Write a text to stderr as it is, and free it. */
 void ctl_say(struct buf *text);
 
 #endif

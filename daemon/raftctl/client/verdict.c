@@ -45,11 +45,8 @@ static uint64_t reachable_voters(const json_t *status, uint64_t told)
     if (told == HEALTH_UNKNOWN) {
         return told;
     }
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *m = json_array_get(members, i);
-        const char *role = answer_text(m, "role");
-        uint64_t contact_ms = answer_number(m, "contact_ms", 0);
-        answer += role && strcmp(role, "voter") == 0 && contact_ms < SILENT_MS;
+    ANSWER_FOREACH (m, members) {
+        answer += answer_is(m, "role", "voter") && answer_number(m, "contact_ms", 0) < SILENT_MS;
     }
     return json_array_size(members) && answer < told ? answer : told;
 }
@@ -60,8 +57,7 @@ static bool leadership_moves(const json_t *status, const char *state)
     bool leads = strcmp(state, "leader") == 0 &&
                  answer_number(json_object_get(status, "node"), "id", HEALTH_UNKNOWN) == leader;
 
-    return strcmp(state, "handing_over") == 0 ||
-           (leads && !json_is_true(json_object_get(status, "is_leader")));
+    return strcmp(state, "handing_over") == 0 || (leads && !answer_says(status, "is_leader"));
 }
 
 static struct health judge(const json_t *status, struct buf *line)
@@ -94,13 +90,11 @@ static struct health judge(const json_t *status, struct buf *line)
 struct health verdict_of(const json_t *status, struct buf *line)
 {
     const json_t *told = json_object_get(status, "health");
-    const char *name = answer_text(told, "status");
     struct health h = {.tolerates = answer_number(told, "tolerates", 0)};
-
-    for (h.status = HEALTH_HEALTHY; name && h.status < HEALTH_STATUS_COUNT; h.status++) {
-        if (strcmp(name, health_status_name(h.status)) == 0) {
+    for (h.status = HEALTH_HEALTHY; h.status < HEALTH_STATUS_COUNT; h.status++) {
+        if (answer_is(told, "status", health_status_name(h.status))) {
             const char *summary = answer_text(told, "summary");
-            buf_put_str(line, summary ? summary : name);
+            buf_put_str(line, summary ? summary : health_status_name(h.status));
             return h;
         }
     }

@@ -74,30 +74,19 @@ int watch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
 
 static bool is_voter(const json_t *change)
 {
-    static const char *const voting[] = {"follower", "candidate", "leader", "handing_over"};
-    const char *role = answer_text(change, "role");
-    const char *state = answer_text(change, "state");
-
-    if (role) {
-        return strcmp(role, "voter") == 0;
+    if (answer_text(change, "role")) {
+        return answer_is(change, "role", "voter");
     }
-    for (size_t i = 0; state && i < sizeof voting / sizeof voting[0]; i++) {
-        if (strcmp(state, voting[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return answer_is(change, "state", "follower") || answer_is(change, "state", "candidate") ||
+           answer_is(change, "state", "leader") || answer_is(change, "state", "handing_over");
 }
 
 static bool leads(const json_t *change)
 {
-    const json_t *told = json_object_get(change, "is_leader");
-    const char *state = answer_text(change, "state");
-
-    if (json_is_boolean(told)) {
-        return json_is_true(told);
+    if (json_is_boolean(json_object_get(change, "is_leader"))) {
+        return answer_says(change, "is_leader");
     }
-    return state && strcmp(state, "leader") == 0 &&
+    return answer_is(change, "state", "leader") &&
            answer_number(change, "lease_remaining_ms", 0) > 0;
 }
 
@@ -111,15 +100,13 @@ bool wait_is_met(enum wait_for what, const json_t *change)
 
 uint64_t wait_target(const json_t *status)
 {
-    const json_t *members = json_object_get(status, "members");
     uint64_t self = answer_number(json_object_get(status, "node"), "id", 0);
     uint64_t target = answer_number(status, "commit_index", 0);
 
     if (!json_is_object(json_object_get(status, "leader"))) {
         return 0;
     }
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *m = json_array_get(members, i);
+    ANSWER_FOREACH (m, json_object_get(status, "members")) {
         uint64_t match = answer_number(m, "match_index", 0);
         if (answer_number(m, "id", 0) == self && match + answer_number(m, "lag", 0) > target) {
             target = match + answer_number(m, "lag", 0);
@@ -332,6 +319,5 @@ int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     code = code == -RD_ETIMEOUT ? give_up(&w, e) : code;
     progress_end(&w.progress, &w.words);
     ctl_say(&w.words);
-    buf_done(&w.words);
     return code ? code : print_waited(&w, e);
 }

@@ -42,14 +42,13 @@ static void put_event(struct watcher *w, const json_t *event)
 static int print_complete(struct resumed *stream, const json_t *reply, struct ctl_error *e)
 {
     struct watcher *w = stream->user;
-    const json_t *events = json_object_get(reply, "events");
     uint64_t revision = answer_number(reply, "revision", 0);
     const char *cluster = answer_text(reply, "cluster_id");
 
     w->lines.size = stream->is_away ? 0 : w->lines.size;
     size_t complete = w->lines_revision <= revision ? w->lines.size : 0;
-    for (size_t i = 0; i < json_array_size(events); i++) {
-        put_event(w, json_array_get(events, i));
+    ANSWER_FOREACH (event, json_object_get(reply, "events")) {
+        put_event(w, event);
         complete = w->lines_revision <= revision ? w->lines.size : complete;
     }
     if (stream->is_away || (!stream->has_begun && isatty(STDERR_FILENO))) {

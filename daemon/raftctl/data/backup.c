@@ -115,7 +115,7 @@ static int print(const struct taking *t, const char *name, const uint64_t *remov
         json_t *answer = backup_json(&t->backup);
         if (removed) {
             (void)json_object_set_new(answer, "file", json_string(name));
-            (void)json_object_set_new(answer, "removed", json_integer((json_int_t)*removed));
+            (void)json_object_set_new(answer, "removed", ctl_number(*removed));
         }
         ctl_put_new_json(answer, &out);
     } else {

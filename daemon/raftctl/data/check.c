@@ -21,11 +21,6 @@ static json_t *uuid_json(const struct uuid *u)
     return uuid_is_set(u) ? json_string(UUID_TEXT(u)) : json_null();
 }
 
-static json_t *number(uint64_t v)
-{
-    return json_integer((json_int_t)v);
-}
-
 static json_t *text_json(const char *text)
 {
     return text[0] ? json_string(text) : json_null();
@@ -43,7 +38,7 @@ static json_t *members_json(const struct raft_membership *m)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *member = &m->members[i];
         (void)json_array_append_new(list,
-                                    json_pack("{s:o, s:s, s:s, s:o}", "id", number(member->id),
+                                    json_pack("{s:o, s:s, s:s, s:o}", "id", ctl_number(member->id),
                                               "role", role_text(member), "address", member->address,
                                               "store_id", uuid_json(&member->store)));
     }
@@ -55,20 +50,21 @@ static json_t *look_json(const struct look *l)
     const struct store_found *f = &l->found;
     const struct raft_member *member = look_member(l);
     json_t *all = json_pack("{s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "ok", 1, "format",
-                            number(f->format), "used_by", text_json(f->used_by), "node_id",
-                            number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
-                            uuid_json(&f->cluster), "incarnation", number(f->incarnation), "term",
-                            number(f->term), "vote", number(f->vote));
-    json_t *log = json_pack(
-        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", number(f->base.index), "first_index",
-        number(f->first), "last_index", number(f->last), "last_term", number(f->last_term),
-        "last_chain", json_sprintf("%016" PRIx64, f->last_chain), "entries_bytes",
-        number(f->entries_bytes), "journal_entries", number(f->journal_entries));
-    json_t *state =
-        json_pack("{s:o, s:o, s:o}", "applied_index", number(f->mark.at.index), "revision",
-                  number(f->mark.revision), "digest", json_sprintf("%016" PRIx64, f->mark.digest));
+                            ctl_number(f->format), "used_by", text_json(f->used_by), "node_id",
+                            ctl_number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
+                            uuid_json(&f->cluster), "incarnation", ctl_number(f->incarnation),
+                            "term", ctl_number(f->term), "vote", ctl_number(f->vote));
+    json_t *log =
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", ctl_number(f->base.index),
+                  "first_index", ctl_number(f->first), "last_index", ctl_number(f->last),
+                  "last_term", ctl_number(f->last_term), "last_chain",
+                  json_sprintf("%016" PRIx64, f->last_chain), "entries_bytes",
+                  ctl_number(f->entries_bytes), "journal_entries", ctl_number(f->journal_entries));
+    json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", ctl_number(f->mark.at.index),
+                              "revision", ctl_number(f->mark.revision), "digest",
+                              json_sprintf("%016" PRIx64, f->mark.digest));
     json_t *members = json_pack(
-        "{s:o, s:o, s:o, s:b}", "membership_index", number(f->membership_index), "members",
+        "{s:o, s:o, s:o, s:b}", "membership_index", ctl_number(f->membership_index), "members",
         members_json(&l->membership), "role", member ? json_string(role_text(member)) : json_null(),
         "removed", look_removed(l) != 0);
 
@@ -212,8 +208,9 @@ static int print_backup(const struct ctl *ctl, const struct backup *b, struct ct
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        json_t *all = json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", number(state_keys(b->state)),
-                                "created_ms", number(b->origin.created_ms));
+        json_t *all =
+            json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", ctl_number(state_keys(b->state)),
+                      "created_ms", ctl_number(b->origin.created_ms));
         (void)json_object_update_new(all, backup_json(b));
         return ctl_print_json(all, e);
     }

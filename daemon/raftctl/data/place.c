@@ -212,10 +212,9 @@ int place_check(const char *path, struct ctl_error *e)
 int place_read(const char *path, struct ctl_error *e)
 {
     struct place p;
-    int code = place_open(path, false, &p, e);
 
-    if (code) {
-        return code;
+    if (place_open(path, false, &p, e)) {
+        return e->code;
     }
     const bool is_file = p.exists && S_ISREG(p.st.st_mode);
     int fd = is_file ? openat(p.dir, p.name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
@@ -310,10 +309,9 @@ int place_set_aside(const char *path, const char *suffix, struct ctl_error *e)
 {
     char name[NAME_SIZE];
     struct place p;
-    int code = place_open(path, false, &p, e);
 
-    if (code) {
-        return code;
+    if (place_open(path, false, &p, e)) {
+        return e->code;
     }
     int error = p.exists ? EEXIST : 0;
     for (unsigned n = 1; error == EEXIST; n++) {
@@ -327,10 +325,9 @@ int place_set_aside(const char *path, const char *suffix, struct ctl_error *e)
 int place_remove(const char *path, struct ctl_error *e)
 {
     struct place p;
-    int code = place_open(path, false, &p, e);
 
-    if (code) {
-        return code;
+    if (place_open(path, false, &p, e)) {
+        return e->code;
     }
     int error = unlinkat(p.dir, p.name, 0) ? errno : sync_dir(p.dir);
     place_close(&p);
@@ -371,10 +368,9 @@ int place_make_dir(const char *path, struct rights rights, struct ctl_error *e)
 {
     struct place p;
     int error = 0;
-    int code = place_open(path, true, &p, e);
 
-    if (code) {
-        return code;
+    if (place_open(path, true, &p, e)) {
+        return e->code;
     }
     if (rights.user != geteuid()) {
         error = p.exists ? give_dir(p.dir, p.name, rights) : make_given_dir(&p, rights);

@@ -78,8 +78,13 @@ static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struc
         a->data_dir, id);
 }
 
-static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_error *e)
+int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
+    struct target target;
+    if (target_find(ctl, inv, &target, e)) {
+        return e->code;
+    }
+    const struct asked asked = {target.data_dir, inv->set[OPT_FORCE]};
     struct outcome *out = mem_zalloc(sizeof *out);
     struct buf reason = BUF_INIT;
     int code = child_run(asked.data_dir, job, &asked, out, sizeof *out, &reason);
@@ -100,12 +105,4 @@ static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_err
     buf_done(&reason);
     mem_free(out);
     return code;
-}
-
-int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
-{
-    struct target target;
-    int code = target_find(ctl, inv, &target, e);
-
-    return code ? code : reset(ctl, (struct asked){target.data_dir, inv->set[OPT_FORCE]}, e);
 }

@@ -131,14 +131,9 @@ static void step_stream(struct follow *f)
  * (nohup) stay ignored. */
 static int signals_open(void)
 {
-    sigset_t set;
+    const sigset_t set = ctl_signals((const int[]){SIGCHLD, SIGTERM, SIGINT, SIGHUP, 0});
 
     (void)signal(SIGCHLD, SIG_DFL); /* if it were ignored, no child could be waited for */
-    (void)sigemptyset(&set);
-    (void)sigaddset(&set, SIGCHLD);
-    (void)sigaddset(&set, SIGTERM);
-    (void)sigaddset(&set, SIGINT);
-    (void)sigaddset(&set, SIGHUP);
     (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
@@ -164,7 +159,6 @@ static void wait_for_news(const struct follow *f)
                                 f->stops ? UINT64_MAX : stream_deadline(&f->stream));
     uint64_t now = mono_now_ms();
     uint64_t left = due > now ? due - now : 0;
-
     (void)poll(p, 2, left > WAIT_MAX_MS ? WAIT_MAX_MS : (int)left);
 }
 

@@ -114,18 +114,13 @@ static int input_open(const json_t *state)
 /* Reset the signals that raftctl has blocked or its caller has ignored. */
 static int spawn(pid_t *pid, const char *path, int input, char **environment)
 {
-    static const int usual[] = {SIGTERM, SIGINT, SIGQUIT, SIGPIPE, SIGCHLD};
+    const sigset_t none = ctl_signals((const int[]){0});
+    const sigset_t defaults =
+        ctl_signals((const int[]){SIGTERM, SIGINT, SIGQUIT, SIGPIPE, SIGCHLD, 0});
     char shell[] = "/bin/sh";
     char *argv[] = {shell, mem_strdup(path), NULL};
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
-    sigset_t none, defaults;
-
-    (void)sigemptyset(&none);
-    (void)sigemptyset(&defaults);
-    for (size_t i = 0; i < sizeof usual / sizeof usual[0]; i++) {
-        (void)sigaddset(&defaults, usual[i]);
-    }
     (void)posix_spawn_file_actions_init(&files);
     (void)posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
     (void)posix_spawnattr_init(&attributes);
@@ -212,10 +207,8 @@ bool hook_step(struct hook *h, struct hook_end *end)
 
 void hook_limit(struct hook *h, uint64_t ms)
 {
-    uint64_t due = mono_now_ms() + ms;
-
-    if (h->runs && !h->told_to_end && due < h->due) {
-        h->due = due;
+    if (h->runs && !h->told_to_end) {
+        h->due = mono_earlier(h->due, mono_now_ms() + ms);
     }
 }
 

@@ -25,11 +25,11 @@ static void take_member(const json_t *json, struct roster_member *m)
     m->id = (uint32_t)answer_number(json, "id", 0);
     take_text(json, "name", m->name, sizeof m->name);
     take_text(json, "address", m->address, sizeof m->address);
-    m->is_voter = strcmp(answer_or_dash(json, "role"), "voter") == 0;
-    m->is_to_vote = json_is_true(json_object_get(json, "auto_promote"));
-    m->is_invited = json_is_true(json_object_get(json, "invited"));
+    m->is_voter = answer_is(json, "role", "voter");
+    m->is_to_vote = answer_says(json, "auto_promote");
+    m->is_invited = answer_says(json, "invited");
     /* Both earlier releases report this version. */
-    m->is_earlier = strcmp(answer_or_dash(json, "version"), "0.1.0") == 0;
+    m->is_earlier = answer_is(json, "version", "0.1.0");
     m->is_silent = json_is_false(json_object_get(json, "answers"));
 }
 
@@ -46,7 +46,7 @@ int roster_ask(struct ctl *ctl, struct roster *out, struct ctl_error *e)
         .self = (uint32_t)answer_number(node, "id", 0),
         .leader = (uint32_t)answer_number(json_object_get(status, "leader"), "id", 0),
         .has_tls = json_is_object(json_object_get(status, "tls")),
-        .is_local = json_is_true(json_object_get(node, "only_local")),
+        .is_local = answer_says(node, "only_local"),
         .term = answer_number(status, "term", 0),
         .age_ms = answer_number(json_object_get(status, "health"), "age_ms", UINT64_MAX)};
     take_text(json_object_get(status, "cluster"), "name", out->cluster, sizeof out->cluster);

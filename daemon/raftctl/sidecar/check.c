@@ -214,7 +214,7 @@ int check_open(struct check *c, enum checker_mode mode, const struct invocation 
                            ctl_options[id].name);
             return lock_file_blame(inv, inv->line[id], e);
         }
-        *settings[i].value = inv->set[id] ? inv->number[id] : *settings[i].value;
+        *settings[i].value = options_number(inv, id, *settings[i].value);
     }
     return 0;
 }

@@ -23,11 +23,6 @@ enum {
     NOTE_MS = 500, /* for the result of a standby's check to reach the holder */
 };
 
-static uint64_t number_or(const struct invocation *inv, enum option_id id, uint64_t usual)
-{
-    return inv->set[id] ? inv->number[id] : usual;
-}
-
 /* A wait of 0 is one try, for which raftd has its usual time. */
 static struct loop_plan plan_of(const struct ctl *ctl, const struct invocation *inv,
                                 const struct claim_kind *kind, uint64_t wait_ms)
@@ -37,8 +32,8 @@ static struct loop_plan plan_of(const struct ctl *ctl, const struct invocation *
     return (struct loop_plan){.ctl = ctl,
                               .inv = inv,
                               .settings = {.kind = kind,
-                                           .ttl_ms = number_or(inv, OPT_TTL, TTL_MS_DEFAULT),
-                                           .grace_ms = number_or(inv, OPT_GRACE, grace_ms),
+                                           .ttl_ms = options_number(inv, OPT_TTL, TTL_MS_DEFAULT),
+                                           .grace_ms = options_number(inv, OPT_GRACE, grace_ms),
                                            .wait_ms = wait_ms ? wait_ms : ctl->timeout_ms,
                                            .tries_once = wait_ms == 0}};
 }
@@ -87,7 +82,7 @@ static void warn_of_remote_control(const struct invocation *inv)
 int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct loop_plan plan =
-        plan_of(ctl, inv, &claim_of_leadership, number_or(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+        plan_of(ctl, inv, &claim_of_leadership, options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
     struct check check;
     int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
 
@@ -222,7 +217,7 @@ static void add_resources(struct holding *h, struct loop_plan *plan)
     loop_plan_add(plan, inv->units.count ? &h->units.resource : NULL);
     if (checks_standby) {
         plan->settings.doubt_ms = mono_later(rules->interval_ms + rules->timeout_ms + NOTE_MS,
-                                             number_or(inv, OPT_CHECK_START, 0));
+                                             options_number(inv, OPT_CHECK_START, 0));
     }
 }
 
@@ -233,7 +228,7 @@ static int hold(struct holding *h, struct ctl_error *e)
 
     h->ctl.socket = inv->set[OPT_SOCKET] ? inv->text[OPT_SOCKET] : h->ctl.socket;
     struct loop_plan plan =
-        plan_of(&h->ctl, inv, &claim_of_lock, number_or(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+        plan_of(&h->ctl, inv, &claim_of_lock, options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
     const int code = open_resources(h, &plan, e);
     if (code) {
         return code;

@@ -61,13 +61,11 @@ static void run_script(const struct scene *c, const char *role)
 {
     struct hook hook = {.pid = fork(), .runs = true, .due = ctl_deadline(SCRIPT_MS)};
     struct hook_end end = {.status = SPAWN_NOT_RUNNABLE};
-    sigset_t child;
+    const sigset_t child = ctl_signals((const int[]){SIGCHLD, 0});
 
     if (hook.pid == 0) {
         become_script(c, role);
     }
-    (void)sigemptyset(&child);
-    (void)sigaddset(&child, SIGCHLD);
     while (hook.pid > 0 && !hook_step(&hook, &end)) {
         (void)sigtimedwait(&child, NULL, &(struct timespec){.tv_sec = 1});
     }

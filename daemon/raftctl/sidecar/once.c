@@ -110,8 +110,9 @@ static enum step take_lock(struct once *o, int *result, struct ctl_error *e)
 static enum step take_step(struct once *o, int *result, struct ctl_error *e)
 {
     json_t *answer = ask_if_due(o, e);
-    const bool is_due = record_says(answer, "due"), waits = record_says(answer, "wait");
-    const bool is_held = json_is_true(json_object_get(answer, "held"));
+    const bool is_due = answer_is(answer, "verdict", "due"),
+               waits = answer_is(answer, "verdict", "wait");
+    const bool is_held = answer_says(answer, "held");
 
     *result = answer ? 0 : e->code;
     if (*result == -RD_EINVALID && strstr(e->message, "every_ms is required")) { /* 0.3.0 */
@@ -120,10 +121,10 @@ static enum step take_step(struct once *o, int *result, struct ctl_error *e)
                        "--every month: upgrade and restart it. The job is left to the other hosts");
     }
     warn_of_period(o, json_object_get(answer, "last"));
-    if (record_says(answer, "other_clock")) {
+    if (answer_is(answer, "verdict", "other_clock")) {
         warn_of_clock(o, json_object_get(answer, "last"));
     }
-    if (record_says(answer, "drained") && isatty(STDERR_FILENO)) {
+    if (answer_is(answer, "verdict", "drained") && isatty(STDERR_FILENO)) {
         ctl_note(o->ctl, "raftctl: once: this member is drained, so the job is left to the others");
     }
     json_decref(answer);
@@ -149,8 +150,7 @@ static uint64_t longest_wait(const struct once *o)
     const uint64_t limit = o->record.run.monthly ? 28 * UINT64_C(86400000)
                                                  : mono_later(o->record.run.every_ms, WAIT_MS_MIN);
 
-    return o->inv->set[OPT_WAIT_TIMEOUT] ? mono_earlier(o->inv->number[OPT_WAIT_TIMEOUT], limit)
-                                         : limit;
+    return mono_earlier(options_number(o->inv, OPT_WAIT_TIMEOUT, limit), limit);
 }
 
 static int run_if_due(struct once *o, struct ctl_error *e)

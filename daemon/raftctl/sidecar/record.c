@@ -1,7 +1,6 @@
 #include "raftctl/sidecar/record.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/entropy.h"
 #include "raftctl/client/answer.h"
@@ -21,11 +20,6 @@ struct admin_request record_request(const struct record *r, const char *command,
     (void)snprintf(request.command, sizeof request.command, "%s", command);
     request.run.elapsed_ms = now - r->fired_at;
     return request;
-}
-
-bool record_says(const json_t *answer, const char *verdict)
-{
-    return strcmp(answer_or_dash(answer, "verdict"), verdict) == 0;
 }
 
 /* ---- One request ---- */
@@ -120,7 +114,7 @@ static void take_start(struct record *r, struct scene *c, const json_t *answer)
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
 
-    r->has_begun = record_says(answer, "due");
+    r->has_begun = answer_is(answer, "verdict", "due");
     if (r->is_stopped) {
         stop(&r->resource, c);
     } else if (r->has_begun && mono_now_ms() + RETRY_MS >= deadline_term_at(d)) {

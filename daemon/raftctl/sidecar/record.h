@@ -26,6 +26,5 @@ void record_init(struct record *r, const struct ctl *ctl, const struct invocatio
 
 /* A request about this run, which raftd has to answer by `deadline`. */
 struct admin_request record_request(const struct record *r, const char *command, mono_ms deadline);
-bool record_says(const json_t *answer, const char *verdict);
 
 #endif

@@ -36,11 +36,6 @@ void uplink_close(struct uplink *l)
 
 /* ---- Answers ---- */
 
-static bool says(const json_t *answer, const char *field)
-{
-    return json_is_true(json_object_get(answer, field));
-}
-
 static void read_lease(struct uplink *l, const json_t *json, struct answer *a)
 {
     const char *id = answer_text(json, "lease");
@@ -64,7 +59,7 @@ static void read_claim(struct uplink *l, const json_t *json, struct answer *a)
     (void)snprintf(l->where, sizeof l->where, "%s", reason ? reason : "");
     a->cluster_id = cluster_id ? l->cluster_id : NULL;
     a->where = reason ? l->where : NULL;
-    a->holds = says(json, "is_leader");
+    a->holds = answer_says(json, "is_leader");
     a->fence = answer_number(json, "fence", 0);
     a->remaining_ms = answer_number(json, "lease_remaining_ms", 0);
     a->term = answer_number(json, "term", 0);
@@ -87,11 +82,11 @@ static void refuse_own_holder(struct uplink *l, const struct answer *a)
 
 static void mind_setup(struct uplink *l, const json_t *json)
 {
-    if (says(json, "differs") && !l->told_differs) {
+    if (answer_says(json, "differs") && !l->told_differs) {
         ctl_warn("lock", "the holder has other addresses or units than this host, so a move would "
                          "change the service. Give the lock the same ones on each host");
     }
-    l->told_differs = says(json, "differs");
+    l->told_differs = answer_says(json, "differs");
 }
 
 static void mind_preferred(struct uplink *l, const json_t *json)
@@ -116,11 +111,11 @@ static void read_holder(struct uplink *l, const json_t *json, struct answer *a)
                    value && value[0] ? value : "another client", (int)l->lock.name->size,
                    (const char *)l->lock.name->data, a->fence);
     a->where = l->where;
-    a->holds = says(json, "holds");
-    a->is_asked = says(json, "stopping");
-    a->is_awaited = says(json, "starting");
-    a->is_outdone = says(json, "outdone");
-    a->is_preferred = says(json, "preferred");
+    a->holds = answer_says(json, "holds");
+    a->is_asked = answer_says(json, "stopping");
+    a->is_awaited = answer_says(json, "starting");
+    a->is_outdone = answer_says(json, "outdone");
+    a->is_preferred = answer_says(json, "preferred");
     a->failures = answer_number(json, "failures", 0);
     refuse_own_holder(l, a);
     mind_setup(l, json);
@@ -138,7 +133,7 @@ static void read_change(struct uplink *l, const json_t *json, struct answer *a)
         a->where = l->where;
     }
     buf_done(&words);
-    a->holds = says(json, "is_leader");
+    a->holds = answer_says(json, "is_leader");
     a->leader = (uint32_t)answer_number(json_object_get(json, "leader"), "id", 0);
     a->is_taken = a->leader && strcmp(state, "leader") != 0 && strcmp(state, "handing_over") != 0;
     if (!a->has_more) {
@@ -298,8 +293,8 @@ static bool take(struct uplink *l, const struct admin_reply *reply, struct super
     json_t *json = client_json(reply);
     out->answer = (struct answer){.to = to,
                                   .has_more = reply->more,
-                                  .is_evicted = says(json, "evicted"),
-                                  .is_drained = says(json, "drained")};
+                                  .is_evicted = answer_says(json, "evicted"),
+                                  .is_drained = answer_says(json, "drained")};
     if (!reply->code && queries[to].read) {
         queries[to].read(l, json, &out->answer);
     }

@@ -19,7 +19,7 @@ void cell_put_bytes(const json_t *row, const char *field, struct buf *out)
 {
     struct buf bytes = BUF_INIT;
     struct buf text = BUF_INIT;
-    bool is_cut = strcmp(field, "value") == 0 && json_is_true(json_object_get(row, "value_cut"));
+    bool is_cut = strcmp(field, "value") == 0 && answer_says(row, "value_cut");
 
     if (strcmp(field, "name") == 0) {
         cell_put_name(row, &bytes);
@@ -49,9 +49,9 @@ void cell_take(struct table *t, struct buf *text)
 
 const json_t *cell_find_row(const json_t *rows, const char *field, const json_t *value)
 {
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        if (json_equal(json_object_get(json_array_get(rows, i), field), value)) {
-            return json_array_get(rows, i);
+    ANSWER_FOREACH (row, rows) {
+        if (json_equal(json_object_get(row, field), value)) {
+            return row;
         }
     }
     return NULL;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "raftctl/client/answer.h"
 #include "raftctl/client/status.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/lists.h"
@@ -82,7 +83,7 @@ static void add_changes(struct picture *p, const struct scene *scene)
         picture_take(p, STYLE_PLAIN, &text);
         p->lines[head].style = STYLE_HEAD;
     }
-    if (json_is_true(json_object_get(scene->lock_history, "changes_cut"))) {
+    if (answer_says(scene->lock_history, "changes_cut")) {
         picture_add(p, STYLE_PLAIN, "(this node no longer has the older changes)");
     }
     json_decref(changes);

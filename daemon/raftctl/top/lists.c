@@ -16,14 +16,8 @@
 /* After these changes the other members may still have had a leader. */
 static bool was_away(const json_t *change)
 {
-    static const char *const causes[] = {"started", "stopped", "paused", "removed"};
-
-    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
-        if (strcmp(answer_or_dash(change, "cause"), causes[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return answer_is(change, "cause", "started") || answer_is(change, "cause", "stopped") ||
+           answer_is(change, "cause", "paused") || answer_is(change, "cause", "removed");
 }
 
 static void leader_cell(struct table *t, const json_t *overview, const json_t *change)
@@ -55,8 +49,7 @@ static void fill_leases(const json_t *overview, const json_t *rows, struct table
     const json_t *locks = list_rows(&lists[LIST_LOCKS], overview);
 
     table_heads(t, heads);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *lease = json_array_get(rows, i);
+    ANSWER_FOREACH (lease, rows) {
         const json_t *lock = cell_find_row(locks, "lease", json_object_get(lease, "lease"));
         cell_bytes(t, lease, "lease");
         answer_duration_cell(t, lease, "ttl_ms");
@@ -74,8 +67,7 @@ static void fill_changes(const json_t *overview, const json_t *rows, struct tabl
     uint64_t now_ms = answer_number(overview, "now_ms", 0);
 
     table_heads(t, heads);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *change = json_array_get(rows, i);
+    ANSWER_FOREACH (change, rows) {
         table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         answer_number_cell(t, change, "term");
         leader_cell(t, overview, change);
@@ -159,7 +151,7 @@ bool list_put_count(const struct list *l, const json_t *overview, struct buf *ou
 {
     size_t rows = json_array_size(list_rows(l, overview));
     uint64_t count = l->count_field ? answer_number(overview, l->count_field, rows) : rows;
-    bool partial = l->partial_field && json_is_true(json_object_get(overview, l->partial_field));
+    bool partial = l->partial_field && answer_says(overview, l->partial_field);
 
     if (l == &lists[LIST_LOCKS]) {
         rows += json_array_size(json_object_get(overview, "free_locks"));

@@ -10,7 +10,7 @@
 
 static bool has(const json_t *row, const char *flag)
 {
-    return json_is_true(json_object_get(row, flag)) || json_array_size(json_object_get(row, flag));
+    return answer_says(row, flag) || json_array_size(json_object_get(row, flag));
 }
 
 /* ---- States ---- */
@@ -87,8 +87,7 @@ void locks_yield_to_held(json_t *rows)
 {
     json_t *newest = NULL;
 
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        json_t *row = json_array_get(rows, i);
+    ANSWER_FOREACH (row, rows) {
         if (state_of(row) != ABANDONED) {
             continue;
         }
@@ -104,8 +103,8 @@ uint32_t locks_count_in_use(const json_t *rows)
 {
     uint32_t count = 0;
 
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        count += state_of(json_array_get(rows, i)) != FREE;
+    ANSWER_FOREACH (row, rows) {
+        count += state_of(row) != FREE;
     }
     return count;
 }
@@ -114,8 +113,8 @@ static uint64_t count_flagged(const json_t *rows, const char *flag)
 {
     uint64_t count = 0;
 
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        count += has(json_array_get(rows, i), flag);
+    ANSWER_FOREACH (row, rows) {
+        count += has(row, flag);
     }
     return count;
 }
@@ -220,13 +219,11 @@ static void put_host(const json_t *answer, const json_t *host, const char *state
 
 static void put_hosts(const json_t *answer, const json_t *row, const char *label, struct buf *out)
 {
-    const json_t *unready = json_object_get(row, "unready");
 
     if (has(row, "stuck") || (has(row, "starting") && answer_text(row, "why"))) {
         put_host(answer, row, has(row, "stuck") ? "stuck" : "starting", label, out);
     }
-    for (size_t i = 0; i < json_array_size(unready); i++) {
-        const json_t *host = json_array_get(unready, i);
+    ANSWER_FOREACH (host, json_object_get(row, "unready")) {
         put_host(answer, host, answer_or_dash(host, "state"), label, out);
     }
 }
@@ -277,21 +274,21 @@ static void next_cell(struct table *t, const json_t *answer, const json_t *row)
 
 static void out_cell(struct table *t, const json_t *answer, const json_t *row)
 {
-    const json_t *unready = json_object_get(row, "unready");
     struct buf text = BUF_INIT;
 
-    for (size_t i = 0; i < json_array_size(unready); i++) {
-        if (!answer_number(json_array_get(unready, i), "place", 0)) {
+    ANSWER_FOREACH (host, json_object_get(row, "unready")) {
+        if (!answer_number(host, "place", 0)) {
             buf_put_str(&text, text.size ? "," : "");
-            put_member(answer, json_object_get(json_array_get(unready, i), "member"), &text);
+            put_member(answer, json_object_get(host, "member"), &text);
         }
     }
     cell_take(t, &text);
 }
 
-/* One word. With `now_ms`, it is only the time or only the date. */
-static void put_since(struct table *t, const json_t *row, uint64_t now_ms)
+/* One word. For people it is only the time or only the date. */
+static void since_cell(struct table *t, const json_t *answer, const json_t *row)
 {
+    uint64_t now_ms = t->keeps_ends ? answer_number(answer, "now_ms", 0) : 0;
     uint64_t since_ms = answer_number(row, "since_ms", 0);
     struct human_text since = human_time_text(since_ms, now_ms);
     char *blank = strchr(since.text, ' ');
@@ -302,18 +299,7 @@ static void put_since(struct table *t, const json_t *row, uint64_t now_ms)
     table_cell(t, "%s%s", has(row, "since_bound") ? "<" : "", since_ms ? since.text : "-");
 }
 
-static void since_cell(struct table *t, const json_t *answer, const json_t *row)
-{
-    put_since(t, row, answer_number(answer, "now_ms", 0));
-}
-
-static void full_since_cell(struct table *t, const json_t *answer, const json_t *row)
-{
-    (void)answer;
-    put_since(t, row, 0);
-}
-
-enum column { NAME, STATE, MEMBER, HOLDER, SINCE, WAITING, NEXT, FENCE, TTL, LEASE, OUT, DATE };
+enum column { NAME, STATE, MEMBER, HOLDER, SINCE, WAITING, NEXT, FENCE, TTL, LEASE, OUT };
 enum { COLUMNS = LEASE + 1 }; /* without OUT */
 
 /* A cell shows one field, or is made by a function of its own. */
@@ -334,7 +320,6 @@ static const struct {
     [TTL] = {"TTL", "ttl_ms", answer_duration_cell, NULL},
     [LEASE] = {"LEASE", "lease", cell_bytes, NULL},
     [OUT] = {"OUT", NULL, NULL, out_cell},
-    [DATE] = {"SINCE", NULL, NULL, full_since_cell},
 };
 
 static void fill(const json_t *answer, const json_t *rows, const enum column *order, size_t count,
@@ -373,7 +358,7 @@ void locks_fill(const json_t *answer, const json_t *rows, struct table *t)
 void locks_fill_for_scripts(const json_t *answer, const json_t *rows, struct table *t)
 {
     static const enum column order[] = {NAME,  HOLDER, FENCE, WAITING, TTL,
-                                        LEASE, MEMBER, DATE,  NEXT,    STATE};
+                                        LEASE, MEMBER, SINCE, NEXT,    STATE};
 
     fill(answer, rows, order, COLUMNS, t);
 }
@@ -463,8 +448,7 @@ void lock_fill_history(const json_t *answer, const json_t *changes, struct table
                        .keeps_ends = true,
                        .spare = {CHANGE_FENCE, CHANGE_HOLDER, CHANGE_GAP}};
     table_heads(t, heads);
-    for (size_t i = 0; i < json_array_size(changes); i++) {
-        const json_t *change = json_array_get(changes, i);
+    ANSWER_FOREACH (change, changes) {
         table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         if (has(change, "held")) {
             struct buf member = BUF_INIT;

@@ -67,7 +67,7 @@ static void render(const struct result *r, struct buf *out)
         put_row(&t, runs ? json_array_get(runs, i) : r->answer);
     }
     table_end(&t, out);
-    if (json_is_true(json_object_get(r->answer, "more"))) {
+    if (answer_says(r->answer, "more")) {
         ctl_note(r->ctl, "there are more jobs than one answer holds: ask for the others by NAME");
     }
 }

@@ -27,44 +27,30 @@ static json_t *ask(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 
 /* ---- top ---- */
 
-/* Takes a second overview, for the rates. */
-static int put_picture(struct ctl *ctl, const struct invocation *inv, const json_t *first,
-                       struct buf *out, struct ctl_error *e)
-{
-    (void)poll(NULL, 0, FEED_EVERY_MS);
-    json_t *second = ask(ctl, inv, e);
-    if (!second) {
-        return e->code;
-    }
-    struct scene scene = {.overview = second, .columns = (uint32_t)terminal_columns()};
-    rates_take(&scene.rates, first);
-    rates_take(&scene.rates, second);
-    struct picture p = layout(&scene, &(struct view){0});
-    picture_put(&p, out);
-    picture_done(&p);
-    json_decref(second);
-    return 0;
-}
-
+/* A picture needs a second overview, for the rates. */
 static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
+    struct scene scene = {0};
     struct buf out = BUF_INIT;
     json_t *overview = ask(ctl, inv, e);
-    int code = 0;
-
+    if (!overview || ctl->json) {
+        return overview ? ctl_print_json(overview, e) : e->code;
+    }
+    rates_take(&scene.rates, overview);
+    json_decref(overview);
+    (void)poll(NULL, 0, FEED_EVERY_MS);
+    overview = ask(ctl, inv, e);
     if (!overview) {
         return e->code;
     }
-    if (ctl->json) {
-        ctl_put_json(overview, &out);
-        buf_put_u8(&out, '\n');
-    } else {
-        code = put_picture(ctl, inv, overview, &out, e);
-    }
-    code = code ? code : ctl_write(&out, e);
+    rates_take(&scene.rates, overview);
+    scene.overview = overview;
+    scene.columns = (uint32_t)terminal_columns();
+    struct picture p = layout(&scene, &(struct view){0});
+    picture_put(&p, &out);
+    picture_done(&p);
     json_decref(overview);
-    buf_done(&out);
-    return code;
+    return ctl_print(&out, e);
 }
 
 static void draw(const struct feed *f, struct view *view, uint64_t now)
@@ -193,7 +179,7 @@ static json_t *ask_locks(struct ctl *ctl, const struct invocation *inv, struct c
     }
     (void)json_object_del(all, "next");
     (void)json_object_del(all, "next_base64");
-    (void)json_object_set_new(all, "locks_count", json_integer((json_int_t)json_array_size(locks)));
+    (void)json_object_set_new(all, "locks_count", ctl_number(json_array_size(locks)));
     json_decref(page);
     return all;
 }
@@ -251,10 +237,10 @@ static void put_for_scripts(const struct result *r, struct buf *out)
         locks_fill_for_scripts(r->answer, locks, &t);
         table_end(&t, out);
     }
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        if (json_is_true(json_object_get(json_array_get(all, i), "abandoned"))) {
+    ANSWER_FOREACH (row, all) {
+        if (answer_says(row, "abandoned")) {
             buf_put_str(&notes, "the lock '");
-            cell_put_bytes(json_array_get(all, i), "name", &notes);
+            cell_put_bytes(row, "name", &notes);
             buf_put_str(&notes, "' has no holder\n");
         }
     }
@@ -323,7 +309,7 @@ static void render_lock_history(const struct result *r, const json_t *changes, s
             "this node remembers no holder of the lock '%s': check the name with raftctl locks",
             buf_str(&name));
     }
-    if (json_is_true(json_object_get(r->answer, "changes_cut"))) {
+    if (answer_says(r->answer, "changes_cut")) {
         ctl_note(r->ctl, "this node no longer has the older changes");
     }
     buf_done(&name);
