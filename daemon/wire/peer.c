@@ -48,6 +48,8 @@ static int forward_decode(const Raftd__Peer__Forward *m, const struct frame *fra
     return 0;
 }
 
+#define RESULT_FIELDS(X) X(succeeded) X(revision) X(index) X(term) X(actual) X(deleted)
+
 static bool forward_reply_is_valid(const Raftd__Peer__ForwardReply *m)
 {
     return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
@@ -67,12 +69,7 @@ static void forward_reply_encode(const struct peer_forward_reply *r, struct buf 
     m.seq = r->seq;
     m.code = (uint32_t)-r->result.code;
     m.repeated_request = r->result.repeated;
-    m.succeeded = r->result.succeeded;
-    m.revision = r->result.revision;
-    m.index = r->result.index;
-    m.term = r->result.term;
-    m.actual = r->result.actual;
-    m.deleted = r->result.deleted;
+    COPY_FIELDS(RESULT_FIELDS, &m, &r->result);
     m.disk_low = r->disk_low;
     m.free_bytes = r->free_bytes;
     m.reserve_bytes = r->reserve_bytes;
@@ -92,19 +89,13 @@ static int forward_reply_decode(const Raftd__Peer__ForwardReply *m, const struct
         .type = PEER_FORWARD_REPLY,
         .forward_reply = {.incarnation = m->incarnation,
                           .seq = m->seq,
-                          .result = {.code = -(int)m->code,
-                                     .repeated = m->repeated_request != 0,
-                                     .succeeded = m->succeeded != 0,
-                                     .revision = m->revision,
-                                     .index = m->index,
-                                     .term = m->term,
-                                     .actual = m->actual,
-                                     .deleted = m->deleted},
+                          .result = {.code = -(int)m->code, .repeated = m->repeated_request != 0},
                           .disk_low = m->disk_low != 0,
                           .free_bytes = m->free_bytes,
                           .reserve_bytes = m->reserve_bytes,
                           .lacking.count = (uint32_t)m->n_lacking},
     };
+    COPY_FIELDS(RESULT_FIELDS, &out->forward_reply.result, m);
     for (size_t i = 0; i < m->n_lacking; i++) {
         out->forward_reply.lacking.ids[i] = m->lacking[i];
     }
@@ -218,7 +209,7 @@ static void progress_encode(const struct peer_progress *p, struct buf *out)
         members[i].heard = p->members[i].contact_ms != UINT64_MAX;
         members[i].contact_ms = members[i].heard ? p->members[i].contact_ms : 0;
         members[i].silent_ms = p->members[i].silent_ms;
-        members[i].disk = peer_disk_pack(p->members[i].disk);
+        members[i].disk = (Raftd__Peer__Disk)p->members[i].disk;
         members[i].ability = (Raftd__Peer__Ability)p->members[i].ability;
         pointers[i] = &members[i];
     }
@@ -267,14 +258,6 @@ void peer_encode_part(const uint8_t *piece, size_t size, struct buf *out)
     peer_end(out, at);
 }
 
-/* Every protocol version with parts also has checksums. */
-static int part_decode(const Raftd__Peer__Envelope *e, const struct frame *frame)
-{
-    bool is_summed = e->sum_presence_case == RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM;
-
-    return is_summed && frame->payload_size > 0 ? PEER_IS_PART : -RD_EPROTOCOL;
-}
-
 /* ---- All messages ---- */
 
 void peer_encode(const struct peer_msg *msg, struct buf *out)
@@ -317,6 +300,8 @@ void peer_encode(const struct peer_msg *msg, struct buf *out)
 static int body_decode(const Raftd__Peer__Envelope *e, const struct frame *frame,
                        struct peer_msg *out)
 {
+    bool is_summed = e->sum_presence_case == RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM;
+
     switch (e->body_case) {
     case RAFTD__PEER__ENVELOPE__BODY_HELLO:
         return peer_hello_decode(e->hello, frame, out);
@@ -338,8 +323,8 @@ static int body_decode(const Raftd__Peer__Envelope *e, const struct frame *frame
         return peer_change_reply_decode(e->change_reply, frame, out);
     case RAFTD__PEER__ENVELOPE__BODY_LEASES:
         return peer_leases_decode(e->leases, frame, out);
-    case RAFTD__PEER__ENVELOPE__BODY_PART:
-        return part_decode(e, frame);
+    case RAFTD__PEER__ENVELOPE__BODY_PART: /* every version with parts also has checksums */
+        return is_summed && frame->payload_size > 0 ? PEER_IS_PART : -RD_EPROTOCOL;
     case RAFTD__PEER__ENVELOPE__BODY__NOT_SET:
     case _RAFTD__PEER__ENVELOPE__BODY__CASE_IS_INT_SIZE:
         break; /* not known here */

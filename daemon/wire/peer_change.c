@@ -24,6 +24,9 @@ SAME(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
 
 /* ---- The change ---- */
 
+#define CHANGE_FIELDS(X)                                                                           \
+    X(incarnation) X(seq) X(id) X(replaces) X(term) X(learner) X(no_wait) X(force)
+
 static bool change_is_valid(const Raftd__Peer__Change *m)
 {
     int kind = (int)m->kind; /* any value may arrive, so compare it as a number */
@@ -41,15 +44,8 @@ void peer_change_encode(const struct peer_change *c, struct buf *out)
     Raftd__Peer__Change m = RAFTD__PEER__CHANGE__INIT;
     struct peer_change copy = *c;
 
-    m.incarnation = c->incarnation;
-    m.seq = c->seq;
+    COPY_FIELDS(CHANGE_FIELDS, &m, c);
     m.kind = (Raftd__Peer__ChangeKind)c->kind;
-    m.id = c->id;
-    m.replaces = c->replaces;
-    m.term = c->term;
-    m.learner = c->learner;
-    m.no_wait = c->no_wait;
-    m.force = c->force;
     m.address = field_mended(copy.address, sizeof copy.address);
     m.name = field_mended(copy.name, sizeof copy.name);
     rd_assert(change_is_valid(&m));
@@ -63,15 +59,8 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
         return -RD_EPROTOCOL;
     }
     struct peer_change *c = mem_zalloc(sizeof *c);
-    c->incarnation = m->incarnation;
-    c->seq = m->seq;
+    COPY_FIELDS(CHANGE_FIELDS, c, m);
     c->kind = (enum peer_change_kind)m->kind;
-    c->id = m->id;
-    c->replaces = m->replaces;
-    c->term = m->term;
-    c->learner = m->learner != 0;
-    c->no_wait = m->no_wait != 0;
-    c->force = m->force != 0;
     field_copy_text(&m->address, c->address);
     field_copy_text(&m->name, c->name);
     *out = (struct peer_msg){.type = PEER_CHANGE, .change = c};
@@ -79,6 +68,9 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
 }
 
 /* ---- The reply ---- */
+
+#define REPLY_FIELDS(X)                                                                            \
+    X(incarnation) X(seq) X(index) X(match) X(last) X(from) X(to) X(term) X(gap_ms)
 
 static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
 {
@@ -99,18 +91,10 @@ void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out
     struct peer_change_reply copy = *r;
 
     rd_assert(r->code <= 0 && field_is_code((uint32_t)-r->code));
-    m.incarnation = r->incarnation;
-    m.seq = r->seq;
+    COPY_FIELDS(REPLY_FIELDS, &m, r);
     m.step = (Raftd__Peer__ChangeStep)r->step;
     m.code = (uint32_t)-r->code;
-    m.index = r->index;
     m.role = (Raftd__Peer__Role)r->role;
-    m.match = r->match;
-    m.last = r->last;
-    m.from = r->from;
-    m.to = r->to;
-    m.term = r->term;
-    m.gap_ms = r->gap_ms;
     m.why = field_mended(copy.why, sizeof copy.why);
     rd_assert(reply_is_valid(&m));
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY, &m.base, 0, out));
@@ -123,19 +107,11 @@ int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct fra
         return -RD_EPROTOCOL;
     }
     struct peer_change_reply *r = mem_zalloc(sizeof *r);
-    r->incarnation = m->incarnation;
-    r->seq = m->seq;
+    COPY_FIELDS(REPLY_FIELDS, r, m);
     r->step = (enum peer_change_step)m->step;
     /* A newer leader may know more error numbers. Its sentence says what is wrong. */
     r->code = field_is_code(m->code) ? -(int)m->code : -RD_EINVALID;
-    r->index = m->index;
     r->role = (enum raft_role)m->role;
-    r->match = m->match;
-    r->last = m->last;
-    r->from = m->from;
-    r->to = m->to;
-    r->term = m->term;
-    r->gap_ms = m->gap_ms;
     field_copy_text(&m->why, r->why);
     *out = (struct peer_msg){.type = PEER_CHANGE_REPLY, .change_reply = r};
     return 0;

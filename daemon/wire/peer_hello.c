@@ -20,6 +20,12 @@ _Static_assert(HELLO_REST_MAX + HELLO_LIST_MAX + PEER_URL_SIZE + 3 <= FRAME_HELL
 _Static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HELLO_MAX,
                "a member's hello fits");
 
+/* clang-format off */
+#define HELLO_FIELDS(X) \
+    X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
+    X(session)
+/* clang-format on */
+
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
 {
     return b->id != 0 && field_is_uuid(&b->store) && field_is_number(b->seen_term) &&
@@ -30,9 +36,6 @@ static bool binding_is_valid(const Raftd__Peer__Binding *b)
 
 static bool bindings_are_valid(const Raftd__Peer__Hello *m)
 {
-    if (m->n_bindings > RAFT_MEMBERS_MAX) {
-        return false;
-    }
     for (size_t i = 0; i < m->n_bindings; i++) {
         if (!binding_is_valid(m->bindings[i])) {
             return false;
@@ -48,9 +51,6 @@ static bool bindings_are_valid(const Raftd__Peer__Hello *m)
 
 static bool found_is_valid(const Raftd__Peer__Hello *m)
 {
-    if (m->n_found > PEER_FOUND_MAX) {
-        return false;
-    }
     for (size_t i = 0; i < m->n_found; i++) {
         const Raftd__Peer__Found *f = m->found[i];
         if (f->id == 0 || f->address.len == 0 || !field_text_fits(&f->address, RAFT_ADDRESS_SIZE)) {
@@ -76,8 +76,9 @@ static bool hello_is_valid(const Raftd__Peer__Hello *m)
            field_text_fits(&m->api_url, PEER_URL_SIZE) &&
            field_text_fits(&m->version, PEER_VERSION_SIZE) &&
            field_text_fits(&m->cluster_name, PEER_NAME_SIZE) &&
-           field_text_fits(&m->member_list, PEER_MEMBER_LIST_SIZE) && bindings_are_valid(m) &&
-           found_is_valid(m);
+           field_text_fits(&m->member_list, PEER_MEMBER_LIST_SIZE) &&
+           m->n_bindings <= RAFT_MEMBERS_MAX && bindings_are_valid(m) &&
+           m->n_found <= PEER_FOUND_MAX && found_is_valid(m);
 }
 
 static void binding_pack(struct peer_binding *from, Raftd__Peer__Binding *to)
@@ -130,18 +131,11 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
         found_pointers[i] = &found[i];
     }
     m.cluster = field_uuid(&h->cluster);
-    m.id = h->id;
+    COPY_FIELDS(HELLO_FIELDS, &m, h);
     m.store = field_uuid(&h->store);
-    m.incarnation = h->incarnation;
     m.protocol_min = h->protocol_min;
     m.protocol_max = h->protocol_max;
-    m.empty = h->empty;
-    m.election_timeout_ms = h->election_timeout_ms;
-    m.disk_low = h->disk_low;
-    m.disk = peer_disk_pack(h->disk);
-    m.survivor = h->survivor;
-    m.process = h->process;
-    m.session = h->session;
+    m.disk = (Raftd__Peer__Disk)h->disk;
     m.name = field_mended(h->name, sizeof h->name);
     m.uri = field_mended(h->uri, sizeof h->uri);
     m.api_url = field_mended(h->api_url, sizeof h->api_url);
@@ -207,18 +201,11 @@ int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, st
     }
     struct peer_hello *h = mem_zalloc(sizeof *h);
     h->cluster = field_copy_uuid(&m->cluster);
-    h->id = m->id;
+    COPY_FIELDS(HELLO_FIELDS, h, m);
     h->store = field_copy_uuid(&m->store);
-    h->incarnation = m->incarnation;
     h->protocol_min = (uint16_t)m->protocol_min;
     h->protocol_max = (uint16_t)m->protocol_max;
-    h->empty = m->empty != 0;
-    h->election_timeout_ms = m->election_timeout_ms;
-    h->disk_low = m->disk_low != 0;
     h->disk = peer_disk_unpack(m->disk);
-    h->survivor = m->survivor;
-    h->process = m->process;
-    h->session = m->session;
     field_copy_text(&m->name, h->name);
     field_copy_text(&m->uri, h->uri);
     field_copy_text(&m->api_url, h->api_url);

@@ -9,6 +9,16 @@
 /* This value of an enum is sent as it is. */
 #define SAME(ours, theirs) _Static_assert((int)(ours) == (int)(theirs), #ours)
 
+/* Copies the fields that a message and its body in the envelope have in common, in either direction.
+ * FIELDS(X) has X(name) for each. */
+#define COPY_FIELD(name) target->name = source->name;
+#define COPY_FIELDS(FIELDS, to, from)                                                              \
+    do {                                                                                           \
+        __typeof__(to) target = (to);                                                              \
+        __typeof__(from) source = (from);                                                          \
+        FIELDS(COPY_FIELD)                                                                         \
+    } while (0)
+
 /* Begins a frame with this body in its envelope, as field_pack() does. peer_end() ends it. */
 static inline size_t peer_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCMessage *body,
                                 size_t payload_size, struct buf *out)
@@ -22,11 +32,6 @@ static inline size_t peer_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCM
 }
 
 /* The numbers are the same on both sides. A number from a newer raftd may be unknown here. */
-static inline Raftd__Peer__Disk peer_disk_pack(enum peer_disk disk)
-{
-    return (Raftd__Peer__Disk)disk;
-}
-
 static inline enum peer_disk peer_disk_unpack(Raftd__Peer__Disk disk)
 {
     return (uint32_t)disk < PEER_DISK_COUNT ? (enum peer_disk)disk : PEER_DISK_UNKNOWN;

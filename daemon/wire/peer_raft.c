@@ -31,6 +31,12 @@ SAME(RAFT_ENTRY_MEMBERSHIP, RAFTD__PEER__ENTRY_TYPE__MEMBERSHIP);
 SAME(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
 #undef SAME
 
+/* clang-format off */
+#define RAFT_FIELDS(X) \
+    X(from) X(to) X(term) X(seq) X(stamp) X(session) X(index) X(log_term) X(chain) \
+    X(commit) X(hint) X(reject) X(transfer) X(early) X(hold_ms) X(offset) X(done)
+/* clang-format on */
+
 static bool head_is_valid(const Raftd__Peer__Raft *m)
 {
     int type = (int)m->type; /* any value may arrive, so compare it as a number */
@@ -104,11 +110,6 @@ static bool message_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
     return sizes_are_valid(m, entries_size) && runs_are_valid(m);
 }
 
-static uint32_t entry_size(const struct raft_entry *e)
-{
-    return e->data ? e->data->size : 0;
-}
-
 /* Fills the arrays of the envelope. They are one allocation, `memory`, which the caller frees. */
 static size_t entries_describe(const struct raft_msg *msg, Raftd__Peer__Raft *m, void **memory)
 {
@@ -125,7 +126,7 @@ static size_t entries_describe(const struct raft_msg *msg, Raftd__Peer__Raft *m,
     for (size_t i = 0; i < count; i++) {
         const struct raft_entry *e = &msg->entries[i];
         rd_assert(e->index == msg->index + 1 + i);
-        m->entry_sizes[i] = entry_size(e);
+        m->entry_sizes[i] = e->data ? e->data->size : 0;
         payload += m->entry_sizes[i];
         if (runs == 0 || terms[runs - 1] != e->term ||
             (int)m->run_types[runs - 1] != (int)e->type) {
@@ -149,23 +150,7 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     rd_assert(msg->entries_count <= PEER_ENTRIES_MAX);
     m.type = (Raftd__Peer__RaftType)msg->type;
     m.cluster = field_uuid(&msg->cluster);
-    m.from = msg->from;
-    m.to = msg->to;
-    m.term = msg->term;
-    m.seq = msg->seq;
-    m.stamp = msg->stamp;
-    m.session = msg->session;
-    m.index = msg->index;
-    m.log_term = msg->log_term;
-    m.chain = msg->chain;
-    m.commit = msg->commit;
-    m.hint = msg->hint;
-    m.reject = msg->reject;
-    m.transfer = msg->transfer;
-    m.early = msg->early;
-    m.hold_ms = msg->hold_ms;
-    m.offset = msg->offset;
-    m.done = msg->done;
+    COPY_FIELDS(RAFT_FIELDS, &m, msg);
     if (msg->entries_count > 0) {
         payload = entries_describe(msg, &m, &memory);
     }
@@ -214,28 +199,12 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
     out->raft = (struct raft_msg){
         .type = (enum raft_msg_type)m->type,
         .cluster = field_copy_uuid(&m->cluster),
-        .from = m->from,
-        .to = m->to,
-        .term = m->term,
-        .seq = m->seq,
-        .stamp = m->stamp,
-        .session = m->session,
-        .index = m->index,
-        .log_term = m->log_term,
-        .chain = m->chain,
-        .commit = m->commit,
-        .hint = m->hint,
-        .reject = m->reject != 0,
-        .transfer = m->transfer != 0,
-        .early = m->early != 0,
-        .hold_ms = m->hold_ms,
-        .offset = m->offset,
-        .done = m->done != 0,
         .data = (int)m->type == RAFT_MSG_SNAPSHOT
                     ? field_copy_blob(frame->payload, frame->payload_size)
                     : NULL,
         .entries = m->n_entry_sizes > 0 ? entries_build(m, frame) : NULL,
         .entries_count = (uint32_t)m->n_entry_sizes,
     };
+    COPY_FIELDS(RAFT_FIELDS, &out->raft, m);
     return 0;
 }
