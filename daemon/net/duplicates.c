@@ -20,9 +20,7 @@
 #include "base/log.h"
 #include "net/internal.h"
 
-enum {
-    DUPLICATE_ADDRESS_SHOWN = 120
-}; /* characters of an address in a sentence, which has a limit */
+enum { ADDRESS_SHOWN = 120 }; /* characters of an address in a sentence, which has a limit */
 
 static bool duplicate_differs(const struct peer_hello *a, const struct peer_hello *b)
 {
@@ -56,7 +54,7 @@ static int duplicate_say_known_copy(const struct link *l, struct peer_refusal *r
     (void)snprintf(refusal->why, sizeof refusal->why,
                    "node %" PRIu32 " ran at %.*s from another copy of this data directory; restart "
                    "this process if it replaces that one",
-                   l->id, DUPLICATE_ADDRESS_SHOWN, l->address);
+                   l->id, ADDRESS_SHOWN, l->address);
     refusal->code = -RD_EINVALID;
     return refusal->code;
 }

@@ -7,7 +7,6 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "net/internal.h"
 #include "wire/peer.h"
 

@@ -108,19 +108,6 @@ static bool inbound_belongs_inside(const struct inbound *in, const struct inboun
     return in->standing == NODE_MEMBER;
 }
 
-static void inbound_go_inside(struct inbound *in, struct inbound *older)
-{
-    if (older) {
-        log_debug("net", "newer connection replaces the older", LOG_U64("peer", in->id),
-                  LOG_STR("address", in->conn->peer));
-        inbound_close(older);
-    }
-    inbound_make_space_inside(in->net);
-    inbound_list_take(in);
-    inbound_list_put(in, true);
-    conn_set_deadline(in->conn, 0, "");
-}
-
 /* Puts the connection into the right list, by its hello and by what this node knows now. */
 static void inbound_settle(struct inbound *in)
 {
@@ -130,18 +117,22 @@ static void inbound_settle(struct inbound *in)
     in->standing = n->ops.standing(n->ops.arg, in->hello);
     bool inside = inbound_belongs_inside(in, older);
     if (inside && !in->inside) {
-        inbound_go_inside(in, older);
+        if (older) {
+            log_debug("net", "newer connection replaces the older", LOG_U64("peer", in->id),
+                      LOG_STR("address", in->conn->peer));
+            inbound_close(older);
+        }
+        inbound_make_space_inside(n);
+        inbound_list_take(in);
+        inbound_list_put(in, true);
+        conn_set_deadline(in->conn, 0, "");
     } else if (!inside && in->inside) {
         inbound_make_space_outside(n);
         inbound_list_take(in);
         inbound_list_put(in, false);
         conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }
-    if (in->standing == NODE_MEMBER) {
-        conn_trust(in->conn);
-    } else {
-        conn_distrust(in->conn);
-    }
+    conn_trust(in->conn, in->standing == NODE_MEMBER);
 }
 
 /* Sends our hello if it has changed since the last one on this connection. False: the connection

@@ -57,11 +57,12 @@ void link_owe_gone(struct link *l)
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
 
-/* Has net_ops.failed() called, with l->failed as its sentence. */
-static void link_owe_failed(struct link *l, int code)
+/* Has net_ops.failed() called. */
+static void link_owe_failed(struct link *l, int code, const char *sentence)
 {
     l->report_failed = true;
     l->failed_code = code;
+    (void)snprintf(l->failed, sizeof l->failed, "%s", sentence);
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
 
@@ -112,8 +113,7 @@ static void link_lost(struct link *l, int code)
     if (was_up) {
         link_owe_down(l);
     } else {
-        memcpy(l->failed, l->why, sizeof l->failed);
-        link_owe_failed(l, -RD_EUNREACHABLE);
+        link_owe_failed(l, -RD_EUNREACHABLE, l->why);
         l->unreachable = !l->refused;
         link_owe_gone(l);
     }
@@ -134,8 +134,7 @@ static void link_refused(struct link *l, int code, const char *sentence)
     l->refused = true;
     link_lost(l, code);
     if (!was_up) {
-        (void)snprintf(l->failed, sizeof l->failed, "%s", sentence);
-        link_owe_failed(l, code);
+        link_owe_failed(l, code, sentence);
     }
 }
 
@@ -475,8 +474,7 @@ struct link *link_new(struct net *n, const struct node_target *target)
     } else {
         link_set_why(l, "the address \"%s\" is not HOST:PORT", l->address);
         link_log(l, "no link", -RD_EINVALID);
-        memcpy(l->failed, l->why, sizeof l->failed);
-        link_owe_failed(l, -RD_EINVALID);
+        link_owe_failed(l, -RD_EINVALID, l->why);
     }
     TAILQ_INSERT_TAIL(&n->links, l, entry);
     return l;

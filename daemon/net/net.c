@@ -64,9 +64,7 @@ int net_open(struct event_base *base, const struct net_config *config, const str
     }
     n->base = base;
     n->config = *config;
-    if (n->config.backoff_max_ms < NET_BACKOFF_MIN_MS) {
-        n->config.backoff_max_ms = NET_BACKOFF_MIN_MS;
-    }
+    n->config.backoff_max_ms = (uint32_t)mono_later(config->backoff_max_ms, NET_BACKOFF_MIN_MS);
     n->ops = *ops;
     conn_env_init(&n->conns, base, &n->stats);
     n->conns.tls = config->tls ? tls_context_ref(config->tls) : NULL;
@@ -101,20 +99,17 @@ static void net_reap(struct net *n)
     }
 }
 
-static void net_close_inbound(struct inbound_list *list)
-{
-    while (!TAILQ_EMPTY(list)) {
-        inbound_close(TAILQ_FIRST(list));
-    }
-}
-
 void net_close(struct net *n)
 {
     while (!TAILQ_EMPTY(&n->links)) {
         link_close(TAILQ_FIRST(&n->links));
     }
-    net_close_inbound(&n->strangers);
-    net_close_inbound(&n->accepted);
+    while (!TAILQ_EMPTY(&n->strangers)) {
+        inbound_close(TAILQ_FIRST(&n->strangers));
+    }
+    while (!TAILQ_EMPTY(&n->accepted)) {
+        inbound_close(TAILQ_FIRST(&n->accepted));
+    }
     net_reap(n);
     conn_env_done(&n->conns);
     tls_context_unref(n->conns.tls);

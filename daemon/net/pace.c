@@ -46,9 +46,7 @@ static bool is_sample(const struct pace *p, uint64_t bytes, uint64_t took_us, ui
  * grows by this much in each. */
 static uint64_t slack_us(uint32_t trip_us)
 {
-    uint64_t least = PACE_DELAY_MS * (uint64_t)1000;
-
-    return trip_us / 2 > least ? trip_us / 2 : least;
+    return mono_later(trip_us / 2, PACE_DELAY_MS * (uint64_t)1000);
 }
 
 /* More bytes waited all the time since the last sample, so the acknowledged bytes show the speed

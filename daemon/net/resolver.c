@@ -45,17 +45,11 @@ struct resolver_request {
     void *arg;
 };
 
-struct resolver_stamp { /* shows whether a file has changed */
-    struct timespec changed;
-    ino_t inode;
-    off_t size;
-};
-
 struct resolver {
     struct event_base *base;
     struct resolver_servers *servers; /* NULL before the first name */
     const char *paths[2];             /* resolv.conf, hosts */
-    struct resolver_stamp stamps[2];
+    struct stat stamps[2];            /* show whether these have changed */
     LIST_HEAD(resolver_requests, resolver_request) requests;
 };
 
@@ -66,16 +60,14 @@ static bool resolver_files_changed(struct resolver *r)
     bool changed = false;
 
     for (int i = 0; i < 2; i++) {
-        struct stat st;
-        struct resolver_stamp now = {0};
-        const struct resolver_stamp *was = &r->stamps[i];
-        if (stat(r->paths[i], &st) == 0) {
-            now = (struct resolver_stamp){st.st_mtim, st.st_ino, st.st_size};
+        const struct stat was = r->stamps[i];
+        struct stat *now = &r->stamps[i];
+        if (stat(r->paths[i], now)) {
+            *now = (struct stat){0};
         }
-        changed |= now.inode != was->inode || now.size != was->size ||
-                   now.changed.tv_sec != was->changed.tv_sec ||
-                   now.changed.tv_nsec != was->changed.tv_nsec;
-        r->stamps[i] = now;
+        changed |= now->st_ino != was.st_ino || now->st_size != was.st_size ||
+                   now->st_mtim.tv_sec != was.st_mtim.tv_sec ||
+                   now->st_mtim.tv_nsec != was.st_mtim.tv_nsec;
     }
     return changed;
 }

@@ -159,31 +159,29 @@ static int refuse_plain(struct tls *t)
 
 static int refuse_error(struct tls *t, unsigned long error)
 {
-    int reason = ERR_GET_REASON(error);
+    int reason = ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0;
     const char *text = ERR_reason_error_string(error);
 
-    if (ERR_GET_LIB(error) == ERR_LIB_SSL && reason > SSL_AD_REASON_OFFSET) {
+    if (reason > SSL_AD_REASON_OFFSET) {
         return refused_by_alert(t, reason - SSL_AD_REASON_OFFSET);
     }
-    if (ERR_GET_LIB(error) == ERR_LIB_SSL) {
-        switch (reason) {
-        case SSL_R_CERTIFICATE_VERIFY_FAILED:
-            return refuse_certificate(t, SSL_get_verify_result(t->ssl));
-        case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-            return refuse(t, "shows no certificate", "");
-        case SSL_R_UNSUPPORTED_PROTOCOL:
-        case SSL_R_VERSION_TOO_LOW:
-            return refuse(t, "speaks no TLS 1.3", "");
-        case SSL_R_NO_APPLICATION_PROTOCOL:
-            return refuse(t, words_of(t)->alpn, "");
-        case SSL_R_WRONG_VERSION_NUMBER:
-            if (!t->looked) { /* its answer came before the check of the first byte */
-                return refuse_plain(t);
-            }
-            break;
-        default:
-            break;
+    switch (reason) {
+    case SSL_R_CERTIFICATE_VERIFY_FAILED:
+        return refuse_certificate(t, SSL_get_verify_result(t->ssl));
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+        return refuse(t, "shows no certificate", "");
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+    case SSL_R_VERSION_TOO_LOW:
+        return refuse(t, "speaks no TLS 1.3", "");
+    case SSL_R_NO_APPLICATION_PROTOCOL:
+        return refuse(t, words_of(t)->alpn, "");
+    case SSL_R_WRONG_VERSION_NUMBER:
+        if (!t->looked) { /* its answer came before the check of the first byte */
+            return refuse_plain(t);
         }
+        break;
+    default:
+        break;
     }
     return refuse(t, "breaks TLS: ", text ? text : "no reason is known");
 }

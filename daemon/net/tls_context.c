@@ -4,7 +4,6 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -260,19 +259,14 @@ bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_e
 /* Verifies our certificate as a peer does. `now`: checks the expiry, too. At the start it is not
  * checked: with a wrong clock or an expired certificate raftd starts all the same, and can get
  * another one later. */
-static int verify_as(const struct tls_context *x, int purpose, bool now)
+static int verify(const struct tls_context *x, bool now)
 {
+    X509 *cert = SSL_CTX_get0_certificate(x->ctx);
     STACK_OF(X509) *chain = NULL;
 
     (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
-    return verify_chain(x->ctx, SSL_CTX_get0_certificate(x->ctx), chain, purpose, now);
-}
-
-static int verify(const struct tls_context *x, bool now)
-{
-    int error = verify_as(x, X509_PURPOSE_SSL_SERVER, now);
-
-    return error == X509_V_OK ? verify_as(x, X509_PURPOSE_SSL_CLIENT, now) : error;
+    int error = verify_chain(x->ctx, cert, chain, X509_PURPOSE_SSL_SERVER, now);
+    return error ? error : verify_chain(x->ctx, cert, chain, X509_PURPOSE_SSL_CLIENT, now);
 }
 
 const char *tls_context_refused_now(const struct tls_context *x)
@@ -410,15 +404,6 @@ static void open_web_context(struct tls_context *x)
     rd_assert(SSL_CTX_set1_chain_cert_store(x->web, SSL_CTX_get_cert_store(x->ctx)) == 1);
 }
 
-static int load_client_ca(struct tls_context *x, const char *path, struct buf *why)
-{
-    if (!path || !*path) {
-        return 0;
-    }
-    require_certificate(x->web);
-    return trust(x->web, path, &x->digests[TLS_CLIENT_CA], why);
-}
-
 static int load_all(struct tls_context *x, const struct tls_files *files, enum tls_file *which,
                     struct buf *why)
 {
@@ -438,7 +423,11 @@ static int load_all(struct tls_context *x, const struct tls_files *files, enum t
     }
     open_web_context(x);
     *which = TLS_CLIENT_CA;
-    return load_client_ca(x, files->client_ca, why);
+    if (!files->client_ca || !*files->client_ca) {
+        return 0;
+    }
+    require_certificate(x->web);
+    return trust(x->web, files->client_ca, &x->digests[TLS_CLIENT_CA], why);
 }
 
 static struct tls_context *open_context(const char *cluster, raft_id id)
@@ -490,30 +479,22 @@ static bool use_objects(const struct tls_context *x, const struct tls_objects *f
     return is_used;
 }
 
-static bool take_objects(const struct tls_context *x, const struct tls_objects *from,
-                         struct buf *why)
-{
-    const struct tls_files words = {.cert = "it"};
-
-    if (!use_objects(x, from)) {
-        buf_put_str(why, openssl_reason());
-        return false;
-    }
-    int error = verify(x, false);
-    if (error != X509_V_OK) {
-        buf_put_str(why, X509_verify_cert_error_string(error));
-        return false;
-    }
-    return check_name(x, &words, why) == 0;
-}
-
 struct tls_context *tls_context_from(const struct tls_objects *from, struct buf *why)
 {
     struct tls_context *x = open_context(from->cluster, from->id);
-    bool is_taken = take_objects(x, from, why);
+    const bool is_used = use_objects(x, from);
+    const int error = is_used ? verify(x, false) : X509_V_OK;
+    int code;
 
+    if (!is_used) {
+        code = buf_fail(why, -RD_ECONFIG, "%s", openssl_reason());
+    } else if (error != X509_V_OK) {
+        code = buf_fail(why, -RD_ECONFIG, "%s", X509_verify_cert_error_string(error));
+    } else {
+        code = check_name(x, &(struct tls_files){.cert = "it"}, why);
+    }
     ERR_clear_error();
-    if (!is_taken) {
+    if (code) {
         tls_context_unref(x);
         return NULL;
     }
