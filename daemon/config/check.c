@@ -65,8 +65,7 @@ static void check_id(struct load *l)
     } else {
         load_error(l, place,
                    "node.id is missing; write \"id = N\" in [node] or set RAFTD_NODE_ID, to a "
-                   "number of 1..4294967295 "
-                   "that no other node of the cluster has");
+                   "number of 1..4294967295 that no other node of the cluster has");
     }
 }
 
@@ -89,11 +88,9 @@ static void fill_name(struct load *l)
 
 static void fill_show_locks(struct load *l)
 {
-    struct config *c = &l->config;
-
     if (!is_given(l, "http", "show_locks")) {
         set_computed(l, "http", "show_locks");
-        c->http_show_locks = !c->api_users[0] && !c->api_client_ca[0];
+        l->config.http_show_locks = !l->config.api_users[0] && !l->config.api_client_ca[0];
     }
 }
 
@@ -160,19 +157,15 @@ static void put_place(struct buf *out, struct place place)
 static void check_pair(struct load *l, uint32_t first, uint32_t second)
 {
     const struct config *c = &l->config;
-    bool same_id = c->members[first].id == c->members[second].id;
     struct buf where = BUF_INIT;
 
-    if (!same_id && strcmp(c->members[first].address, c->members[second].address) != 0) {
-        return;
-    }
     put_place(&where, l->member_places[first]);
-    if (same_id) {
+    if (c->members[first].id == c->members[second].id) {
         load_error(l, l->member_places[second],
                    "cluster.member lists id %" PRIu32 " twice (first: %s); give each node its own "
                    "id, or delete one",
                    c->members[second].id, buf_str(&where));
-    } else {
+    } else if (strcmp(c->members[first].address, c->members[second].address) == 0) {
         load_error(l, l->member_places[second],
                    "cluster.member lists the address %s twice (first: %s, id %" PRIu32
                    "); give each node its own address, or delete one",

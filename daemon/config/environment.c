@@ -58,30 +58,23 @@ static void warn_of_quotes(struct load *l, const struct option *o, const char *v
     buf_done(&why);
 }
 
-static void take_list(struct load *l, const struct option *o, const char *value)
+static void take_value(struct load *l, const struct option *o, const char *value)
 {
     const struct place place = {.variable = o};
-    char *text = mem_strdup(value);
-    char *rest = NULL;
 
-    if (strcasecmp(value, "none") == 0) {
+    if (!(o->flags & OPTION_REPEATABLE)) {
+        warn_of_quotes(l, o, value);
+        load_value(l, o, value, place);
+    } else if (strcasecmp(value, "none") == 0) {
         load_value(l, o, "", place);
     } else {
+        char *text = mem_strdup(value);
+        char *rest = NULL;
         for (char *item = strtok_r(text, SEPARATORS, &rest); item;
              item = strtok_r(NULL, SEPARATORS, &rest)) {
             load_value(l, o, item, place);
         }
-    }
-    mem_free(text);
-}
-
-static void take_value(struct load *l, const struct option *o, const char *value)
-{
-    if (o->flags & OPTION_REPEATABLE) {
-        take_list(l, o, value);
-    } else {
-        warn_of_quotes(l, o, value);
-        load_value(l, o, value, (struct place){.variable = o});
+        mem_free(text);
     }
 }
 
@@ -152,15 +145,6 @@ static void take(struct load *l, const struct option *o, const char *value)
 
 /* ---- Names ---- */
 
-/* Does the name begin with the prefix and the section of this option? */
-static bool is_in_section(const char *name, const struct option *o)
-{
-    const char *rest = name + strlen(PREFIX);
-    const size_t size = strlen(o->section);
-
-    return strncasecmp(rest, o->section, size) == 0 && rest[size] == '_';
-}
-
 /* 0 is the best; UINT32_MAX: the name was not meant for this option. */
 static uint32_t unlikeness(const char *name, const struct option *o)
 {
@@ -168,16 +152,16 @@ static uint32_t unlikeness(const char *name, const struct option *o)
     const struct config_option_info info = option_info(o);
     const char *written = name + strlen(PREFIX);
     const char *known = info.variable + strlen(PREFIX);
-    const char *after_section = strchr(written, '_');
+    const size_t section = strlen(o->section);
     const uint32_t distance = similar_distance(written, known);
 
     if (strcasecmp(written, known) == 0 || strcasecmp(written, o->key) == 0) {
         return 0; /* in lower case, or without its section */
     }
-    if (!is_in_section(name, o)) {
-        return distance <= TYPO_MAX ? distance : UINT32_MAX;
+    if (strncasecmp(written, o->section, section) != 0 || written[section] != '_') {
+        return distance <= TYPO_MAX ? distance : UINT32_MAX; /* not in its section */
     }
-    bool is_beginning = after_section[1] && strncasecmp(written, known, strlen(written)) == 0;
+    bool is_beginning = written[section + 1] && strncasecmp(written, known, strlen(written)) == 0;
     return is_beginning ? 1 : distance;
 }
 

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <ini.h>
 #include <poll.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -67,28 +66,24 @@ static void enter_section(struct reader *r, const char *text)
     while (size && typed_blank(name + size - 1)) {
         size--;
     }
-    size = size < sizeof r->section ? size : sizeof r->section - 1;
-    memcpy(r->section, name, size);
-    r->section[size] = 0;
+    (void)snprintf(r->section, sizeof r->section, "%.*s", (int)size, name);
     if (r->load->keys) {
         r->skip = !option_is_named(r->load->keys->section, r->section);
         if (r->skip) {
             load_error(r->load, here(r), "unknown section [%s]; write [%s], or delete this line",
                        r->section, r->load->keys->section);
         }
-        return;
-    }
-    if (option_is_section(r->section)) {
+    } else if (option_is_section(r->section)) {
         r->skip = false;
         if (option_is_named("node", r->section) && r->load->node_line == 0) {
             r->load->node_line = r->line;
         }
-        return;
+    } else {
+        struct buf hint = BUF_INIT;
+        option_suggest_section(r->section, &hint);
+        load_error(r->load, here(r), "unknown section [%s]%s", r->section, buf_str(&hint));
+        buf_done(&hint);
     }
-    struct buf hint = BUF_INIT;
-    option_suggest_section(r->section, &hint);
-    load_error(r->load, here(r), "unknown section [%s]%s", r->section, buf_str(&hint));
-    buf_done(&hint);
 }
 
 /* Removes the indentation, and turns no-break spaces around the key into blanks. */
@@ -218,26 +213,24 @@ static void take_other_key(struct reader *r, const struct config_keys *keys, con
 static int take_pair(void *arg, const char *section, const char *key, const char *value)
 {
     struct reader *r = arg;
-    const struct option *o = key ? option_find(r->section, key) : NULL;
 
     (void)section;
     (void)value;
     if (!key) { /* some builds of inih report what they take for a section */
         return 1;
     }
+    const struct option *o = option_find(r->section, key);
     if (r->load->keys) {
         take_other_key(r, r->load->keys, key);
-        return 1;
-    }
-    if (o) {
+    } else if (o) {
         load_value(r->load, o, r->value, here(r));
-        return 1;
+    } else {
+        struct buf hint = BUF_INIT;
+        option_suggest_key(r->section, key, &hint);
+        load_error(r->load, here(r), "unknown key \"%.60s\" in [%s]%s", key, r->section,
+                   buf_str(&hint));
+        buf_done(&hint);
     }
-    struct buf hint = BUF_INIT;
-    option_suggest_key(r->section, key, &hint);
-    load_error(r->load, here(r), "unknown key \"%.60s\" in [%s]%s", key, r->section,
-               buf_str(&hint));
-    buf_done(&hint);
     return 1;
 }
 

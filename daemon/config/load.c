@@ -167,27 +167,24 @@ void load_value(struct load *l, const struct option *o, const char *typed, struc
     buf_done(&why);
 }
 
-/* Changes `text`. */
-static void take_override(struct load *l, char *text, struct place place)
+void load_override(struct load *l, const char *typed)
 {
-    char *equals = strchr(text, '=');
-    char *dot = strchr(text, '.');
+    const struct place place = {.text = typed};
+    const size_t dot = strcspn(typed, "."), equals = strcspn(typed, "=");
+    struct buf hint = BUF_INIT;
 
-    if (!equals || !dot || dot > equals) {
+    if (!typed[equals] || dot > equals) {
         load_error(l, place, "expected SECTION.KEY=VALUE, such as -o node.id=1");
         return;
     }
-    *equals = 0;
-    *dot = 0;
-    char *section = load_trim(text, " \t");
-    char *key = load_trim(dot + 1, " \t");
+    char *text = mem_strdup(typed);
+    text[dot] = text[equals] = 0;
+    const char *section = load_trim(text, " \t");
+    const char *key = load_trim(text + dot + 1, " \t");
     const struct option *o = option_find(section, key);
     if (o) {
-        load_value(l, o, equals + 1, place);
-        return;
-    }
-    struct buf hint = BUF_INIT;
-    if (option_is_section(section)) {
+        load_value(l, o, typed + equals + 1, place);
+    } else if (option_is_section(section)) {
         option_suggest_key(section, key, &hint);
         load_error(l, place, "unknown key \"%s\" in [%s]%s", key, section, buf_str(&hint));
     } else {
@@ -195,12 +192,5 @@ static void take_override(struct load *l, char *text, struct place place)
         load_error(l, place, "unknown section [%s]%s", section, buf_str(&hint));
     }
     buf_done(&hint);
-}
-
-void load_override(struct load *l, const char *typed)
-{
-    char *text = mem_strdup(typed);
-
-    take_override(l, text, (struct place){.text = typed});
     mem_free(text);
 }

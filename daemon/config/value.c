@@ -80,8 +80,7 @@ static int parse_dialled(const char *value, char text[UNITS_ADDRESS_SIZE], struc
         return buf_fail(
             why, -RD_EINVALID,
             "\"%.300s\" is a wildcard, which other nodes cannot dial; write the address at "
-            "which the "
-            "other members reach the node",
+            "which the other members reach the node",
             value);
     }
     address_text(&address, text);
@@ -264,29 +263,20 @@ static struct human_text number_text(enum option_kind kind, uint64_t value)
     return out;
 }
 
-static int parse_number(enum option_kind kind, const char *value, uint64_t *out, struct buf *why)
+static int set_number(const struct option *o, const char *value, struct config *c, struct buf *why)
 {
     static const char *const expected[] = {
         [OPTION_ID] = "number; write decimal digits",
         [OPTION_COUNT] = "number; write decimal digits",
         [OPTION_DURATION] = "duration; write a number and ms, s, m or h, such as 500ms",
         [OPTION_SIZE] = "size; write bytes, or a number and K, M, G or T, such as 64M"};
-    const int code = kind == OPTION_DURATION ? units_parse_duration(value, out)
-                     : kind == OPTION_SIZE   ? units_parse_size(value, out)
-                                             : units_parse_number(value, 0, UINT64_MAX, out);
+    uint64_t number;
+    const int code = o->kind == OPTION_DURATION ? units_parse_duration(value, &number)
+                     : o->kind == OPTION_SIZE   ? units_parse_size(value, &number)
+                                                : units_parse_number(value, 0, UINT64_MAX, &number);
 
     if (code) {
-        buf_printf(why, "\"%.300s\" is not a %s", value, expected[kind]);
-    }
-    return code;
-}
-
-static int set_number(const struct option *o, const char *value, struct config *c, struct buf *why)
-{
-    uint64_t number;
-
-    if (parse_number(o->kind, value, &number, why)) {
-        return -RD_EINVALID;
+        return buf_fail(why, -RD_EINVALID, "\"%.300s\" is not a %s", value, expected[o->kind]);
     }
     if (number < o->low || number > o->high) {
         return buf_fail(why, -RD_EINVALID, "%s is out of range; write a value from %s to %s", value,
