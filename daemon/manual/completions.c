@@ -1,4 +1,4 @@
-#include "manual/lists.h"
+#include "manual/manual.h"
 
 #include <string.h>
 
@@ -51,13 +51,6 @@ static void put_levels(struct buf *out)
     }
 }
 
-static void put_choices(struct buf *out, const struct option *o)
-{
-    for (const char *const *c = o->choices; *c; c++) {
-        buf_printf(out, "%s%s", c == o->choices ? "" : " ", *c);
-    }
-}
-
 static void put_names(struct buf *out)
 {
     for (const struct command *c = command_table; c->name; c++) {
@@ -85,7 +78,9 @@ static void put_option_action(struct buf *out, const struct shell *shell, const 
 {
     if (o->choices) {
         buf_put_str(out, shell->words_begin);
-        put_choices(out, o);
+        for (const char *const *c = o->choices; *c; c++) {
+            buf_printf(out, "%s%s", c == o->choices ? "" : " ", *c);
+        }
         buf_put_str(out, shell->words_end);
     } else if (o->value) {
         put_action(out, shell, option_kind(o));
@@ -128,14 +123,6 @@ static void put_valued(struct buf *out, const char *before, const char *between)
 
 static const struct shell bash = {
     {":", "_raftctl_files", "_raftctl_files -d", "_raftctl_members"}, "_raftctl_words \"", "\""};
-
-static void bash_valued(struct buf *out)
-{
-    put_valued(out, "        ", " | ");
-    buf_put_str(out,
-                ")\n            [[ ${COMP_WORDS[i + 1]} != = ]] || ((i++))\n            ((i++))\n"
-                "            ;;\n");
-}
 
 static void bash_values(struct buf *out)
 {
@@ -181,7 +168,9 @@ static void bash_arguments(struct buf *out)
 int completions_bash(const char *which, struct buf *out)
 {
     if (strcmp(which, "valued") == 0) {
-        bash_valued(out);
+        put_valued(out, "        ", " | ");
+        buf_put_str(out, ")\n            [[ ${COMP_WORDS[i + 1]} != = ]] || ((i++))\n"
+                         "            ((i++))\n            ;;\n");
     } else if (strcmp(which, "values") == 0) {
         bash_values(out);
     } else if (strcmp(which, "commands") == 0) {

@@ -1,10 +1,8 @@
-#include "manual/lists.h"
+#include "manual/manual.h"
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-
-#include "manual/roff.h"
 
 struct page {
     struct buf *out;

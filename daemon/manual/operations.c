@@ -1,6 +1,5 @@
-#include "manual/lists.h"
+#include "manual/manual.h"
 
-#include "manual/roff.h"
 #include "openapi/schema.h"
 
 /* ---- Paths ---- */

@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "manual/lists.h"
-#include "manual/roff.h"
-#include "manual/template.h"
+#include "manual/manual.h"
 #include "raftctl/commands.h"
 
 /* ID, [PREFIX], HOST:PORT: as people write them. */
@@ -54,11 +52,9 @@ static void put_command(struct buf *out, const struct command *c)
     }
     if (c->options[0] != OPT_END) {
         buf_put_str(out, ".Bl -tag -width Ds\n");
-    }
-    for (const enum option_id *o = c->options; *o != OPT_END; o++) {
-        put_option(out, &ctl_options[*o], options_help(c, *o), command_requires(c, *o));
-    }
-    if (c->options[0] != OPT_END) {
+        for (const enum option_id *o = c->options; *o != OPT_END; o++) {
+            put_option(out, &ctl_options[*o], options_help(c, *o), command_requires(c, *o));
+        }
         buf_put_str(out, ".El\n");
     }
     if (c->examples) {

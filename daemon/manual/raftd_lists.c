@@ -3,14 +3,12 @@
 
 #include "api/api.h"
 #include "config/config.h"
-#include "manual/lists.h"
-#include "manual/roff.h"
-#include "manual/template.h"
+#include "manual/manual.h"
 #include "raftd/show/metrics.h"
 
 struct options {
     struct buf *out;
-    char section[32];
+    const char *section; /* of the last option */
 };
 
 static void option_cb(void *arg, const struct config_option_info *info)
@@ -20,7 +18,7 @@ static void option_cb(void *arg, const struct config_option_info *info)
     if (strcmp(o->section, info->section) != 0) {
         buf_printf(o->out, "%s.Ss Section [%s]\\&\n.Bl -tag -width Ds\n",
                    o->section[0] ? ".El\n" : "", info->section);
-        (void)snprintf(o->section, sizeof o->section, "%s", info->section);
+        o->section = info->section;
     }
     buf_printf(o->out, ".It Ic ");
     roff_put_word(o->out, info->key);
@@ -30,18 +28,14 @@ static void option_cb(void *arg, const struct config_option_info *info)
     }
     buf_put_u8(o->out, '\n');
     roff_put_text(o->out, info->help);
-    if (info->repeatable) {
-        roff_put_text(o->out, "May be given several times.");
-    }
-    if (info->reloadable) {
-        roff_put_text(o->out, "Reloadable.");
-    }
+    roff_put_text(o->out, info->repeatable ? "May be given several times." : "");
+    roff_put_text(o->out, info->reloadable ? "Reloadable." : "");
     buf_printf(o->out, "Variable:\n.Ev %s .\n", info->variable);
 }
 
 static int put_options(const char *word, struct buf *out)
 {
-    struct options o = {.out = out};
+    struct options o = {.out = out, .section = ""};
 
     config_each_option(option_cb, &o);
     buf_put_str(out, ".El\n");

@@ -1,4 +1,4 @@
-#include "manual/roff.h"
+#include "manual/manual.h"
 
 #include <stdbool.h>
 #include <string.h>
@@ -13,21 +13,16 @@ struct roff {
 
 static void put_character(struct roff *r, char c)
 {
-    switch (c) {
-    case '\\':
-        buf_put_str(r->out, "\\e");
-        break;
-    case '`':
+    static const char special[] = "\\~^";
+    static const char *const escapes[] = {"\\e", "\\(ti", "\\(ha"};
+    const char *hit = strchr(special, c);
+
+    if (c == '`') {
         buf_put_str(r->out, r->in_quotes ? "\\(cq" : "\\(oq");
         r->in_quotes = !r->in_quotes;
-        break;
-    case '~':
-        buf_put_str(r->out, "\\(ti");
-        break;
-    case '^':
-        buf_put_str(r->out, "\\(ha");
-        break;
-    default:
+    } else if (c && hit) {
+        buf_put_str(r->out, escapes[hit - special]);
+    } else {
         buf_put_u8(r->out, (uint8_t)c);
     }
 }

@@ -1,4 +1,4 @@
-#include "manual/template.h"
+#include "manual/manual.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -71,36 +71,29 @@ static int put_list(const struct template *t, char *tag, struct buf *out)
     return code ? complain(t, "there is nothing of the name", word) : 0;
 }
 
-static int put_lines(struct template *t, FILE *in, struct buf *out)
-{
-    char line[1024];
-    int code = 0;
-
-    while (code == 0 && fgets(line, sizeof line, in)) {
-        t->line++;
-        line[strcspn(line, "\n")] = 0;
-        if (line[0] == '@') {
-            code = put_list(t, line + 1, out);
-        } else {
-            put_text(t, line, out);
-            buf_put_u8(out, '\n');
-        }
-    }
-    return code;
-}
-
 int template_main(int argc, char *const *argv, const struct template_list *lists)
 {
     struct template t = {.path = argc > 1 ? argv[1] : "", .lists = lists};
     struct buf out = BUF_INIT;
     FILE *in = fopen(t.path, "re");
+    char line[1024];
+    int code = 0;
 
     if (!in) {
         return complain(&t, "cannot be read:", "the template"), 1;
     }
     t.names = argv + 2;
     t.names_count = argc - 2;
-    int code = put_lines(&t, in, &out);
+    while (code == 0 && fgets(line, sizeof line, in)) {
+        t.line++;
+        line[strcspn(line, "\n")] = 0;
+        if (line[0] == '@') {
+            code = put_list(&t, line + 1, &out);
+        } else {
+            put_text(&t, line, &out);
+            buf_put_u8(&out, '\n');
+        }
+    }
     (void)fclose(in);
     if (code == 0 && (fwrite(out.data, 1, out.size, stdout) != out.size || fflush(stdout))) {
         code = complain(&t, "cannot write", "the output");
