@@ -1,8 +1,6 @@
 /* Open calls, and the replies to them. */
 #include <errno.h>
-#include <stdio.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "admin/internal.h"
 #include "base/check.h"
@@ -224,19 +222,16 @@ static void conn_send(struct admin_conn *c)
 {
     while (c->out_sent < c->out.size) {
         ssize_t n = send(c->fd, c->out.data + c->out_sent, c->out.size - c->out_sent, MSG_NOSIGNAL);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
         if (n < 0 && errno == EAGAIN) {
             conn_trim_output(c);
             conn_wait_writable(c);
             return;
         }
-        if (n < 0) {
+        if (n < 0 && errno != EINTR) {
             admin_conn_doom(c);
             return;
         }
-        c->out_sent += (size_t)n;
+        c->out_sent += n > 0 ? (size_t)n : 0;
     }
     c->out.size = 0;
     c->out_sent = 0;

@@ -77,12 +77,6 @@ static void open_scope(struct jw *j, const char *key, char bracket)
     j->comma = false;
 }
 
-static void close_scope(struct jw *j, char bracket)
-{
-    buf_put_u8(j->out, (uint8_t)bracket);
-    j->comma = true;
-}
-
 void jw_object(struct jw *j, const char *key)
 {
     open_scope(j, key, '{');
@@ -90,7 +84,8 @@ void jw_object(struct jw *j, const char *key)
 
 void jw_object_end(struct jw *j)
 {
-    close_scope(j, '}');
+    buf_put_u8(j->out, '}');
+    j->comma = true;
 }
 
 void jw_array(struct jw *j, const char *key)
@@ -100,7 +95,8 @@ void jw_array(struct jw *j, const char *key)
 
 void jw_array_end(struct jw *j)
 {
-    close_scope(j, ']');
+    buf_put_u8(j->out, ']');
+    j->comma = true;
 }
 
 void jw_u64(struct jw *j, const char *key, uint64_t v)

@@ -28,11 +28,8 @@ static int connect_to(const char *name)
         address.sun_path[0] = 0;
     }
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0) {
-        return -1;
-    }
     socklen_t address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
-    if (connect(fd, (const struct sockaddr *)(const void *)&address, address_size)) {
+    if (fd >= 0 && connect(fd, (const struct sockaddr *)(const void *)&address, address_size)) {
         (void)close(fd);
         return -1;
     }

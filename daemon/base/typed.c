@@ -207,15 +207,6 @@ static bool is_in_use(char *text, const struct reading *r)
     return size != r->size && access(text, F_OK) == 0 && !is_empty_directory(text);
 }
 
-static void doubt_path(const char *text, const struct reading *r, struct buf *doubt)
-{
-    buf_printf(
-        doubt,
-        "\"%.300s\" exists and is used, quotes and comment included, as in earlier versions; "
-        "stop raftd, rename it to \"%.*s\" and start raftd again",
-        text, (int)(r->size < 300 ? r->size : 300), r->value);
-}
-
 /* ---- Reading and writing ---- */
 
 char *typed_read(char *text, unsigned how, struct buf *doubt)
@@ -228,7 +219,10 @@ char *typed_read(char *text, unsigned how, struct buf *doubt)
 
     if (how & TYPED_PATH && is_in_use(text, &r)) {
         if (doubt) {
-            doubt_path(text, &r, doubt);
+            buf_printf(doubt,
+                       "\"%.300s\" exists and is used, quotes and comment included, as in earlier "
+                       "versions; stop raftd, rename it to \"%.*s\" and start raftd again",
+                       text, (int)(r.size < 300 ? r.size : 300), r.value);
         }
         return text;
     }
@@ -240,16 +234,12 @@ char *typed_read(char *text, unsigned how, struct buf *doubt)
     return value;
 }
 
-static bool reads_as_itself(const char *value)
-{
-    const struct reading r = read_text(value, TYPED_TEXT);
-
-    return !typed_blank(value) && r.value == value && r.size == strlen(value);
-}
-
 void typed_write(const char *value, struct buf *out)
 {
-    if (reads_as_itself(value)) {
+    const struct reading r = read_text(value, TYPED_TEXT);
+    const bool reads_as_itself = !typed_blank(value) && r.value == value && r.size == strlen(value);
+
+    if (reads_as_itself) {
         buf_put_str(out, value);
     } else {
         put_quoted(value, strlen(value), out);

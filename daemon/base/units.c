@@ -176,11 +176,6 @@ int units_parse_number(const char *text, uint64_t low, uint64_t high, uint64_t *
     return 0;
 }
 
-static bool is_name_char(unsigned char c)
-{
-    return isalnum(c) || c == '.' || c == '-' || c == '_';
-}
-
 static bool is_host(const char *host, size_t size, bool bracketed)
 {
     bool scope = false; /* after the '%' of [fe80::1%eth0] */
@@ -190,10 +185,11 @@ static bool is_host(const char *host, size_t size, bool bracketed)
     }
     for (size_t i = 0; i < size; i++) {
         unsigned char c = (unsigned char)host[i];
+        bool of_address = isxdigit(c) || c == ':' || c == '.';
+        bool of_name = isalnum(c) || c == '.' || c == '-' || c == '_';
         if (bracketed && !scope && c == '%' && i > 0 && i + 1 < size) {
             scope = true;
-        } else if (bracketed && !scope ? !(isxdigit(c) || c == ':' || c == '.')
-                                       : !is_name_char(c)) {
+        } else if (bracketed && !scope ? !of_address : !of_name) {
             return false;
         }
     }

@@ -32,17 +32,6 @@ static const struct {
     {"removed", "this node is no longer a member"},
 };
 
-/* NULL: the node is a member. */
-static const char *outside_text(const char *state)
-{
-    for (size_t i = 0; i < sizeof outside / sizeof outside[0]; i++) {
-        if (strcmp(state, outside[i].state) == 0) {
-            return outside[i].why;
-        }
-    }
-    return NULL;
-}
-
 /* The reason may already begin with the state: "forming: ...", "removed from ...". */
 static void put_state(const char *state, const char *why, struct buf *out)
 {
@@ -58,7 +47,7 @@ static void put_state(const char *state, const char *why, struct buf *out)
 
 static void put_node(const struct health_member *m, struct buf *out)
 {
-    buf_printf(out, "node %" PRIu64, m->id);
+    buf_printf(out, "; node %" PRIu64, m->id);
     if (text_of(m->name)[0]) {
         buf_printf(out, " (%s)", m->name);
     }
@@ -71,13 +60,11 @@ static void put_silent(const struct health_facts *f, struct buf *out)
         if (m->answers) {
             continue;
         }
-        buf_put_str(out, "; ");
         put_node(m, out);
         if (m->silent_ms == HEALTH_UNKNOWN) {
             buf_put_str(out, " does not answer");
         } else {
-            buf_put_str(out, " has not answered for ");
-            human_duration(out, m->silent_ms);
+            buf_printf(out, " has not answered for %s", human_duration_text(m->silent_ms).text);
         }
         if (strcmp(text_of(m->disk), "stalled") == 0) { /* it cannot store a new leader's term */
             buf_put_str(out, ", and last reported a stalled disk");
@@ -118,12 +105,10 @@ static void put_members(const struct health_facts *f, struct buf *out)
     for (uint32_t i = 0; i < f->members_count; i++) {
         const struct health_member *m = &f->members[i];
         if (m->id != f->self && m->answers && !disk_works(m->disk)) {
-            buf_put_str(out, "; ");
             put_node(m, out);
             buf_printf(out, ": disk %s", m->disk);
         }
         if (m->lag) {
-            buf_put_str(out, "; ");
             put_node(m, out);
             buf_printf(out, " %s", m->lag);
         }
@@ -145,15 +130,6 @@ static bool is_counted(const struct health_facts *f)
            f->reachable != HEALTH_UNKNOWN;
 }
 
-static void put_tolerated(uint64_t count, struct buf *out)
-{
-    if (count == 0) {
-        buf_put_str(out, "tolerates no failure");
-    } else {
-        buf_printf(out, "tolerates %" PRIu64 " failure%s", count, count == 1 ? "" : "s");
-    }
-}
-
 static void put_counts(const struct health_facts *f, uint64_t tolerates, struct buf *out)
 {
     if (!is_counted(f)) {
@@ -165,7 +141,11 @@ static void put_counts(const struct health_facts *f, uint64_t tolerates, struct 
     } else {
         buf_printf(out, "%" PRIu64 " voter%s, ", f->voters, f->voters == 1 ? "" : "s");
     }
-    put_tolerated(tolerates, out);
+    if (tolerates == 0) {
+        buf_put_str(out, "tolerates no failure");
+    } else {
+        buf_printf(out, "tolerates %" PRIu64 " failure%s", tolerates, tolerates == 1 ? "" : "s");
+    }
 }
 
 /* Returns the reason, unless it was appended. */
@@ -229,12 +209,13 @@ static struct health judge_leaderless(const struct health_facts *f, bool quorum,
 
 struct health health_judge(const struct health_facts *f, struct buf *line)
 {
-    const char *why = outside_text(text_of(f->state));
     bool quorum = !is_counted(f) || f->reachable >= f->need + f->unable;
 
-    if (why) {
-        put_state(f->state, text_of(f->reason)[0] ? f->reason : why, line);
-        return (struct health){.status = HEALTH_NOT_MEMBER};
+    for (size_t i = 0; i < sizeof outside / sizeof outside[0]; i++) {
+        if (strcmp(text_of(f->state), outside[i].state) == 0) {
+            put_state(f->state, text_of(f->reason)[0] ? f->reason : outside[i].why, line);
+            return (struct health){.status = HEALTH_NOT_MEMBER};
+        }
     }
     if (quorum && !f->is_behind && (f->leader_known || f->moves)) {
         return judge_led(f, line);

@@ -46,6 +46,10 @@ struct monitor {
     uint64_t refused, cut_off; /* watchers */
 };
 
+/* The page for browsers. The build makes it from the files in page/. */
+extern const unsigned char monitor_page[]; /* UTF-8, with a NUL */
+extern const char monitor_page_policy[];   /* its Content-Security-Policy */
+
 /* routes.c */
 void monitor_routes_run(struct monitor_call *call);
 

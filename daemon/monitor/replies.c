@@ -49,9 +49,8 @@ void monitor_reply_json(struct monitor_call *call, int status)
 
 static void put_error(struct buf *out, const char *code, const char *message)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_object(&j, "error");
     jw_str(&j, "code", code);
     jw_str(&j, "message", message);

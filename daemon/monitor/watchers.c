@@ -25,16 +25,13 @@ static void reap(struct monitor *m, struct monitor_calls *calls)
 static bool admit(struct monitor_call *call)
 {
     struct monitor *m = call->monitor;
-    char why[96];
+    char why[96] = "waiting and streaming are switched off ([http] max_watchers)";
 
     if (m->watchers < m->config.watchers_max) {
         return true;
     }
     m->refused++;
-    if (m->config.watchers_max == 0) {
-        (void)snprintf(why, sizeof why,
-                       "waiting and streaming are switched off ([http] max_watchers)");
-    } else {
+    if (m->config.watchers_max > 0) {
         (void)snprintf(why, sizeof why,
                        "%" PRIu32 " clients wait or stream, the limit ([http] max_watchers)",
                        m->watchers);

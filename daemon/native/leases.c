@@ -24,7 +24,8 @@ static void reply_lease(struct call *call)
         refusal_no_lease(call->lease, call->why, sizeof call->why);
     }
     if (!call_failed(call) && call_may_use_lease(call)) {
-        native_report_lease(call_text(call), call_state(call), &call->time);
+        struct jw json = jw_begin(call_text(call));
+        native_report_lease(&json, call_state(call), &call->time);
         native_reply(call);
     }
 }
@@ -204,11 +205,16 @@ static void reply_page(struct call *call)
 
 static void ask_times(struct call *call)
 {
+    const struct state *state = call_state(call);
+    const struct state_lease *lease = state_lease_from(state, native_request(call)->after + 1);
     uint64_t *ids = native_of(call)->memory = mem_alloc(PEER_LEASES_MAX * sizeof *ids);
 
     call->leases = ids;
-    call->leases_count =
-        native_report_leases_from(call_state(call), native_request(call)->after + 1, ids);
+    call->leases_count = 0;
+    while (lease && call->leases_count < PEER_LEASES_MAX) {
+        ids[call->leases_count++] = lease->id;
+        lease = state_lease_from(state, lease->id + 1);
+    }
     if (call->leases_count == 0) {
         reply_page(call);
     } else {

@@ -139,9 +139,8 @@ static bool list_run(void *listing, const struct run_record *r)
 
 static void reply_all(struct call *call)
 {
-    struct listing l = {.call = call, .json = jw_begin(call_text(call))};
+    struct listing l = {.call = call, .json = jw_open(call_text(call))};
 
-    jw_object(&l.json, NULL);
     jw_array(&l.json, "runs");
     runs_each(call_state(call), list_run, &l);
     jw_array_end(&l.json);
@@ -183,9 +182,8 @@ static void write_record(struct call *call, const struct run_record *r, enum sta
 static void reply_name(struct call *call)
 {
     const struct blob *name = native_request(call)->key;
-    struct jw json = jw_begin(call_text(call));
+    struct jw json = jw_open(call_text(call));
 
-    jw_object(&json, NULL);
     jw_bytes(&json, "name", name->data, name->size);
     jw_object_end(&json);
     native_reply(call);
@@ -231,9 +229,8 @@ static void reply_verdict(struct call *call, enum verdict verdict)
                                         [DRAINED] = "drained"};
     const struct run_record last = record_of(call);
     const struct state_kv holder = holder_of(call_state(call), &last);
-    struct jw json = jw_begin(call_text(call));
+    struct jw json = jw_open(call_text(call));
 
-    jw_object(&json, NULL);
     jw_str(&json, "verdict", names[verdict]);
     jw_bool(&json, "held", holder.lease != 0);
     if (last.revision) {

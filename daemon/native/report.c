@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/err.h"
-#include "base/units.h"
 #include "base/utf8.h"
 
 enum {
@@ -25,9 +24,8 @@ void native_report_lease_id(struct jw *j, const char *field, uint64_t lease)
 void native_report_put(struct buf *out, const struct state *state, uint64_t lease,
                        uint64_t previous_lease, const struct state_result *r)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_u64(&j, "revision", r->revision);
     jw_u64(&j, "index", r->index);
     jw_u64(&j, "term", r->term);
@@ -51,9 +49,8 @@ void native_report_del(struct buf *out, const struct state_result *r)
 
 void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     native_report_lease_id(&j, "lease", lease);
     jw_u64(&j, "deleted", r->deleted);
     jw_u64(&j, "revision", r->revision);
@@ -84,7 +81,7 @@ static bool put_lease_key(void *arg, const struct state_kv *kv)
     return true;
 }
 
-static void put_lease(struct jw *j, const struct state *state, const struct peer_lease *lease)
+void native_report_lease(struct jw *j, const struct state *state, const struct peer_lease *lease)
 {
     struct lease_keys keys = {.j = j};
 
@@ -99,42 +96,22 @@ static void put_lease(struct jw *j, const struct state *state, const struct peer
     jw_object_end(j);
 }
 
-void native_report_lease(struct buf *out, const struct state *state, const struct peer_lease *lease)
-{
-    struct jw j = jw_begin(out);
-
-    put_lease(&j, state, lease);
-}
-
 void native_report_leases(struct buf *out, const struct state *state,
                           const struct peer_lease *leases, uint32_t count)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
     uint64_t last = 0;
 
-    jw_object(&j, NULL);
     jw_array(&j, "leases");
     for (uint32_t i = 0; i < count && out->size < LEASES_BYTES; i++) {
         last = leases[i].id;
         if (leases[i].ttl_s > 0) {
-            put_lease(&j, state, &leases[i]);
+            native_report_lease(&j, state, &leases[i]);
         }
     }
     jw_array_end(&j);
     native_report_lease_id(&j, "more_after", state_lease_from(state, last + 1) ? last : 0);
     jw_object_end(&j);
-}
-
-uint32_t native_report_leases_from(const struct state *state, uint64_t first,
-                                   uint64_t ids[PEER_LEASES_MAX])
-{
-    const struct state_lease *lease = state_lease_from(state, first);
-    uint32_t count = 0;
-
-    for (; lease && count < PEER_LEASES_MAX; lease = state_lease_from(state, lease->id + 1)) {
-        ids[count++] = lease->id;
-    }
-    return count;
 }
 
 /* ---- Watches ---- */
@@ -161,9 +138,8 @@ void native_report_event(struct jw *j, const struct watch_event *event)
 void native_report_events(struct buf *out, const struct watch_event *events, uint32_t count,
                           uint64_t revision)
 {
-    struct jw j = jw_begin(out);
+    struct jw j = jw_open(out);
 
-    jw_object(&j, NULL);
     jw_array(&j, "events");
     for (uint32_t i = 0; i < count; i++) {
         native_report_event(&j, &events[i]);

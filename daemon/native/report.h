@@ -25,13 +25,9 @@ int native_report_list(struct buf *out, const struct state *state, const struct 
 
 void native_report_revoked(struct buf *out, uint64_t lease, const struct state_result *r);
 /* The leader's times, and the keys that this node's state has. */
-void native_report_lease(struct buf *out, const struct state *state,
-                         const struct peer_lease *lease);
+void native_report_lease(struct jw *j, const struct state *state, const struct peer_lease *lease);
 void native_report_leases(struct buf *out, const struct state *state,
                           const struct peer_lease *leases, uint32_t count);
-/* The ids for one page of that list. Returns their count. */
-uint32_t native_report_leases_from(const struct state *state, uint64_t first,
-                                   uint64_t ids[PEER_LEASES_MAX]);
 
 void native_report_watching(struct buf *out, const char *cluster,
                             uint64_t revision); /* its first reply */

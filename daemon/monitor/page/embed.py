@@ -1,4 +1,4 @@
-"""embed.py HTML CSS JS OUTPUT - makes one page of three files, and writes it as C with its policy (monitor/page.h)."""
+"""embed.py HTML CSS JS OUTPUT - makes one page of three files, and writes it as C with its policy."""
 import base64
 import hashlib
 import pathlib
@@ -16,7 +16,7 @@ def main(paths: list[pathlib.Path]) -> None:
               "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
               "require-trusted-types-for 'script'")
     rows = ",\n".join(",".join(map(str, page[at:at + 32])) for at in range(0, len(page), 32))
-    paths[3].write_text(f'#include "monitor/page.h"\nconst char monitor_page_policy[] = "{policy}";\n'
+    paths[3].write_text(f'#include "monitor/internal.h"\nconst char monitor_page_policy[] = "{policy}";\n'
                         f"const unsigned char monitor_page[] = {{\n{rows}}};\n", encoding="ascii")
 
 

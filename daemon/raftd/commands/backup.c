@@ -130,24 +130,6 @@ static void piece_end(struct server *s, struct slot *slot)
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
-static void send_beginning(struct server *s, struct slot *slot)
-{
-    struct stream_origin origin = {
-        .node = s->config->node_id, .created_ms = mono_wall_ms(), .version = RAFTD_VERSION};
-    struct stream_head head;
-    struct raft_view view;
-
-    raft_view_get(node_raft(s->node), &view);
-    origin.cluster = view.cluster;
-    piece_begin(s, STREAM_ORIGIN);
-    stream_put_origin(&s->json, &origin);
-    piece_end(s, slot);
-    node_mark_head(&slot->backup->mark, &head);
-    piece_begin(s, STREAM_HEAD);
-    stream_put_head(&s->json, &head);
-    piece_end(s, slot);
-}
-
 static void open_rows(struct server *s, struct slot *slot)
 {
     struct backup *b = slot->backup;
@@ -158,7 +140,21 @@ static void open_rows(struct server *s, struct slot *slot)
         return;
     }
     b->began = b->moved = s->now;
-    send_beginning(s, slot);
+
+    struct stream_origin origin = {
+        .node = s->config->node_id, .created_ms = mono_wall_ms(), .version = RAFTD_VERSION};
+    struct stream_head head;
+    struct raft_view view;
+
+    raft_view_get(node_raft(s->node), &view);
+    origin.cluster = view.cluster;
+    piece_begin(s, STREAM_ORIGIN);
+    stream_put_origin(&s->json, &origin);
+    piece_end(s, slot);
+    node_mark_head(&b->mark, &head);
+    piece_begin(s, STREAM_HEAD);
+    stream_put_head(&s->json, &head);
+    piece_end(s, slot);
 }
 
 static void finish(struct server *s, struct slot *slot)

@@ -98,16 +98,6 @@ static void end_silences(struct server *s, const struct node_health *now)
     h->silences_count = kept;
 }
 
-static void log_silence(const struct server *s, const struct server_silence *silence,
-                        const struct node_health *now)
-{
-    log_warning("raft", "a member does not answer", LOG_U64("id", silence->id),
-                LOG_STR("name", node_member_name(s->node, silence->id)),
-                LOG_U64("silent_ms", s->now - silence->since),
-                LOG_U64("voters_reachable", now->tally.reachable), LOG_U64("voters", now->voters),
-                LOG_U64("voters_needed", now->need));
-}
-
 /* Only the leader asks all members regularly, so only the leader logs silent ones. */
 static void note_silences(struct server *s, const struct node_health *now)
 {
@@ -127,7 +117,11 @@ static void note_silences(struct server *s, const struct node_health *now)
         silence->looks++;
         if (!silence->is_logged && silence->looks >= SILENT_LOOKS) {
             silence->is_logged = true;
-            log_silence(s, silence, now);
+            log_warning("raft", "a member does not answer", LOG_U64("id", silence->id),
+                        LOG_STR("name", node_member_name(s->node, silence->id)),
+                        LOG_U64("silent_ms", s->now - silence->since),
+                        LOG_U64("voters_reachable", now->tally.reachable),
+                        LOG_U64("voters", now->voters), LOG_U64("voters_needed", now->need));
         }
     }
 }
@@ -149,8 +143,7 @@ static void put_missing(const struct server *s, const struct node_health *now, s
         if (row->answers) {
             buf_put_str(out, row->ability == RAFT_STALLED ? " with a stalled disk" : " far behind");
         } else {
-            buf_put_str(out, " for ");
-            human_duration(out, row->silent_ms);
+            buf_printf(out, " for %s", human_duration_text(row->silent_ms).text);
         }
     }
 }
