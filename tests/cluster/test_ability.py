@@ -1,6 +1,7 @@
 """A voter that answers, but cannot write, is no reserve: in reports, changes of members and hand-overs."""
 import contextlib
 
+import pytest
 from gateway import Client
 from harness import wait_until
 from inject import Attached
@@ -53,6 +54,7 @@ def test_a_disk_that_hangs_in_an_idle_cluster_stops_no_writes(make_cluster):
         leader.ok("put", "k", "v")
 
 
+@pytest.mark.slow
 def test_health_finds_a_disk_that_hangs_in_an_idle_cluster(make_cluster):
     cluster = make_cluster(3).formed()
     leader = cluster.leader()

@@ -38,6 +38,7 @@ def test_clients_notice_no_change_of_the_leader(make_cluster):
     assert waiting.receive().status == 200
 
 
+@pytest.mark.slow
 def test_without_a_leader(make_cluster):
     cluster = make_cluster(2, api=True, options={"raft.election_timeout": "1500ms"}).formed()
     node = cluster[1]

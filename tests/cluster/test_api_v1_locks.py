@@ -1,6 +1,7 @@
 """/v1/locks: waiting, leaving, and failures of raftd."""
 import concurrent.futures
 
+import pytest
 from gateway import Client, Stream
 from harness import SLOWDOWN, wait_until
 from test_api import is_cut, until_metric
@@ -95,6 +96,7 @@ def test_a_stop_keeps_only_contestants_that_know_their_lease(api_node):
     assert ok(Client(api_node.api), f"POST locks/a?lease={lease}")["fence"] == held["fence"] + 1
 
 
+@pytest.mark.slow
 def test_without_a_quorum(make_cluster):
     cluster = make_cluster(2, api=True).formed()
     node = cluster.leader()

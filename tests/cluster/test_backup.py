@@ -103,6 +103,7 @@ def test_a_backup_under_load_holds_what_was_acknowledged(trio, from_leader):
     assert set(found.values()) <= {str(i) for i in range(1, len(load.acknowledged) + 2)}
 
 
+@pytest.mark.slow
 def test_a_restored_cluster_goes_on(trio):
     leader = trio.leader()
     for i in range(50):
@@ -459,6 +460,7 @@ def begin_backup(node, file, **popen):
     return process
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_a_client_that_goes_away(single, number):
     node = single[1]
@@ -511,6 +513,7 @@ def test_a_stop_ends_a_backup(single):
     assert "stop" in error or "closed the connection" in error, error
 
 
+@pytest.mark.slow
 def test_four_backups_at_once_and_a_silent_client_loses_its_place(single):
     """A fifth backup is refused. A client that reads nothing is disconnected, so another backup can
     start."""

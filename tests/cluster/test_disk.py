@@ -93,6 +93,7 @@ def fill(node):
     raise AssertionError("400 writes of 10 kB fit into a map of 1 MB")
 
 
+@pytest.mark.slow
 def test_log_that_fills_the_map(make_cluster):
     """Writes are refused before the map is full. The cluster keeps working, and a larger map helps."""
     cluster = make_cluster(3, options={"storage.map_size": "1M"})
@@ -124,6 +125,7 @@ def test_log_that_fills_the_map(make_cluster):
     assert cluster[1].ok("put", "k", big)
 
 
+@pytest.mark.slow
 def test_follower_with_a_smaller_map_ends_and_says_why(make_cluster):
     """It cannot refuse entries that the leader accepts. So it exits with 80, and a larger map
     brings it back."""

@@ -2,6 +2,7 @@
 test."""
 import time
 
+import pytest
 from harness import CALM, wait_until
 from small_disk import disk_state, put_data_on
 
@@ -32,6 +33,7 @@ def assert_keys(node, acked):
     assert sorted(found) == sorted(acked)
 
 
+@pytest.mark.slow
 def test_all_disks_full(small_disks, make_cluster):
     """D3: puts are refused with numbers, and everything else works. Free space lets puts work
     again."""

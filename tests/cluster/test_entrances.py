@@ -21,16 +21,22 @@ ROUTES = {"get": "GET keys/{key}", "list": "GET keys", "put": "PUT keys/{key}", 
 
 
 class ThroughSocket:
+    timeout_ms = 20000  # as on the port with CALM. A busy disk may need seconds for a value of 1 MiB
+
     def __init__(self, node):
         self.socket = AdminSocket(node.sock)
 
     def ask(self, command, fields):
-        self.socket.send((command, {"timeout_ms": 3000, **fields}))
+        self.socket.send((command, {"timeout_ms": self.timeout_ms, **fields}))
         number, message, answer = self.socket.reply()
         return {"error": {"code": ERRORS[number], "message": message}} if number else answer
 
     def close(self):
         self.socket.__exit__()
+
+
+class Impatiently(ThroughSocket):
+    timeout_ms = 3000
 
 
 class ThroughPort:
@@ -137,7 +143,7 @@ def test_the_same_requests_get_the_same_answers_and_metrics(make_cluster):
     on_socket, on_port = (play(make_cluster(1, api=True, options=options).formed()[1], entrance, requests)
                           for entrance in (ThroughSocket, ThroughPort))
     for (command, fields, expected), socket, port in zip(REQUESTS, on_socket, on_port, strict=True):
-        assert socket == port, (command, list(fields))
+        assert socket == port, (command, outcome(socket), outcome(port), list(fields))
         assert outcome(socket) == expected, (command, list(fields))
 
 
@@ -165,7 +171,7 @@ def test_without_a_quorum_only_the_published_codes_differ(make_cluster):
     early = [send(Client(node.api), request) for request in ("POST locks/m", "GET changes?key=k", "GET locks/m?watch")]
     assert [client.receive().status for client in early] == [503] * 3, "a status, not a closed connection"
     wait_until(lambda: "1 of 3" in node.ctl("get", "k", timeout="100ms").message, 30, "the node is alone")
-    on_socket = play(node, ThroughSocket, NEED_A_LEADER)
+    on_socket = play(node, Impatiently, NEED_A_LEADER)
     for (socket, socket_added), (port, port_added) in zip(on_socket, play(node, ThroughPort, NEED_A_LEADER)):
         assert (socket["error"]["code"], port["error"]["code"]) == ("no_quorum", "no_leader")
         assert (socket["error"]["message"], socket_added) == (port["error"]["message"], port_added)

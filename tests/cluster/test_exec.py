@@ -159,6 +159,7 @@ def test_waits_for_raftd(make_cluster):
         assert re.search(r"this node leads with fence \d+: running sh", job.err)
 
 
+@pytest.mark.slow
 def test_waits_over_a_restart(trio):
     follower = trio.others(trio.leader())[0]
     with Exec(follower, *GROUP) as job:

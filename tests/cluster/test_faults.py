@@ -59,6 +59,7 @@ def test_follower_killed_and_restarted(calm):
     assert read_all(follower, "a") == done
 
 
+@pytest.mark.slow
 def test_whole_cluster_killed_keeps_its_data(trio):
     done = put_many(trio[2], "k", 200)
     before = trio.settled()[0]
@@ -226,6 +227,7 @@ def test_paused_leader_never_claims_nor_reads_stale(trio):
     trio.settled()
 
 
+@pytest.mark.slow
 def test_a_pause_does_not_count_as_a_disk_stall(single):
     """The process did not run for longer than stall_timeout, and its disk is good."""
     node = single[1]

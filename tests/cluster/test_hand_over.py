@@ -142,6 +142,7 @@ def test_watch_shows_a_hand_over(trio):
         assert line["fence"] > fence
 
 
+@pytest.mark.slow
 def test_two_are_never_entitled_at_once(trio):
     """Each yes is valid from the answer until the time of the request plus the rest of the lease.
     These times never overlap for two nodes."""

@@ -182,6 +182,7 @@ def test_replace_server_says_how_to_make_room(make_cluster):
     leader.ok(*replace, timeout="30s")
 
 
+@pytest.mark.slow
 def test_nothing_is_removed_if_the_new_voter_would_be_the_tenth(first):
     node = host(first.cluster)
     works(first, "invite", node.name, node.address)
@@ -235,6 +236,7 @@ def test_no_member_answers(first):
     works(node, "join", stdin=line.encode())
 
 
+@pytest.mark.slow
 def test_own_authorities(first):
     sh(f"""openssl req -x509 -newkey rsa:2048 -nodes -keyout rsa.key -out rsa.crt -days 40 -subj /CN=rsa {CA}
            openssl req -x509 -newkey ed25519 -nodes -keyout ed.key -out ed.crt -days 50 -subj /CN=ed {CA}

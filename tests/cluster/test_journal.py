@@ -62,6 +62,7 @@ def test_check_counts_the_journal_and_changes_nothing(single):
     assert (found["format"], found["journal_entries"]) == (2, 0)
 
 
+@pytest.mark.slow
 def test_recover_keeps_the_entries_and_the_term_of_the_journal(calm):
     node, other = calm.others(calm.leader())
     with crash_after(node):

@@ -67,6 +67,7 @@ def test_a_renewed_lease_outlives_its_leaders(trio):
     assert node.ok("get", "renewed")["lease"] == lease
 
 
+@pytest.mark.slow
 def test_a_lease_ends_during_frequent_hand_overs(trio):
     ttl = f"{8 * ELECTION_TIMEOUT_S:g}s"
     lease = trio[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
@@ -118,6 +119,7 @@ def test_many_leases_and_many_keys(make_cluster):
     assert node.status()["keys"] == 2100
 
 
+@pytest.mark.slow
 def test_leases_count_in_the_quota(make_cluster):
     node = make_cluster(1, options={"storage.state_max_bytes": "4K"}).formed()[1]
     leases = [add_lease(node) for _ in range((4096 + (16 << 10)) // 128)]  # with a quarter of the reserve

@@ -385,6 +385,7 @@ def test_a_key_that_lost_its_lease_has_lost_its_place(api_node):
 
 # ---- Three nodes ----
 
+@pytest.mark.slow
 def test_holder_and_line_outlast_restarts_and_elections(trio, start):
     line = [holding(start(trio[1])), *(waiting(start(trio[i])) for i in (3, 1, 2))]
     before = line[0].commands()
@@ -425,6 +426,7 @@ def test_without_a_quorum_the_command_ends_and_the_next_one_waits(trio, start):
     assert holding(second).fence > first.fence
 
 
+@pytest.mark.slow
 def test_all_clients_notice_changes_after_an_isolation(make_cluster, start, request):
     cluster = make_cluster(3)
     proxies = behind_proxies(cluster)
@@ -443,6 +445,7 @@ def test_all_clients_notice_changes_after_an_isolation(make_cluster, start, requ
         assert watch.line(30)["fence"] == holding(second).fence
 
 
+@pytest.mark.slow
 def test_lock_rounds(make_cluster):
     """scripts/soak runs hundreds."""
     print(lock_rounds.Rounds(make_cluster(3), seed=1).run(6).summary())

@@ -325,6 +325,7 @@ def test_a_standby_leaves_the_line_when_its_host_gets_the_address(lan):
     second.said("outside the line: --address: " + V4 + " is configured on eth2", 30)
 
 
+@pytest.mark.slow
 def test_a_standby_probes_however_long_it_has_waited(lan):
     first, second = lan.pair(V4)
     began = time.monotonic()

@@ -106,6 +106,7 @@ def refused(cluster, through, words, code, exit_code=1):
     return answer.message
 
 
+@pytest.mark.slow
 def test_refused_before_anything_is_logged(make_cluster):
     """M5: one wrong address must never freeze a cluster."""
     cluster = make_cluster(3, options=CALM).formed()
@@ -307,6 +308,7 @@ def test_too_few_voters_would_be_left(make_cluster):
     assert forced["id"] == alive.id
 
 
+@pytest.mark.slow
 def test_a_change_that_is_not_committed_is_shown_as_pending(calm):
     """The leader loses its majority during a change, so the outcome of the change is open."""
     leader = calm.leader()
@@ -327,6 +329,7 @@ def test_a_change_that_is_not_committed_is_shown_as_pending(calm):
     calm.settled([leader, others[1]], seconds=30)  # the change is decided now, so the other node may be a member or not
 
 
+@pytest.mark.slow
 def test_progress_is_shown(make_cluster):
     """The output shows the current step and how far the new server is. -q prints nothing."""
     # The leader keeps all of the log, because a snapshot would arrive too soon to be seen.

@@ -94,6 +94,7 @@ def test_an_older_copy_of_a_follower_is_refused(trio):
     add_again(trio, victim)
 
 
+@pytest.mark.slow
 def test_an_older_copy_of_a_leader_is_refused(calm):
     """It led all the time, so no other node has acknowledgements from it. But each heartbeat says
     what the leader has durably. That may be less than what is committed, because two other disks

@@ -73,6 +73,7 @@ def test_exec_hands_over_at_once(slow, how):
     assert took < LEAST_S
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("watcher", ["exec", "stream"])
 def test_writes_and_watchers_do_not_delay_it(slow, watcher):
     """The leader does not report that it begins to hand over, as long as its claim is valid."""

@@ -53,6 +53,7 @@ def snapshot(directory):
 
 # ---- check ----
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, SMALL_LOG])
 def test_check_knows_the_newest_and_changes_nothing(make_cluster, options):
     cluster = make_cluster(3, options=options).formed()
@@ -140,6 +141,7 @@ def test_a_state_that_can_be_rebuilt_is_no_loss(single):
 
 # ---- recover ----
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, SMALL_LOG])
 def test_one_survivor_of_three(make_cluster, options):
     cluster = make_cluster(3, options=options).formed()

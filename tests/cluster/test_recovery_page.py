@@ -92,6 +92,7 @@ def test_quorum_lost(make_cluster):
     assert_whole(cluster, done)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_invited", [True, False], ids=["invited", "by-hand"])
 def test_backup_and_restore(make_cluster, is_invited):
     cluster = invited(make_cluster, 3) if is_invited else make_cluster(3).formed()
@@ -109,6 +110,7 @@ def test_full_disk(trio):
     run(trio, *blocks("A full disk"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_invited", [True, False], ids=["invited", "by-hand"])
 def test_damaged_disk(make_cluster, is_invited):
     cluster = invited(make_cluster, 3) if is_invited else make_cluster(3).formed()

@@ -248,6 +248,7 @@ def test_wrong_steps_of_init(first):
     unchanged(node, "init", "--name", "prod", "--advertise", "127.0.0.9", says="correct advertise.*restart.*--renew")
 
 
+@pytest.mark.slow
 def test_wrong_lines(first):
     node, other = host(first.cluster), host(first.cluster)
     line = invite(first, node, "--days", "1")
@@ -290,6 +291,7 @@ def test_a_wrong_clock(first):
         unchanged(node, "join", "--force", line=line, env=clock_at(time.time() + days * 86400), says="clock")
 
 
+@pytest.mark.slow
 def test_a_host_that_ran_raftd_or_was_a_member(first, make_cluster):
     node = host(first.cluster)
     node.conf.write_text(f"{node.conf.read_text()}[node]\nid = 1\ndata_dir = {node.data}\nlisten = {node.address}\n"

@@ -130,6 +130,7 @@ def _shells(slow):
         assert not shell.runs() or "started" not in shell.said.splitlines()[-1]
 
 
+@pytest.mark.slow
 def test_the_shell_sidecar_runs_where_the_leader_is(slow, shells):
     for _ in range(3):
         leader = wait_until(lambda: beside_leader(slow, [i for i, s in shells.items() if s.runs()]), 30,

@@ -57,6 +57,7 @@ def test_away_for_long_and_new(make_cluster):
     run_far_behind(make_cluster(3, options={**SHORT, **CALM}), 3000, 8, 3)
 
 
+@pytest.mark.slow
 def test_a_restart_after_trimming(trio):
     """On disk are only the base, the rows and the rest of the log. Membership, term and data have
     to be there."""
@@ -96,6 +97,7 @@ def test_several_receivers_at_once(make_cluster):
     cluster.agree_on({n: "voter" for n in range(1, 6)})
 
 
+@pytest.mark.slow
 def test_killed_while_it_receives(make_cluster):
     """A receiver is killed again and again during a snapshot. In the end it has the right data."""
     cluster = make_cluster(3, options=SHORT).formed()

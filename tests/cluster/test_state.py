@@ -14,6 +14,7 @@ def began_with(node):
     return applied, last
 
 
+@pytest.mark.slow
 def test_a_clean_stop_leaves_nothing_to_replay(trio):
     for i in range(50):
         trio[1].ok("put", f"k{i}", str(i))

@@ -21,6 +21,7 @@ from writers import Rounds
 needs_strace = pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
 
 
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize("kind, phases, points", [
     pytest.param(KillSweep, ["creation", "bootstrap"], 5, marks=pytest.mark.slow),
@@ -117,6 +118,7 @@ def test_power_cuts_find_a_sync_that_lies(tmp_path, threads):
     shutil.rmtree(re.search(r"the cluster is in (.*)", done.stdout).group(1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("killed, cases", [pytest.param(False, 24, marks=pytest.mark.slow),
                                            pytest.param(True, 5, marks=needs_strace)])
 def test_bit_flips(make_cluster, killed, cases):

@@ -250,6 +250,7 @@ def test_stop_before_the_log_is_verified(single, manager, number):
     single.settled()
 
 
+@pytest.mark.slow
 def test_stop_at_any_moment_of_the_start(single):
     node = single[1]
     for i in range(25):

@@ -67,6 +67,7 @@ def test_form_write_hand_over_restart(secure):
     wait_linked(secure)
 
 
+@pytest.mark.slow
 def test_a_new_node_gets_a_snapshot(make_cluster, certs):
     cluster = make_cluster(3, options=SHORT)
     certs.use(cluster)
@@ -82,6 +83,7 @@ def test_a_new_node_gets_a_snapshot(make_cluster, certs):
     cluster.settled()
 
 
+@pytest.mark.slow
 def test_large_values_through_every_member(secure):
     value = b"x" * (1 << 20)
     for i in range(12):
@@ -243,6 +245,7 @@ def plain(node, certs, tmp_path):
         "this node takes TLS only|speaks TLS; set .tls. here, or take it away there"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spoil", [wrong_ca, has_expired, other_node, other_cluster, plain])
 def test_a_member_with_a_wrong_configuration(secure, certs, tmp_path, spoil):
     if secure.leader() is secure[3]:
@@ -298,6 +301,7 @@ def test_a_tls_node_among_plain_ones(calm, certs):
     wait_linked(calm)
 
 
+@pytest.mark.slow
 def test_switched_on_node_by_node(calm, certs):
     """The steps of docs/tls.md. Each write works, and all links are up after each step."""
     def each(change):
@@ -400,6 +404,7 @@ def test_an_expired_authority_is_not_loaded(secure, certs):
     assert secure[1].ok("reload") == {"changed": [], "needs_restart": []}
 
 
+@pytest.mark.slow
 def test_certificates_that_the_others_refuse_cost_one_link(secure, certs, tmp_path):
     """So the leader stays, and there is time to restore the old files."""
     leader = secure.leader()
@@ -470,6 +475,7 @@ def test_all_certificates_are_changed_under_load(secure, certs):
     said(secure[1], mark, "not signed by an authority in tls.ca")
 
 
+@pytest.mark.slow
 def test_a_node_without_a_new_certificate_loses_its_links(secure, certs):
     """A node has no certificate of the new authority. The others close its links in both directions,
     and do not wait 30 s for it to return."""

@@ -131,6 +131,7 @@ def up_and_down(cluster, old):
     print(f"{written} writes, 0 failed, longest time without an acknowledgement {load.longest_silence():.0f} ms")
 
 
+@pytest.mark.slow
 @each_version
 def test_a_rolling_upgrade_and_downgrade(make_cluster, old):
     cluster = make_cluster(3)
@@ -138,6 +139,7 @@ def test_a_rolling_upgrade_and_downgrade(make_cluster, old):
     up_and_down(cluster, old)
 
 
+@pytest.mark.slow
 @later_versions
 def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, old):
     """The holder and the waiting client are processes of the old raftctl, and run during all restarts."""
@@ -216,6 +218,7 @@ def test_a_monthly_run_ends_after_going_back(make_cluster, old, tmp_path):
     assert (runner.returncode, node.ok("once", "job")["state"]) == (0, "succeeded")
 
 
+@pytest.mark.slow
 @each_version
 def test_an_old_version_skips_the_payload_of_a_no_op(make_cluster, old):
     """The new leader announces that it logs renewals, and logs one if the old version has leases."""
@@ -244,6 +247,7 @@ def test_an_old_version_skips_the_payload_of_a_no_op(make_cluster, old):
     assert other.ok("get", "k")["value"] == "v" and len({s["digest"]["value"] for s in cluster.settled()}) == 1
 
 
+@pytest.mark.slow
 @first_version
 def test_a_rolling_upgrade_with_quotes_and_comments(make_cluster, old):
     """The old version reads quotes and comments as a part of the value."""
@@ -265,6 +269,7 @@ def test_a_rolling_upgrade_within_tls(make_cluster, old, tmp_path):
     up_and_down(cluster, old)
 
 
+@pytest.mark.slow
 @each_version
 def test_an_upgrade_that_switches_tls_on(make_cluster, old, tmp_path):
     """Upgraded members still connect to old members without TLS."""
@@ -297,6 +302,7 @@ def test_founders_of_two_versions(make_cluster, old, old_founder):
     cluster.settled()
 
 
+@pytest.mark.slow
 @later_versions
 def test_a_new_cluster_goes_back_to_a_release_with_leases(make_cluster, old):
     cluster = make_cluster(3)
@@ -357,6 +363,7 @@ def test_up_and_down_and_then_to_level_2(make_cluster, old):
     print(f"to level 2: {written} writes, 0 failed, each member's watch saw all {len(revisions)} revisions")
 
 
+@pytest.mark.slow
 @first_version
 def test_an_old_member_keeps_level_1_and_is_refused_at_level_2(make_cluster, old):
     cluster = make_cluster(3, options=CALM)
@@ -425,6 +432,7 @@ def test_all_that_members_do_together(make_cluster, old, leads):
     wait_until(lambda: other.status()["state"] == "removed", 10, "the node knows that it was removed")
 
 
+@pytest.mark.slow
 @each_version
 @pytest.mark.parametrize("leads", ["the old one leads", "the new one leads"])
 def test_large_values(make_cluster, old, leads):
@@ -485,6 +493,7 @@ def test_an_old_survivor_follows_a_recovered_node(make_cluster, old):
     cluster.settled()
 
 
+@pytest.mark.slow
 @each_version
 def test_an_old_member_gets_no_unknown_messages(make_cluster, old):
     """The old leader reports stopped holders only to a successor that knows this message. The link
@@ -510,6 +519,7 @@ def test_an_old_member_gets_no_unknown_messages(make_cluster, old):
     cluster.settled()
 
 
+@pytest.mark.slow
 @each_version
 def test_a_member_moves_meanwhile(make_cluster, old):
     """The old version dials only the address in the membership, and cannot tell which node it
@@ -558,6 +568,7 @@ def test_raftctl_of_the_other_version(make_cluster, old):
         says("wait", "--for", "caught-up")
 
 
+@pytest.mark.slow
 @each_version
 def test_both_versions_use_a_data_directory(make_cluster, old):
     """The old version creates it, the new one uses it, then the old one again, with a flushed state
@@ -604,6 +615,7 @@ def assert_refused_after_a_crash(node, old):
     node.build = BUILD
 
 
+@pytest.mark.slow
 @needs_strace
 @first_version
 def test_after_a_crash_the_way_back_is_a_clean_stop(make_cluster, old):
@@ -646,6 +658,7 @@ def test_a_data_directory_with_a_comment_in_its_name(make_cluster, old):
     assert node.ok("get", "k")["value"] == "v" and not literal.exists()
 
 
+@pytest.mark.slow
 @second_version
 def test_invite_replaces_nobody_beside_an_old_member(make_cluster, old):
     first = found(make_cluster(0))

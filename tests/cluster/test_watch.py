@@ -71,6 +71,7 @@ def test_wait_times_out(trio):
     assert follower.run("wait", "--for", "leader", timeout="100ms").returncode == 5
 
 
+@pytest.mark.slow
 def test_wait_for_leader_ends_when_this_node_leads(trio):
     leader = trio.leader()
     others = trio.others(leader)

@@ -108,6 +108,7 @@ def test_watches_leave_connections_for_other_commands(single):
         single[1].ok("put", "k", "v")
 
 
+@pytest.mark.slow
 def test_a_snapshot_cancels_the_watch_of_a_prefix_but_not_of_an_unchanged_key(make_cluster):
     cluster = make_cluster(3, options={"storage.log_keep_entries": "100"}).formed()
     cluster.linked()

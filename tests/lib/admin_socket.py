@@ -29,7 +29,11 @@ class AdminSocket:
     def __init__(self, path: pathlib.Path, seconds: float = 30) -> None:
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(seconds * SLOWDOWN)
-        self.socket.connect(str(path))
+        try:
+            self.socket.connect(str(path))
+        except OSError:
+            self.socket.close()
+            raise
         self.input = self.socket.makefile("rb")
         self.count = 0
         self.answered = 0  # the id in the last reply

@@ -1,7 +1,8 @@
 """Clusters of real raftd processes, for the tests and for the tools beside them.
 
 Each Cluster has its own directory, loopback address and free ports, so clusters cannot disturb each
-other. The tests use the programs that people use: raftd and raftctl. The build under test is RAFTD_BUILD
+other. The tests use the programs that people use: raftd and raftctl. Only the status, which they poll, is read from
+the socket directly, because to start raftctl for it took a third of their processor time. The build under test is RAFTD_BUILD
 (default: build/ of this repository). RAFTD_TEST_SLOWDOWN multiplies every deadline and the usual timing of
 Raft, because sanitizers make the programs several times slower.
 """
@@ -35,7 +36,7 @@ ELECTION_TIMEOUT_S = 0.5 * SLOWDOWN  # raft.election_timeout, T, unless a test s
 CALM = {"raft.election_timeout": "5s", "raft.heartbeat_interval": "500ms", "raft.shutdown_transfer_timeout": "500ms"}
 ANSWER_TIMEOUT = f"{10 * SLOWDOWN:g}s" if SLOWDOWN > 1 else None  # of raftctl; None: its default, 10 s
 SOCKET_PATH_MAX = 107     # sun_path without its NUL
-POLL_S = 0.02
+POLL_S = 0.02 * SLOWDOWN
 WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]  # before a command: it ends with the thread that started it
 
 EXIT_USAGE = 64
@@ -275,18 +276,20 @@ class Node:
         if self.network:
             enter_network(self.network)
 
+    def answers(self):
+        return self.sock.exists() and bool(self.ask("status") or self.ctl("leader").code != 3)
+
     def wait_ready(self):
         def ready():
             if self.process.poll() is not None:
                 raise AssertionError(f"n{self.id} ended with {self.process.returncode} at its "
                                      f"start:\n{self.log_tail()}")
-            return self.ctl("leader").code != 3
+            return self.answers()
         wait_until(ready, 10, f"n{self.id} answers on its socket")
 
     def wait_ready_or_ended(self):
         """Wait until the node answers or has ended. True if it answers."""
-        wait_until(lambda: not self.is_running() or self.ctl("leader").code != 3, 15,
-                   f"n{self.id} answers or ends")
+        wait_until(lambda: not self.is_running() or self.answers(), 15, f"n{self.id} answers or ends")
         return self.is_running()
 
     def is_running(self):
@@ -383,7 +386,20 @@ class Node:
         return answer.obj
 
     def status(self):
-        return self.ok("status")
+        """If there is none, raftctl says why."""
+        return self.ask("status") or self.ok("status")
+
+    def ask(self, command):
+        """The result of a command without arguments, or None. An earlier release is asked by its own raftctl."""
+        from admin_socket import AdminSocket  # it needs this module
+
+        if self.build != BUILD:
+            return None
+        with contextlib.suppress(OSError), AdminSocket(self.sock, 10) as admin:
+            admin.send((command, {}))
+            code, _, result = admin.reply()
+            return None if code else result
+        return None
 
     def clients(self):
         """The number of clients connected to its socket. Connections that wait to be accepted
