@@ -74,17 +74,22 @@ static const struct sink sink = {
 
 struct entrance *admin_add_entrance(struct calls *calls)
 {
-    return calls_add_entrance(calls, &(struct entrance){.keeps_order = true,
-                                                        .held_max = WATCHES_MAX,
-                                                        .too_many = call_too_many_watches});
+    return calls_add_entrance(
+        calls, &(struct entrance){
+                   .keeps_order = true,
+                   .held.max = 10000,
+                   .too_many = "10000 watches of keys are open on this node, the limit: watch a "
+                               "prefix instead of many keys, or ask another member"});
 }
 
 /* A client that resumes a stream names the cluster in which it began. */
 static bool is_of_another_cluster(const struct admin_call *call, const struct admin_request *r)
 {
+    if (call->kind != ADMIN_STREAM || !r->text[0]) {
+        return false;
+    }
     const struct uuid cluster = calls_cluster(call->conn->admin->ops.entrance->calls);
-
-    return call->kind == ADMIN_STREAM && r->text[0] && strcmp(r->text, UUID_TEXT(&cluster)) != 0;
+    return strcmp(r->text, UUID_TEXT(&cluster)) != 0;
 }
 
 /* If a write cannot go to the node at once, later requests of its connection wait for its answer. */
@@ -136,6 +141,7 @@ void admin_native_run(struct admin_call *call, const struct method *method, stru
                            linger_ms);
         blob_unref(cgroup);
     }
+    call->native->connection = (uint32_t)c->fd;
     call->native->outlasts_leader = method == &native_methods[NATIVE_WATCH];
     start(call);
 }

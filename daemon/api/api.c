@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "api/exchange.h"
 #include "api/grpc.h"
@@ -12,12 +13,15 @@
 /* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
  * long. So while it makes progress, normal calls rest for as long as their last turn took. */
 enum { REST_MAX_MS = 100, LEVEL_RETRY_MS = 100 };
-enum { CONNECTIONS_SPARE = 1024 }; /* in addition to max_streams */
+enum { CONNECTIONS_SPARE = 1024, GUESTS_MAX = 1024 }; /* in addition to max_streams */
+enum { DESCRIPTORS_KEPT = 2048 };                     /* for members, files and the other sockets */
+enum { WATCHES_PER_STREAM = 4, WATCHES_MIN = 10000, REACHED_MS = 60000 };
 
 struct api {
     struct exchange_shared shared;
     struct exchanges fresh[LANES]; /* requests that wait for their turn */
     struct api_stats stats;
+    struct api_limit limits[LIMITS];
     struct grpc *grpc;
     struct etcd_context etcd;
     mono_ms rest_ends;
@@ -140,6 +144,57 @@ static struct exchange *take_first(struct exchanges *list)
     return x;
 }
 
+/* ---- Limits ---- */
+
+/* Returns the number of guests. */
+static uint32_t set_limits(struct api_limit limits[LIMITS], const struct api_config *port,
+                           uint32_t watches)
+{
+    static const char raise[] = "raise [api] max_streams";
+    const uint64_t wanted = port->streams_max + CONNECTIONS_SPARE;
+    const uint64_t sockets =
+        port->descriptors - MIN(port->descriptors / 8, (uint64_t)DESCRIPTORS_KEPT);
+    const uint32_t guests = (uint32_t)MIN(sockets / 8, (uint64_t)GUESTS_MAX);
+
+    limits[LIMIT_CONNECTIONS] = (struct api_limit){
+        "connections", wanted + guests <= sockets ? raise : "raise LimitNOFILE of the service",
+        MIN(wanted, sockets - guests), 0};
+    limits[LIMIT_STREAMS] = (struct api_limit){"streams", raise, port->streams_max, 0};
+    limits[LIMIT_WATCHES] = (struct api_limit){"watches", raise, watches, 0};
+    limits[LIMIT_MEMORY] = (struct api_limit){
+        "memory", "find the clients that send or leave unread so much", HTTP_MEMORY_MAX, 0};
+    return guests;
+}
+
+/* Clients of gRPC ask again, and often tell nobody. */
+static void note_limits(struct api *a)
+{
+    struct entrance *port = a->shared.entrance;
+    const mono_ms now = port->calls->now;
+
+    port->has_reached[LIMIT_CONNECTIONS] |= http_server_is_full(a->shared.server);
+    port->has_reached[LIMIT_MEMORY] =
+        http_server_lacks_memory(a->shared.server) || grpc_lacks_memory(a->grpc);
+    http_server_expect_clients(a->shared.server, port->has_reached[LIMIT_CONNECTIONS] &&
+                                                     node_misses_member(port->calls->config.node));
+    for (enum limit i = 0; i < LIMITS; i++) {
+        struct api_limit *limit = &a->limits[i];
+
+        if (port->has_reached[i] && now >= limit->reached_until) {
+            log_warning("api", "a limit is reached, so clients are refused",
+                        LOG_STR("limit", limit->name), LOG_U64("value", limit->value),
+                        LOG_STR("do", limit->advice));
+        }
+        limit->reached_until = port->has_reached[i] ? now + REACHED_MS : limit->reached_until;
+        port->has_reached[i] = false;
+    }
+}
+
+const struct api_limit *api_limits(const struct api *a)
+{
+    return a->limits;
+}
+
 /* ---- Life ---- */
 
 /* The configuration was checked, but only the socket shows what a name or systemd has made of it. */
@@ -155,9 +210,11 @@ static int check_reach(const struct api *a, const struct api_config *config)
 
 static int open_server(struct api *a, struct event_base *base, const struct api_config *port)
 {
+    const uint32_t guests = set_limits(a->limits, port, a->shared.entrance->watches.max);
     const struct http_server_config config = {
         .listen = port->listen,
-        .connections_max = port->streams_max + CONNECTIONS_SPARE,
+        .connections_max = (uint32_t)a->limits[LIMIT_CONNECTIONS].value,
+        .guests_max = guests,
         .body_max = GATEWAY_BODY_MAX,
         /* a LavinMQ that stops sends its revocation once, on an idle connection */
         .idle_ms = UINT32_MAX,
@@ -178,7 +235,8 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
 {
     struct api *a = mem_alloc(sizeof *a);
     const struct entrance entrance = {
-        .held_max = config->streams_max,
+        .held.max = config->streams_max,
+        .watches.max = MAX(WATCHES_PER_STREAM * config->streams_max, (uint32_t)WATCHES_MIN),
         .too_many = "too many streams are open: try again, or raise [api] max_streams",
         .context = &a->etcd};
 
@@ -273,6 +331,8 @@ void api_turn(struct api *a)
 {
     mono_ms now = a->shared.calls->now;
 
+    note_limits(a);
+    etcd_health_turn(a->shared.entrance);
     grpc_turn(a->grpc);
     http_server_turn(a->shared.server, now);
     if (!a->shared.entrance->is_resting) {
@@ -298,7 +358,7 @@ void api_stats_get(const struct api *a, struct api_stats *out)
     out->http.requests += a->stats.http.requests;
     out->http.refused += a->stats.http.refused;
     out->http.cut_off += a->stats.http.cut_off;
-    out->http.watchers = a->shared.entrance->held;
+    out->http.watchers = a->shared.entrance->held.count;
     out->watches_cancelled = a->shared.entrance->watches_cancelled;
 }
 

@@ -21,6 +21,7 @@ struct api_config {
     struct owners *owners;     /* borrowed */
     bool is_open;              /* other hosts may connect */
     uint32_t streams_max;
+    uint64_t descriptors;   /* that the process may have */
     struct cursor document; /* the answer to /v1/openapi.json; borrowed */
 };
 
@@ -39,6 +40,13 @@ mono_ms api_due(const struct api *a); /* UINT64_MAX: no time is set */
 /* The process stops: requests that were read are answered, and streams end. */
 void api_drain(struct api *a);
 bool api_is_drained(const struct api *a);
+
+struct api_limit {
+    const char *name, *advice;
+    uint64_t value;
+    mono_ms reached_until; /* a minute after it was last reached */
+};
+const struct api_limit *api_limits(const struct api *a); /* by enum limit */
 
 struct api_stats {
     struct http_stats http;

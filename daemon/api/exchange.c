@@ -70,16 +70,25 @@ static void exchange_free(struct exchange *x)
     mem_cache_give(&x->shared->blocks, x);
 }
 
+/* A guest that renews or revokes a lease is no newcomer: it has lost its member. */
+void exchange_introduce(struct call *call, struct http_conn *c, struct owners *owners)
+{
+    if (!c) {
+        return;
+    }
+    call->connection = (uint32_t)http_socket(c);
+    call->is_guest = !http_admits(c, method_lane(call->method) == LANE_URGENT);
+    if (owners_has_list(owners)) {
+        owners_check_listed(owners, call, http_connection_memory(c, sizeof(struct origin)),
+                            http_socket(c));
+    }
+}
+
 void exchange_start(struct exchange *x, const struct user *user)
 {
-    struct http_conn *c = http_conn_of(x->request);
-
     http_forget_body(x->request);
     x->call->user = user;
-    if (owners_has_list(x->shared->owners)) {
-        owners_check_listed(x->shared->owners, x->call,
-                            http_connection_memory(c, sizeof(struct origin)), http_socket(c));
-    }
+    exchange_introduce(x->call, http_conn_of(x->request), x->shared->owners);
     calls_start(x->call);
 }
 

@@ -59,6 +59,9 @@ extern const struct sink exchange_v2; /* for a range of one key */
 
 void exchange_start(struct exchange *x, const struct user *user); /* its new call */
 
+/* Tells a new call of either protocol about its connection, which may be NULL. */
+void exchange_introduce(struct call *call, struct http_conn *c, struct owners *owners);
+
 /* The parts that all sinks share. */
 void exchange_cut(void *exchange, const struct call_error *why);
 void exchange_hold(void *exchange);

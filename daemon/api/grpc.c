@@ -7,12 +7,11 @@ enum { SWEEP_MS = 100 };
 struct grpc *grpc_open(const struct grpc_config *config)
 {
     struct grpc *g = mem_alloc(sizeof *g);
-    uint32_t streams = 2 * config->entrance->held_max; /* keepalives need streams, too */
+    uint32_t streams = 2 * config->entrance->held.max; /* keepalives need streams, too */
 
     *g = (struct grpc){.config = *config,
                        .calls = config->entrance->calls,
-                       .streams_max = streams > GRPC_STREAMS_MIN ? streams : GRPC_STREAMS_MIN,
-                       .sweep_at = UINT64_MAX};
+                       .streams_max = streams > GRPC_STREAMS_MIN ? streams : GRPC_STREAMS_MIN};
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&g->unread[lane]);
         TAILQ_INIT(&g->ready[lane]);
@@ -74,7 +73,8 @@ static mono_ms patience_for_reader(const struct rpc *r)
     return r->has_status ? HTTP_STALL_MS : UINT64_MAX;
 }
 
-static void sweep_rpc(struct rpc *r)
+/* False: it does not wait for its client. */
+static bool sweep_rpc(struct rpc *r)
 {
     const struct grpc_config *config = &r->session->grpc->config;
     bool is_stopping = config->entrance->is_draining;
@@ -89,14 +89,16 @@ static void sweep_rpc(struct rpc *r)
         r->waits_since[FLOW_OUT] = 0;
         rpc_reset(r);
     }
+    return owes || r->is_ready || rpc_lacks_bytes(r);
 }
 
 /* Clients spread their calls over all members that take connections. So a removed node takes none,
- * and no further call. */
+ * and no further call. A session that waits for nothing leaves the list until it is used again. */
 static void sweep(struct session *s)
 {
     struct grpc *g = s->grpc;
     struct rpc *r;
+    bool waits = false;
 
     if (g->is_removed && !s->farewell) {
         s->farewell = NOTIFIED;
@@ -106,32 +108,37 @@ static void sweep(struct session *s)
         session_advance(s);
     }
     LIST_FOREACH (r, &s->rpcs, link) {
-        if (r->id) {
-            sweep_rpc(r);
-        }
+        waits |= r->id && sweep_rpc(r);
     }
+    session_time(s, waits || s->farewell == NOTIFIED);
     g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
-}
-
-void grpc_turn(struct grpc *g)
-{
-    bool was_removed = g->is_removed;
-
-    g->is_removed = node_is_removed(g->calls->config.node);
-    if (g->calls->now < g->sweep_at && g->is_removed == was_removed) {
-        return;
-    }
-    g->sweep_at = LIST_EMPTY(&g->sessions) ? UINT64_MAX : g->calls->now + SWEEP_MS;
-    for (struct session *s = LIST_FIRST(&g->sessions), *next; s; s = next) {
-        next = LIST_NEXT(s, link);
-        (s->conn ? sweep : session_release)(s);
-    }
 }
 
 /* The notice goes out before the end of any stream, so that its client resumes on another member. */
 void grpc_drain(struct grpc *g)
 {
+    struct session *s;
+
+    LIST_FOREACH (s, &g->sessions, link) {
+        session_time(s, true);
+    }
     g->sweep_at = 0;
+}
+
+void grpc_turn(struct grpc *g)
+{
+    if (g->is_removed != node_is_removed(g->calls->config.node)) {
+        g->is_removed = !g->is_removed;
+        grpc_drain(g);
+    }
+    if (g->calls->now < g->sweep_at || LIST_EMPTY(&g->timed)) {
+        return;
+    }
+    g->sweep_at = g->calls->now + SWEEP_MS;
+    for (struct session *s = LIST_FIRST(&g->timed), *next; s; s = next) {
+        next = LIST_NEXT(s, timed);
+        (s->conn ? sweep : session_release)(s);
+    }
 }
 
 mono_ms grpc_due(const struct grpc *g)
@@ -141,5 +148,5 @@ mono_ms grpc_due(const struct grpc *g)
     for (enum lane lane = 0; lane < LANES; lane++) {
         is_idle = is_idle && TAILQ_EMPTY(&g->unread[lane]) && TAILQ_EMPTY(&g->ready[lane]);
     }
-    return is_idle ? g->sweep_at : g->calls->now;
+    return !is_idle ? g->calls->now : LIST_EMPTY(&g->timed) ? UINT64_MAX : g->sweep_at;
 }

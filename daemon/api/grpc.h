@@ -12,7 +12,7 @@
 enum {
     GRPC_MESSAGE_MAX = 2 << 20, /* of a request */
     GRPC_WINDOW = 1 << 20,
-    GRPC_STREAMS_MIN = 4096, /* that a connection may have at once */
+    GRPC_STREAMS_MIN = 4096, /* that a connection may have at once, until half of them last */
     GRPC_RESETS = 10000,     /* in a second: Go resets a stream after each wait for a lock */
     GRPC_GLITCHES = 1000000, /* in a second: each frame that follows a refusal counts as one */
     GRPC_GOODBYE_MS = 100,   /* from the notice of a stop, until no more calls are taken */
@@ -34,7 +34,8 @@ void grpc_close(struct grpc *g);
 void grpc_take(struct grpc *g); /* reads a turn's share of the bytes, and starts the calls */
 void grpc_turn(struct grpc *g);
 mono_ms grpc_due(const struct grpc *g); /* UINT64_MAX: no time is set */
-void grpc_drain(struct grpc *g);        /* sends the clients to other members */
+bool grpc_lacks_memory(const struct grpc *g);
+void grpc_drain(struct grpc *g); /* sends the clients to other members */
 
 struct http_conn *grpc_conn_of(const void *client); /* of a call; NULL: it is closed */
 

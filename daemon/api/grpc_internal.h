@@ -10,7 +10,6 @@
 
 #include "api/grpc.h"
 #include "api/grpc_codec.h"
-#include "net/log_limit.h"
 
 enum {
     RPC_MEMORY = 4 << 10,    /* what an rpc takes with its stream and its call */
@@ -32,7 +31,7 @@ struct rpc {
     TAILQ_ENTRY(rpc) ready;
     struct session *session;
     int32_t id; /* of its stream; 0: that is closed */
-    bool is_ready;
+    bool is_ready, is_lasting;
     size_t memory[FLOWS];
     mono_ms waits_since[FLOWS]; /* for the client, as a sweep has seen; 0: it does not */
 
@@ -54,7 +53,7 @@ struct rpc {
 };
 
 struct session {
-    LIST_ENTRY(session) link;
+    LIST_ENTRY(session) link, timed;
     TAILQ_ENTRY(session) ready;
     struct sessions *queue; /* of `ready`; NULL: it is in none */
     struct grpc *grpc;
@@ -62,7 +61,10 @@ struct session {
     nghttp2_session *h2;
     struct fifo in;
     bool is_broken; /* it ends without a further frame */
+    bool is_timed;  /* the next sweep looks at it */
     LIST_HEAD(, rpc) rpcs;
+    uint32_t lasting,
+        streams_max; /* its rpcs that may stay open for ever, and all that it may have */
     size_t memory[FLOWS];
     enum farewell farewell;
     mono_ms farewell_at; /* when it takes no more, even without the answer to its ping */
@@ -74,20 +76,22 @@ struct grpc {
     struct heap heap;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *option;
-    uint32_t streams_max; /* of a connection */
-    LIST_HEAD(, session) sessions;
+    uint32_t lasting, streams_max; /* as in a session; the second is the highest one of any */
+    LIST_HEAD(, session) sessions, timed;
     struct sessions unread[LANES];
     struct rpcs ready[LANES];
     size_t memory[FLOWS];
     mono_ms sweep_at;
     bool is_removed; /* this node, from its cluster */
-    struct log_limit log_limit;
 };
 
 /* grpc_rpc.c: life and memory. */
 struct rpc *rpc_new(struct session *s, int32_t id);
 void rpc_closed(struct rpc *r);  /* its stream. It may be freed */
 void rpc_release(struct rpc *r); /* frees it if everything has ended */
+void rpc_set_lasting(struct rpc *r);
+void session_time(struct session *s, bool is_timed);
+void session_wake(struct session *s); /* it has something to write */
 void rpc_set_ready(struct rpc *r, bool is_ready);
 void rpc_charge(struct rpc *r, enum flow flow, size_t size);
 void rpc_refund(struct rpc *r, enum flow flow, size_t size);
@@ -113,6 +117,6 @@ bool rpc_lacks_bytes(const struct rpc *r); /* its client is within a request */
 void sessions_init(struct grpc *g);
 void session_read(struct session *s);    /* a part of its bytes */
 void session_advance(struct session *s); /* takes the next step of its farewell */
-void session_release(struct session *s); /* frees it if everything has ended */
+void session_release(struct session *s); /* without a connection: frees it if it has no rpc */
 
 #endif

@@ -6,7 +6,6 @@
 #include "api/exchange.h"
 #include "api/grpc_internal.h"
 #include "base/err.h"
-#include "base/log.h"
 #include "call/calls.h"
 
 enum { TEXT_MAX = NODE_MESSAGE_SIZE + 16, LASTING = NGHTTP2_NV_FLAG_NO_COPY_VALUE };
@@ -81,7 +80,7 @@ static void flush(struct rpc *r)
     }
     r->has_headers = true;
     r->is_deferred = false;
-    http2_wake(r->session->conn);
+    session_wake(r->session);
 }
 
 static void send_message(void *rpc, const void *message)
@@ -147,7 +146,7 @@ static void send_only_status(struct rpc *r, const char *http_status)
 
     (void)nghttp2_submit_response(r->session->h2, r->id, all, count + put_status(all + count, r),
                                   NULL);
-    http2_wake(r->session->conn);
+    session_wake(r->session);
 }
 
 /* gRPC's own retry repeats no call that has got headers. */
@@ -197,24 +196,12 @@ void rpc_reset(struct rpc *r)
     (void)set_status(r, (struct etcd_status){CODE_UNAVAILABLE, NULL});
     (void)nghttp2_submit_rst_stream(r->session->h2, NGHTTP2_FLAG_NONE, r->id,
                                     NGHTTP2_INTERNAL_ERROR);
-    http2_wake(r->session->conn);
+    session_wake(r->session);
 }
 
 /* ---- The sink ---- */
 
-/* At a refusal, a client would give up its watches, although another member may have room. */
-static void send_elsewhere(struct rpc *r, const struct call_error *error)
-{
-    struct grpc *g = r->session->grpc;
-    uint32_t suppressed;
-
-    if (log_limit_allows(&g->log_limit, 1, g->calls->now, &suppressed)) {
-        log_warning("api", "sent a client of gRPC to another member", LOG_STR("why", error->why),
-                    LOG_U64("suppressed", suppressed));
-    }
-    finish_cut(r, error->why, false);
-}
-
+/* At a refusal for a limit, a client would give up, although another member may have room. */
 static void end(void *rpc, const void *answer, const struct call_error *error)
 {
     struct rpc *r = rpc;
@@ -229,8 +216,9 @@ static void end(void *rpc, const void *answer, const struct call_error *error)
     }
     if (!error) {
         finish(r, (struct etcd_status){0}, false);
-    } else if (error->code == -RD_ETOO_MANY && error->why && call->method->flags & METHOD_HELD) {
-        send_elsewhere(r, error);
+    } else if (error->code == -RD_ETOO_MANY && error->why &&
+               call->method->flags & (METHOD_HELD | METHOD_SETTLES)) {
+        finish_cut(r, error->why, false);
     } else {
         finish(r, etcd_status_of(r->method, call, error), call->kind == CALL_WRITE);
     }

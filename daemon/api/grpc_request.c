@@ -2,6 +2,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "api/exchange.h"
 #include "api/grpc_codec.h"
 #include "api/grpc_internal.h"
 #include "call/calls.h"
@@ -143,7 +144,7 @@ static void open_window(struct rpc *r)
 {
     if (r->withheld > 0 && !r->is_half_closed) {
         (void)nghttp2_session_consume_stream(r->session->h2, r->id, r->withheld);
-        http2_wake(r->session->conn);
+        session_wake(r->session);
     }
     r->withheld = 0;
 }
@@ -211,15 +212,14 @@ static const struct user *identify(struct rpc *r)
 static void new_call(struct rpc *r, const struct user *user)
 {
     const struct grpc_config *config = &r->session->grpc->config;
-    struct http_conn *conn = r->session->conn;
 
     r->call = call_new(config->entrance, &r->method->method, &rpc_sink, r);
     r->call->user = user;
     r->call->is_duplex = true;
     r->call->wants_leader = r->wants_leader;
-    if (owners_has_list(config->owners)) {
-        owners_check_listed(config->owners, r->call,
-                            http_connection_memory(conn, sizeof(struct origin)), http_socket(conn));
+    exchange_introduce(r->call, r->session->conn, config->owners);
+    if (r->method->method.flags & (METHOD_STREAM | METHOD_HELD)) {
+        rpc_set_lasting(r);
     }
 }
 
@@ -250,6 +250,7 @@ void rpc_step(struct rpc *r)
 {
     const struct user *user = NULL;
 
+    session_time(r->session, true);
     if (!r->call) {
         refuse_method(r);
         user = r->has_status ? NULL : identify(r);

@@ -1,14 +1,37 @@
 /* The life of an rpc, and the memory that it takes. */
+#include <sys/param.h>
+
 #include "api/grpc_internal.h"
 #include "call/calls.h"
+
+void session_time(struct session *s, bool is_timed)
+{
+    if (is_timed && !s->is_timed) {
+        LIST_INSERT_HEAD(&s->grpc->timed, s, timed);
+    } else if (!is_timed && s->is_timed) {
+        LIST_REMOVE(s, timed);
+    }
+    s->is_timed = is_timed;
+}
+
+void session_wake(struct session *s)
+{
+    session_time(s, true);
+    http2_wake(s->conn);
+}
 
 /* ---- Memory ---- */
 
 bool grpc_is_crowded(const struct grpc *g, enum flow flow)
 {
-    size_t streams = flow == FLOW_IN ? (size_t)g->streams_max * RPC_MEMORY : 0;
+    size_t streams = MIN(GRPC_STREAMS_MIN + g->lasting, g->streams_max);
 
-    return g->memory[flow] > HTTP_MEMORY_MAX + streams;
+    return g->memory[flow] > HTTP_MEMORY_MAX + (flow == FLOW_IN ? streams * RPC_MEMORY : 0);
+}
+
+bool grpc_lacks_memory(const struct grpc *g)
+{
+    return grpc_is_crowded(g, FLOW_IN) || grpc_is_crowded(g, FLOW_OUT);
 }
 
 bool session_has_memory(const struct session *s, enum flow flow, size_t more)
@@ -59,6 +82,23 @@ struct rpc *rpc_new(struct session *s, int32_t id)
     return r;
 }
 
+/* A client queues the calls above the connection's limit. So that limit grows only with the streams
+ * that never end, and a burst of short calls waits at the client instead of being refused. */
+void rpc_set_lasting(struct rpc *r)
+{
+    struct session *s = r->session;
+
+    r->is_lasting = true;
+    s->grpc->lasting++;
+    if (++s->lasting > s->streams_max / 2 && s->streams_max < s->grpc->streams_max) {
+        s->streams_max = MIN(2 * s->streams_max, s->grpc->streams_max);
+        (void)nghttp2_submit_settings(
+            s->h2, NGHTTP2_FLAG_NONE,
+            &(nghttp2_settings_entry){NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, s->streams_max}, 1);
+        session_wake(s);
+    }
+}
+
 void rpc_set_ready(struct rpc *r, bool is_ready)
 {
     struct rpcs *lane =
@@ -78,6 +118,8 @@ void rpc_release(struct rpc *r)
 
     if (!r->id && !r->call && r->requests == 0) {
         rpc_refund(r, FLOW_IN, r->memory[FLOW_IN]);
+        r->session->lasting -= r->is_lasting;
+        r->session->grpc->lasting -= r->is_lasting;
         LIST_REMOVE(r, link);
         heap_free(heap, r->text);
         heap_free(heap, r);

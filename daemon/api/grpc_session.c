@@ -27,7 +27,7 @@ void session_advance(struct session *s)
         s->farewell = TAKES_NO_MORE;
         s->farewell_at = UINT64_MAX;
     }
-    http2_wake(s->conn);
+    session_wake(s);
 }
 
 /* ---- nghttp2's callbacks ---- */
@@ -209,7 +209,7 @@ void session_read(struct session *s)
     s->is_broken = s->is_broken || nghttp2_session_mem_recv(s->h2, s->in.data, size) < 0;
     fifo_drop(&s->grpc->heap, &s->in, size);
     line_up(s);
-    http2_wake(s->conn);
+    session_wake(s);
 }
 
 static bool on_write(void *session, struct buf *out, size_t room)
@@ -235,18 +235,21 @@ static void *on_open(void *grpc, struct http_conn *conn)
     struct session *s = mem_alloc(sizeof *s);
     nghttp2_mem memory = {&g->heap, h2_malloc, h2_free, h2_calloc, h2_realloc};
     const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, g->streams_max},
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, GRPC_STREAMS_MIN},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, GRPC_WINDOW},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}};
 
-    *s = (struct session){
-        .grpc = g, .conn = conn, .is_broken = g->is_removed, .farewell_at = UINT64_MAX};
+    *s = (struct session){.grpc = g,
+                          .conn = conn,
+                          .is_broken = g->is_removed,
+                          .farewell_at = UINT64_MAX,
+                          .streams_max = GRPC_STREAMS_MIN};
     LIST_INSERT_HEAD(&g->sessions, s, link);
     rd_assert(nghttp2_session_server_new3(&s->h2, g->callbacks, s, g->option, &memory) == 0);
     rd_assert(nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, settings,
                                       sizeof settings / sizeof *settings) == 0);
     rd_assert(nghttp2_session_set_local_window_size(s->h2, NGHTTP2_FLAG_NONE, 0, GRPC_WINDOW) == 0);
-    g->sweep_at = g->sweep_at == UINT64_MAX ? 0 : g->sweep_at;
+    session_time(s, true);
     return s;
 }
 
@@ -259,7 +262,8 @@ static bool is_idle(const void *session)
 
 void session_release(struct session *s)
 {
-    if (!s->conn && is_idle(s)) {
+    session_time(s, !is_idle(s));
+    if (is_idle(s)) {
         LIST_REMOVE(s, link);
         mem_free(s);
     }

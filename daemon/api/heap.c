@@ -2,53 +2,35 @@
 
 #include <string.h>
 
-enum { SMALLEST = 64 };
-
-struct head {
-    size_t capacity;
-    size_t kind; /* the index in `sizes`; HEAP_SIZES: the block is larger */
-};
-
-static size_t capacity_of(const void *block)
-{
-    return block ? ((const struct head *)block - 1)->capacity : 0;
-}
+enum { SMALLEST = 24, STEP = 16 }; /* the sizes that glibc gives out without waste */
 
 void *heap_alloc(struct heap *h, size_t size)
 {
-    size_t kind = 0, whole = sizeof(struct head) + size;
+    size_t kind = size > SMALLEST ? (size - SMALLEST + STEP - 1) / STEP : 0;
 
-    while (kind < HEAP_SIZES && (size_t)SMALLEST << kind < whole) {
-        kind++;
-    }
-    whole = kind < HEAP_SIZES ? (size_t)SMALLEST << kind : whole;
-    struct head *head =
-        kind < HEAP_SIZES ? mem_cache_take(&h->sizes[kind], whole) : mem_alloc(whole);
-    *head = (struct head){whole - sizeof *head, kind};
-    return head + 1;
+    return kind < HEAP_SIZES ? mem_cache_take(&h->sizes[kind], SMALLEST + kind * STEP)
+                             : mem_alloc(size);
 }
 
 void heap_free(struct heap *h, void *block)
 {
-    if (!block) {
-        return;
-    }
-    struct head *head = (struct head *)block - 1;
-    if (head->kind < HEAP_SIZES) {
-        mem_cache_give(&h->sizes[head->kind], head);
+    size_t kind = block ? (mem_capacity(block) - SMALLEST) / STEP : HEAP_SIZES;
+
+    if (kind < HEAP_SIZES) {
+        mem_cache_give(&h->sizes[kind], block);
     } else {
-        mem_free(head);
+        mem_free(block);
     }
 }
 
 void *heap_realloc(struct heap *h, void *block, size_t size)
 {
-    if (block && size <= capacity_of(block)) {
+    if (block && size <= mem_capacity(block)) {
         return block;
     }
     void *larger = heap_alloc(h, size);
     if (block) {
-        memcpy(larger, block, capacity_of(block));
+        memcpy(larger, block, mem_capacity(block));
     }
     heap_free(h, block);
     return larger;
@@ -65,7 +47,7 @@ void fifo_put(struct heap *h, struct fifo *f, const uint8_t *data, size_t size)
 {
     size_t begin = f->block ? (size_t)(f->data - f->block) : 0;
 
-    if (!f->block || begin + f->size + size > capacity_of(f->block)) {
+    if (!f->block || begin + f->size + size > mem_capacity(f->block)) {
         uint8_t *larger = heap_alloc(h, f->size + f->size / 2 + size);
 
         if (f->block) {

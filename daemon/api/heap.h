@@ -5,7 +5,8 @@
 
 #include "base/mem.h"
 
-enum { HEAP_SIZES = 7 }; /* 64 bytes to 4 KiB */
+/* Up to 1 KiB, in small steps, because each of thousands of connections keeps some blocks. */
+enum { HEAP_SIZES = 64 };
 
 struct heap { /* all zeros: empty */
     struct mem_cache sizes[HEAP_SIZES];

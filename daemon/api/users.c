@@ -18,7 +18,7 @@
 #define BASIC "Basic "
 #define BEARER "Bearer "
 
-_Static_assert((int)USER_PREFIX_MAX == (int)STATE_KEY_MAX, "a prefix is a key");
+_Static_assert((int)USER_PREFIX_MAX == (int)STATE_SHORT_KEY_MAX, "a prefix is a key");
 
 struct users {
     struct user *items;

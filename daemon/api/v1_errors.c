@@ -23,7 +23,7 @@ static const struct error {
     {410, RD_ECOMPACTED, "The history no longer has the revision. List the keys again.", false},
     {410, RD_EFUTURE, "The revision does not exist yet. List the keys again.", false},
     {412, RD_ECONFLICT, "The condition in If-Match or If-None-Match is false.", true},
-    {413, RD_ETOO_LARGE, "A key is above 480 bytes, a value above 1 MiB, or a list above 7 MiB.", false},
+    {413, RD_ETOO_LARGE, "A key is above 4096 bytes, a value above 1 MiB, or a list above 7 MiB.", false},
     {429, RD_ETOO_MANY, "Too many streams are open, or too many bytes are unread. Ask again.", false},
     {503, RD_ENO_LEADER, "The node knows no leader. Ask again, on any member.", false},
     {503, RD_ENO_QUORUM, "The node reaches no majority. Ask again, on any member.", false},

@@ -22,7 +22,7 @@ static const struct {
     struct http_parameter described;
 } arguments[] = {
     [NONE] = {"", V1_PARAMETERS, {0}},
-    [KEY] = {"KEY", V1_KEY, IN_PATH("key", "The key: 1 to 480 bytes." SLASHES)},
+    [KEY] = {"KEY", V1_KEY, IN_PATH("key", "The key: 1 to 4096 bytes." SLASHES)},
     [ID] = {"ID", V1_LEASE, IN_PATH("id", "The id of the lease, in hexadecimal.")},
     [NAME] = {"NAME", V1_KEY, IN_PATH("name", "The name of the lock: 1 to 463 bytes." SLASHES)},
     [NAME_WATCHED] = {"NAME", V1_KEY, {0}},

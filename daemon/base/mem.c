@@ -1,5 +1,6 @@
 #include "base/mem.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -69,6 +70,11 @@ void mem_free(void *p)
 }
 
 /* A kept block begins with the address of the next one. */
+size_t mem_capacity(void *p)
+{
+    return malloc_usable_size(p);
+}
+
 void *mem_cache_take(struct mem_cache *c, size_t size)
 {
     void **block = c->first;

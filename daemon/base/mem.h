@@ -18,7 +18,8 @@ void *mem_dup(const void *p, size_t size); /* copy */
 char *mem_strdup(const char *s);
 /* The array of `count` items, with space for one more. It may have moved. */
 void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size);
-void mem_free(void *p); /* NULL is allowed */
+void mem_free(void *p);       /* NULL is allowed */
+size_t mem_capacity(void *p); /* at least the size that was asked for */
 
 /* Keeps up to 1,024 freed blocks of one size, for code that needs one for each request. One thread. */
 struct mem_cache { /* all zeros: empty */

@@ -6,15 +6,6 @@
 #include "base/err.h"
 #include "base/ttl.h"
 
-struct block {
-    struct call call;
-    max_align_t own[CALL_OWN_MAX / sizeof(max_align_t)];
-};
-
-const char call_too_many_watches[] =
-    "10000 watches of keys are open on this node, the limit: watch "
-    "a prefix instead of many keys, or ask another member";
-
 /* ---- All calls ---- */
 
 enum lane method_lane(const struct method *method)
@@ -66,6 +57,14 @@ void call_wake(struct call *call)
     }
 }
 
+void call_review_by(struct call *call, mono_ms at)
+{
+    if (at < call->review_at) {
+        call->review_at = at;
+        timers_set(&call->calls->reviews, call->token, at);
+    }
+}
+
 /* ---- Requests ---- */
 
 void call_feed(struct call *call, void *request, struct pool pool)
@@ -109,7 +108,7 @@ struct call *call_new(struct entrance *entrance, const struct method *method,
                       const struct sink *sink, void *client)
 {
     struct calls *calls = entrance->calls;
-    struct call *call = mem_cache_take(&calls->blocks, sizeof(struct block));
+    struct call *call = mem_cache_take(&calls->blocks, sizeof *call);
     uint32_t number = calls->first_free;
 
     if (number == calls->slots_count) {
@@ -129,7 +128,8 @@ struct call *call_new(struct entrance *entrance, const struct method *method,
                           .needs_level_2 = method->flags & METHOD_LEVEL_2,
                           .expects_more = method->flags & METHOD_MANY,
                           .kind = method->kind,
-                          .sleeps_until = UINT64_MAX};
+                          .sleeps_until = UINT64_MAX,
+                          .review_at = UINT64_MAX};
     STAILQ_INIT(&call->inputs);
     return call;
 }
@@ -170,8 +170,17 @@ static void call_free(struct call *call)
     calls->slots[number] = (struct call_slot){.next_free = calls->first_free};
     calls->first_free = number;
     calls->running = calls->running == call ? NULL : calls->running;
-    call->entrance->held -= call->is_held;
+    if (call->is_held) {
+        seats_leave(&call->entrance->held, &call->seat);
+    }
+    if (call->review_at != UINT64_MAX) {
+        timers_remove(&calls->reviews, call->token);
+    }
+    if (call->checkpoint) {
+        LIST_REMOVE(call, checkpoint_link);
+    }
     free_parts(call);
+    mem_free(call->own);
     mem_cache_give(&calls->blocks, call);
 }
 
@@ -244,9 +253,9 @@ bool call_failed(struct call *call)
 
 void *call_own(struct call *call, size_t size, call_step *done)
 {
-    rd_assert(!call->own && size <= CALL_OWN_MAX);
+    rd_assert(!call->own);
     call->own_done = done;
-    return call->own = memset(((struct block *)(void *)call)->own, 0, size);
+    return call->own = memset(mem_alloc(size), 0, size); /* calloc() is slower for small blocks */
 }
 
 const struct state *call_state(const struct call *call)
@@ -314,6 +323,39 @@ mono_ms call_deadline(const struct call *call)
                             : call->calls->now + call_patience(call);
 }
 
+void call_at_checkpoints(struct call *call, call_step *step)
+{
+    call->checkpoint = step;
+    LIST_INSERT_HEAD(&call->calls->at_checkpoints, call, checkpoint_link);
+}
+
+/* ---- Seats ---- */
+
+struct seat call_seat(const struct call *call, uint8_t size)
+{
+    return seat_for(call->connection, call->user ? call->user->name : NULL, size);
+}
+
+bool call_hold(struct call *call, bool is_for_lock)
+{
+    call->seat = call_seat(call, 1);
+    call->is_held = !call->is_guest && seats_take(&call->entrance->held, &call->seat, is_for_lock);
+    return call->is_held;
+}
+
+/* Not at once, because Patroni and Go ask again without a pause. */
+void call_refuse_held(struct call *call, call_step *again)
+{
+    call->entrance->has_reached[call->is_guest ? LIMIT_CONNECTIONS : LIMIT_STREAMS] = true;
+    if (call->calls->now < call->began + CALL_RETRY_MS) {
+        call_sleep(call, call->began + CALL_RETRY_MS, again);
+    } else {
+        call_fail(call, -RD_ETOO_MANY,
+                  call->is_guest ? "too many connections are open: ask another member"
+                                 : call->entrance->too_many);
+    }
+}
+
 /* ---- The few watches of a call. Their places are used again ---- */
 
 static uint32_t free_place(struct call *call)
@@ -336,15 +378,11 @@ uint64_t call_watch_token(struct call *call)
     return call->token + free_place(call);
 }
 
-struct call_watch *call_watch(struct call *call, struct watch *opened)
+void call_watch(struct call *call, struct watch *opened)
 {
-    if (!opened) {
-        call_fail(call, -RD_ETOO_MANY, call_too_many_watches);
-        return NULL;
-    }
     uint32_t place = free_place(call);
+
     call->watches[place].open = opened;
-    return &call->watches[place];
 }
 
 void call_unwatch(struct call_watch *w)
@@ -365,7 +403,7 @@ void call_sleep(struct call *call, mono_ms until, call_step *next)
 {
     call_wait(call, next);
     call->sleeps_until = until;
-    call->calls->review_at = mono_earlier(call->calls->review_at, until);
+    call_review_by(call, until);
 }
 
 void call_yield(struct call *call, call_step *next)

@@ -12,6 +12,7 @@
 
 #include "base/user_line.h"
 #include "call/pool.h"
+#include "call/seats.h"
 #include "call/ties.h"
 #include "node/node.h"
 #include "state/timers.h"
@@ -23,7 +24,6 @@ enum {
     CALL_IMPATIENT_T = 6,    /* the same, until a stream is cut that has asked for a leader */
     CALL_ISOLATED_T = 10,    /* the same, until held calls are cut */
     CALL_RETRY_MS = 1000,
-    CALL_OWN_MAX = 672,       /* bytes */
     CALL_STEP_CHANGES = 4096, /* of the history, that a stream examines in one step */
 };
 #define CALL_TOKEN (UINT64_C(1) << 31U) /* the call's number is above it, a watch's place below */
@@ -32,11 +32,12 @@ struct call;
 typedef void call_step(struct call *call);
 
 enum method_flag {
-    METHOD_LEVEL_2 = 1, /* the cluster is raised to level 2 before it runs */
-    METHOD_STREAM = 2,  /* answers with any number of messages */
-    METHOD_MANY = 4,    /* takes requests until call_half_close() */
-    METHOD_HELD = 8,    /* may stay open for ever, and counts for the limit of its entrance */
-    METHOD_URGENT = 16, /* does not wait behind a flood of other calls */
+    METHOD_LEVEL_2 = 1,  /* the cluster is raised to level 2 before it runs */
+    METHOD_STREAM = 2,   /* answers with any number of messages */
+    METHOD_MANY = 4,     /* takes requests until call_half_close() */
+    METHOD_HELD = 8,     /* may stay open for ever, and counts for the limit of its entrance */
+    METHOD_URGENT = 16,  /* does not wait behind a flood of other calls */
+    METHOD_SETTLES = 32, /* its client will stay. Like a held call, it is refused to a guest */
 };
 
 enum call_kind { CALL_UNCOUNTED, CALL_WRITE, CALL_READ, CALL_KINDS };
@@ -89,20 +90,22 @@ TAILQ_HEAD(call_queue, call);
 
 enum lane { LANE_URGENT, LANE_NORMAL, LANES };
 
+enum limit { LIMIT_CONNECTIONS, LIMIT_STREAMS, LIMIT_WATCHES, LIMIT_MEMORY, LIMITS };
+
 struct entrance { /* what the calls of one socket or port share */
     struct calls *calls;
     /* Calls that are not streams run in one lane, and their writes reach the node in that order.
      * The answer to such a write has no `found`, and this node may not have applied it yet. */
     bool keeps_order;
-    uint32_t held_max;
-    const char *too_many;     /* the refusal above `held_max` */
-    void *context;            /* of a vocabulary */
-    const struct user *users; /* all that it accepts. Borrowed */
+    struct seats held, watches; /* the second: of streams that can have many */
+    const char *too_many;       /* the refusal of a held call */
+    void *context;              /* of a vocabulary */
+    const struct user *users;   /* all that it accepts. Borrowed */
     uint32_t users_count;
-    bool is_resting;  /* in this turn, only urgent calls take steps */
-    bool is_draining; /* calls_drain() */
-    uint32_t held;
-    uint32_t parts; /* calls that a stream has started for its requests */
+    bool is_resting;          /* in this turn, only urgent calls take steps */
+    bool is_draining;         /* calls_drain() */
+    bool has_reached[LIMITS]; /* its transport may reset them */
+    uint32_t parts;           /* calls that a stream has started for its requests */
     uint64_t watches_cancelled;
     mono_ms resumed_at; /* when a client last had room again */
     struct call_queue ready[LANES];
@@ -117,7 +120,7 @@ struct call {
     uint64_t token;
     mono_ms began;
 
-    /* A transport may set the last six before calls_start(). */
+    /* A transport may set the last eight before calls_start(). */
     const struct sink *sink;
     void *client;            /* NULL: it has left */
     const struct user *user; /* NULL: it may use all keys */
@@ -126,6 +129,8 @@ struct call {
     bool wants_leader;    /* CALL_IMPATIENT_T applies in its place */
     bool needs_level_2;   /* as METHOD_LEVEL_2 */
     bool is_duplex;       /* its client reads while it sends, and shares the stream among users */
+    bool is_guest;        /* its connection is above the limit of the transport */
+    uint32_t connection;  /* any number that tells it from the others */
 
     struct owner *owner; /* call_set_owner() */
 
@@ -135,10 +140,9 @@ struct call {
 
     /* A handler may set these. */
     enum call_kind kind;
-    call_step *leave;      /* runs instead if the client leaves; NULL: the call ends */
-    call_step *stop;       /* runs instead if the entrance drains; NULL: a held call is cut */
-    call_step *undo;       /* runs without the client after any end, unless the entrance drains */
-    call_step *checkpoint; /* calls_checkpoint(). It may send, and nothing else */
+    call_step *leave; /* runs instead if the client leaves; NULL: the call ends */
+    call_step *stop;  /* runs instead if the entrance drains; NULL: a held call is cut */
+    call_step *undo;  /* runs without the client after any end, unless the entrance drains */
     /* For a handler that keeps its watches itself. Their tokens are the call's plus a place. */
     void (*on_ready)(struct call *call, uint32_t place);
     bool needs_answer; /* calls_abandon() takes effect only after the next step */
@@ -146,6 +150,9 @@ struct call {
 
     void *own; /* call_own() */
     call_step *own_done;
+    call_step *checkpoint; /* call_at_checkpoints() */
+    LIST_ENTRY(call) checkpoint_link;
+    struct seat seat;
     call_step *if_read;            /* call_read() */
     call_step *if_allowed;         /* call_check_leases() */
     call_step *if_written;         /* call_write_if_allowed() */
@@ -155,6 +162,7 @@ struct call {
 
     call_step *next;      /* NULL: a step is running */
     mono_ms sleeps_until; /* UINT64_MAX: it does not sleep */
+    mono_ms review_at;    /* its timer in `reviews`; UINT64_MAX: none */
     uint64_t steps;       /* that it has taken */
     bool is_held, is_abandoned, is_doomed;
 
@@ -200,7 +208,8 @@ struct calls {
     mono_ms leaderless_since; /* 0: a leader is known, and this node keeps up with it */
     bool is_behind;           /* node_is_behind() */
     bool is_drained;          /* contestants on this member stay outside their lines */
-    mono_ms review_at;
+    bool reviews_all;         /* in the next turn */
+    struct timers reviews;    /* by the tokens of the calls */
     struct call_count counts[CALL_KINDS];
     struct call_delays delays;
     struct timers renewals; /* when the next one of each holder of a lock is due */
@@ -216,6 +225,8 @@ struct calls {
     struct mem_cache chunks; /* of pools. A transport frees its own ones before calls_done() */
     struct call *running;
     struct call_queue asking, blocked;
+    struct call_queue deferred; /* writes for which the node has no room yet */
+    LIST_HEAD(, call) at_checkpoints;
     struct ties ties;
     /* For the message that is being built. A sink that sends it later takes this pool, and copies
      * only the outermost struct. */
@@ -241,6 +252,7 @@ void call_enqueue(struct call *call, struct call_queue *queue); /* NULL: takes i
 void call_resume(struct call *call);                            /* its next step is due */
 void call_wake(struct call *call);                              /* the same, only if it waits */
 void call_cut(struct call *call, const struct call_error *why); /* ends the call */
+void call_review_by(struct call *call, mono_ms at);
 bool calls_lack_leader(const struct calls *calls, unsigned election_timeouts);
 struct uuid calls_cluster(const struct calls *calls);
 
@@ -263,12 +275,19 @@ struct buf *call_text(struct call *call);       /* empty, and shared by all step
 mono_ms call_patience(const struct call *call);
 mono_ms call_deadline(const struct call *call); /* for an answer of the node */
 
-/* The token for the next watch of this call. call_watch() takes the watch that was opened with it,
- * and returns its place. If that watch is NULL, it ends the call and returns NULL. */
+/* calls_checkpoint() runs the step. It may send, and nothing else. */
+void call_at_checkpoints(struct call *call, call_step *step);
+
+/* A stream with METHOD_MANY runs without a seat if none is left, because only its first request
+ * shows whether it waits for a lock. It has to get one with call_hold(), or else be refused. */
+struct seat call_seat(const struct call *call, uint8_t size);
+bool call_hold(struct call *call, bool is_for_lock);
+void call_refuse_held(struct call *call, call_step *again); /* runs `again` until it is time */
+
+/* The token for the next watch of this held call. call_watch() takes the watch that was opened with it. */
 uint64_t call_watch_token(struct call *call);
-struct call_watch *call_watch(struct call *call, struct watch *opened);
+void call_watch(struct call *call, struct watch *opened);
 void call_unwatch(struct call_watch *w);
-extern const char call_too_many_watches[];
 
 /* `next` finds the answer in the call. call_write() takes the transaction. */
 void call_write(struct call *call, struct blob *txn, call_step *next);

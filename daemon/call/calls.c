@@ -7,6 +7,9 @@
 #include "base/err.h"
 
 enum { TEXT_KEEP = 256 << 10 }; /* a larger buffer is freed after its step */
+enum {
+    WRITES_MAX = STATE_WINDOW_MAX / 8 * 7
+}; /* the rest is for the entrance that keeps the order */
 
 bool share_take(const struct calls *calls, struct share *share)
 {
@@ -21,8 +24,7 @@ enum lane entrance_lanes(const struct entrance *e)
     return e->is_resting ? LANE_NORMAL : LANES;
 }
 
-/* `visit` may end the call. */
-static void each_call(struct calls *calls, call_step *visit)
+void calls_each(struct calls *calls, call_step *visit)
 {
     for (uint32_t i = 0; i < calls->slots_count; i++) {
         if (calls->slots[i].call) {
@@ -57,10 +59,11 @@ const struct call_error *calls_stop_error(bool may_change)
 
 void calls_init(struct calls *calls, const struct calls_config *config)
 {
-    *calls = (struct calls){.config = *config, .review_at = UINT64_MAX};
+    *calls = (struct calls){.config = *config};
     calls->scratch.spare = &calls->chunks;
     TAILQ_INIT(&calls->asking);
     TAILQ_INIT(&calls->blocked);
+    TAILQ_INIT(&calls->deferred);
 }
 
 struct entrance *calls_add_entrance(struct calls *calls, const struct entrance *model)
@@ -79,7 +82,7 @@ struct entrance *calls_add_entrance(struct calls *calls, const struct entrance *
 void calls_drain(struct entrance *entrance)
 {
     entrance->is_draining = true;
-    entrance->calls->review_at = 0;
+    entrance->calls->reviews_all = true;
 }
 
 static void cut_at_stop(struct call *call)
@@ -91,7 +94,7 @@ static void cut_at_stop(struct call *call)
 
 void calls_done(struct calls *calls)
 {
-    each_call(calls, cut_at_stop);
+    calls_each(calls, cut_at_stop);
     ties_done(&calls->ties);
     timers_clear(&calls->renewals);
     mem_free(calls->slots);
@@ -114,13 +117,13 @@ void calls_replace_users(struct calls *calls,
             call->is_doomed = !call->user;
         }
     }
-    calls->review_at = 0;
+    calls->reviews_all = true;
 }
 
 void calls_abandon(struct call *call)
 {
     call->is_abandoned = true;
-    call->calls->review_at = 0;
+    call_review_by(call, 0);
 }
 
 /* ---- New calls ---- */
@@ -148,7 +151,7 @@ static void take_step(struct call *call, call_step *step)
 
     call->next = NULL;
     call->needs_answer = false;
-    calls->review_at = call->is_abandoned && call->client ? 0 : calls->review_at;
+    call_review_by(call, call->is_abandoned && call->client ? 0 : UINT64_MAX);
     call->steps++;
     calls->running = call;
     step(call);
@@ -158,19 +161,13 @@ static void take_step(struct call *call, call_step *step)
     }
     if (calls->running) {
         rd_assert(call->next); /* the rule of call.h */
-        calls->review_at = mono_earlier(
-            calls->review_at, call->entrance->is_draining ? calls->now : isolated_at(call));
+        call_review_by(call, call->entrance->is_draining ? calls->now : isolated_at(call));
     }
 }
 
-/* Not at once, because Patroni and Go ask again without a pause. */
 static void refuse_held(struct call *call)
 {
-    if (call->calls->now < call->began + CALL_RETRY_MS) {
-        call_sleep(call, call->began + CALL_RETRY_MS, refuse_held);
-    } else {
-        call_fail(call, -RD_ETOO_MANY, call->entrance->too_many);
-    }
+    call_refuse_held(call, refuse_held);
 }
 
 static void raised(struct call *call)
@@ -183,21 +180,27 @@ static void raised(struct call *call)
     }
 }
 
+/* A held call that writes or has a lease is a contestant's. */
+static bool is_admitted(struct call *call)
+{
+    const unsigned flags = call->method->flags;
+
+    if (call->is_guest) {
+        return !(flags & (METHOD_HELD | METHOD_SETTLES));
+    }
+    return !(flags & METHOD_HELD) || call_hold(call, call->kind == CALL_WRITE || call->lease) ||
+           flags & METHOD_MANY;
+}
+
 static void begin(struct call *call)
 {
-    struct entrance *e = call->entrance;
-
-    if (call->method->flags & METHOD_HELD) {
-        if (node_is_removed(call->calls->config.node)) {
-            call_fail(call, -RD_EREMOVED, node_removed_text);
-            return;
-        }
-        if (e->held >= e->held_max) {
-            refuse_held(call);
-            return;
-        }
-        call->is_held = true;
-        e->held++;
+    if (call->method->flags & METHOD_HELD && node_is_removed(call->calls->config.node)) {
+        call_fail(call, -RD_EREMOVED, node_removed_text);
+        return;
+    }
+    if (!is_admitted(call)) {
+        refuse_held(call);
+        return;
     }
     if (call_lacks_level(call)) {
         call_write(call, state_txn_of(NULL, NULL), raised);
@@ -270,13 +273,13 @@ void calls_begin(struct calls *calls, mono_ms now)
     bool hears_one = view.leader && now < view.leader_contact + calls->config.election_timeout_ms;
     bool is_behind = node_is_behind(calls->config.node, now);
 
-    calls->review_at = is_behind && !calls->is_behind ? 0 : calls->review_at;
+    calls->reviews_all |= is_behind && !calls->is_behind;
     calls->is_behind = is_behind;
     if (view.state == RAFT_LEADER || (hears_one && !is_behind)) {
         calls->leaderless_since = 0;
     } else if (!calls->leaderless_since) {
         calls->leaderless_since = now;
-        calls->review_at = 0;
+        calls->reviews_all = true;
     }
 }
 
@@ -306,13 +309,39 @@ static void ask_node(struct node *node, struct call *call)
     }
 }
 
+static mono_ms deferred_due(const struct calls *calls)
+{
+    const struct call *first = TAILQ_FIRST(&calls->deferred);
+
+    if (!first) {
+        return UINT64_MAX;
+    }
+    return node_writes_begun(calls->config.node) < WRITES_MAX ? calls->now : first->deadline;
+}
+
+/* Thousands of clients may write at once, and none of them would ask again after a refusal. */
+static bool has_to_wait(const struct call *call)
+{
+    return call->ask == ASK_WRITE && !call->is_hopeless && !call->entrance->keeps_order &&
+           method_lane(call->method) == LANE_NORMAL &&
+           node_writes_begun(call->calls->config.node) >= WRITES_MAX;
+}
+
 void calls_ask(struct calls *calls)
 {
     struct call *call;
 
-    while ((call = TAILQ_FIRST(&calls->asking)) != NULL) {
+    while (deferred_due(calls) <= calls->now) {
+        call = TAILQ_FIRST(&calls->deferred);
         call_enqueue(call, NULL);
+        call->is_hopeless = calls->now >= call->deadline;
         ask_node(calls->config.node, call);
+    }
+    while ((call = TAILQ_FIRST(&calls->asking)) != NULL) {
+        call_enqueue(call, has_to_wait(call) ? &calls->deferred : NULL);
+        if (!call->queue) {
+            ask_node(calls->config.node, call);
+        }
     }
 }
 
@@ -431,7 +460,7 @@ static void plan_review(struct call *call)
     }
     mono_ms at = mono_earlier(isolated_at(call), call->sleeps_until);
     at = mono_earlier(at, call->entrance->is_draining ? calls->now + SHARE_MS : UINT64_MAX);
-    calls->review_at = mono_earlier(calls->review_at, at);
+    call_review_by(call, at);
 }
 
 static void review(struct call *call)
@@ -491,12 +520,26 @@ static void run_lane(struct calls *calls, struct call_queue *lane)
     }
 }
 
+static void review_due(struct calls *calls)
+{
+    const struct timer *first;
+
+    if (calls->reviews_all) {
+        calls->reviews_all = false;
+        calls_each(calls, review);
+    }
+    while ((first = timers_first(&calls->reviews)) != NULL && first->at <= calls->now) {
+        struct call *call = calls->slots[first->id >> 32U].call;
+
+        timers_remove(&calls->reviews, call->token);
+        call->review_at = UINT64_MAX;
+        review(call);
+    }
+}
+
 void calls_run(struct calls *calls)
 {
-    if (calls->now >= calls->review_at) {
-        calls->review_at = UINT64_MAX;
-        each_call(calls, review);
-    }
+    review_due(calls);
     resume_blocked(calls);
     for (struct entrance *e = calls->entrances; e < calls->entrances + calls->entrances_count;
          e++) {
@@ -505,7 +548,7 @@ void calls_run(struct calls *calls)
         }
     }
     if (node_is_removed(calls->config.node)) {
-        each_call(calls, cut_if_idle);
+        calls_each(calls, cut_if_idle);
     }
 }
 
@@ -519,24 +562,25 @@ static void wake_contestant(struct call *call)
 void calls_set_drained(struct calls *calls, bool is_drained)
 {
     calls->is_drained = is_drained;
-    each_call(calls, wake_contestant);
-}
-
-static void tell_checkpoint(struct call *call)
-{
-    if (call->checkpoint && !call->is_abandoned && call->sink->has_room(call->client)) {
-        call->checkpoint(call);
-    }
+    calls_each(calls, wake_contestant);
 }
 
 void calls_checkpoint(struct calls *calls)
 {
-    each_call(calls, tell_checkpoint);
+    struct call *call;
+
+    LIST_FOREACH (call, &calls->at_checkpoints, checkpoint_link) {
+        if (!call->is_abandoned && call->sink->has_room(call->client)) {
+            call->checkpoint(call);
+        }
+    }
 }
 
 mono_ms calls_due(struct calls *calls)
 {
-    bool is_idle = TAILQ_EMPTY(&calls->asking);
+    const struct timer *review = timers_first(&calls->reviews);
+    const mono_ms due = mono_earlier(review ? review->at : UINT64_MAX, deferred_due(calls));
+    bool is_idle = TAILQ_EMPTY(&calls->asking) && !calls->reviews_all;
 
     resume_blocked(calls);
     for (struct entrance *e = calls->entrances; e < calls->entrances + calls->entrances_count;
@@ -544,5 +588,5 @@ mono_ms calls_due(struct calls *calls)
         is_idle =
             is_idle && TAILQ_EMPTY(&e->ready[LANE_URGENT]) && TAILQ_EMPTY(&e->ready[LANE_NORMAL]);
     }
-    return is_idle ? calls->review_at : calls->now;
+    return is_idle ? due : calls->now;
 }

@@ -25,6 +25,7 @@ void calls_drain(struct entrance *entrance);
 void calls_done(struct calls *calls);                         /* cuts all calls */
 const struct call_error *calls_stop_error(bool may_change);   /* for a request that is still open */
 void calls_set_drained(struct calls *calls, bool is_drained); /* wakes the streams of contestants */
+void calls_each(struct calls *calls, call_step *visit); /* for rare events. It may end the call */
 /* `find` returns the user that replaces this one. If that is NULL, the user's calls are cut. */
 void calls_replace_users(struct calls *calls,
                          const struct user *(*find)(const void *arg, const struct user *user),
@@ -39,7 +40,7 @@ void calls_answer(struct calls *calls, struct node_answer *answer); /* takes `fo
 void calls_wake(struct calls *calls, uint64_t token);               /* for each ready watch */
 void calls_run(struct calls *calls);
 /* The state is being written. After a crash the history begins with its revision, so a stream
- * can only resume if its client knows that one. */
+ * resumes for certain only if its client knows that one. */
 void calls_checkpoint(struct calls *calls);
 mono_ms calls_due(struct calls *calls); /* UINT64_MAX: no time is set */
 

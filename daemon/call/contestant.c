@@ -40,13 +40,13 @@ struct contestant *contestant_begin(struct call *call, const void *name, size_t 
     return call_may_use(call, &keys) ? c : NULL;
 }
 
-bool contestant_watch(struct call *call)
+void contestant_watch(struct call *call)
 {
     if (call->watches_count > 0) {
         call_unwatch(call->watches);
     }
-    return call_watch(
-        call, contest_watch(&call->contestant->contest, call_state(call), call_watch_token(call)));
+    call_watch(call,
+               contest_watch(&call->contestant->contest, call_state(call), call_watch_token(call)));
 }
 
 /* ---- Without a client: a key that stayed would hold the name for a whole TTL ---- */
@@ -164,7 +164,8 @@ static void look(struct call *call)
     } else if (standing == CONTEST_HOLDS || now >= c->renew_at) {
         plan_renewal(c, next_renewal(call));
         call_ask(call, c->owns_lease ? ASK_RENEW : ASK_CONFIRM, call_deadline(call), asked);
-    } else if (contestant_watch(call)) {
+    } else {
+        contestant_watch(call);
         wait_until(call, mono_earlier(c->wait_ends, c->renew_at));
     }
 }
@@ -185,18 +186,15 @@ static void entered(struct call *call)
     }
 }
 
-/* The watch comes first, so that a refusal leaves no key behind. The call leaves only after the
- * answer, because a deletion needs the fence, and a revocation may overtake the grant. */
+/* The call leaves only after the answer, because a deletion needs the fence, and a revocation may overtake the grant. */
 static void enter(struct call *call)
 {
     struct contestant *c = call->contestant;
 
     plan_renewal(c, next_renewal(call));
-    if (contestant_watch(call)) {
-        call->undo = c->owns_lease ? leave : NULL;
-        call->needs_answer = true;
-        call_write(call, blob_take(&call->txn), entered);
-    }
+    call->undo = c->owns_lease ? leave : NULL;
+    call->needs_answer = true;
+    call_write(call, blob_take(&call->txn), entered);
 }
 
 static void enter_if_confirmed(struct call *call)

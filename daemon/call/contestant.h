@@ -25,8 +25,8 @@ struct contestant {
 /* For the call's lease, which is 0 for an observer. The call owns the result. NULL: its user may
  * not use the name, and the call has ended. The name has at most STATE_NAME_MAX bytes. */
 struct contestant *contestant_begin(struct call *call, const void *name, size_t name_size);
-/* Watches the name from now on. False: the call has ended, which happens only the first time. */
-bool contestant_watch(struct call *call);
+/* Watches the name from now on. */
+void contestant_watch(struct call *call);
 /* The last thing that a step does. The value has at most STATE_VALUE_MAX bytes. */
 void contestant_enter(struct call *call, const void *value, size_t value_size);
 /* The same for a step that puts the key itself. An evicted lease ends the call instead. */

@@ -150,9 +150,10 @@ const struct option option_table[OPTIONS] = {
      "yes: allow an address beyond loopback without users and client_ca. Each host that reaches "
      "it can then read and change all keys.",
      0, 0, FIELD(api_open), OPTION_YES_NO, 0},
-    {"api", "max_streams", "1024",
-     "Number of streams, campaigns and lock requests that may be open at the same time.",
-     0, 65536, FIELD(api_max_streams), OPTION_COUNT, 0},
+    {"api", "max_streams", "32768",
+     "Number of streams, campaigns and lock requests that may be open at the same time. The limits "
+     "for connections and watches follow from it.",
+     0, 1000000, FIELD(api_max_streams), OPTION_COUNT, 0},
     {"api", "lease_cgroup", "",
      "Control group of a local application, such as system.slice/lavinmq.service. When no "
      "process is left in it, raftd revokes the leases that it has granted or renewed, without "

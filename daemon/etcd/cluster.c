@@ -111,11 +111,7 @@ static void moved(struct call *call)
     if (code == RD_ENOT_FOUND || code == RD_ENO_TARGET) {
         etcd_fail(call, ETCD_BAD_TRANSFEREE);
     } else if (code == RD_EUNREACHABLE || code == RD_ETRANSFER || code == RD_ETRANSFER_FAILED) {
-        struct buf *why = call_text(call);
-
-        buf_printf(why, "raftd: %s", call->why);
-        call_end(call, &(struct call_error){
-                           .code = call->code, .why = buf_str(why), .detail = ETCD_NOT_MOVED});
+        etcd_fail_with_why(call, ETCD_NOT_MOVED);
     } else {
         etcd_nothing(call);
     }
@@ -132,23 +128,6 @@ void etcd_move_leader(struct call *call)
     } else {
         call_transfer(call, (raft_id)target, moved);
     }
-}
-
-bool etcd_is_healthy(const struct calls *calls)
-{
-    return !calls->leaderless_since && !node_is_removed(calls->config.node) &&
-           !node_is_unwritable(calls->config.node, calls->now) &&
-           state_level(node_state(calls->config.node)) >= 2;
-}
-
-void etcd_check_health(struct call *call)
-{
-    Etcd__HealthCheckResponse answer = ETCD__HEALTH_CHECK_RESPONSE__INIT;
-
-    answer.status = etcd_is_healthy(call->calls)
-                        ? ETCD__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
-                        : ETCD__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
-    etcd_reply(call, &answer.base);
 }
 
 void etcd_authenticate(struct call *call)

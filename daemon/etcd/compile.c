@@ -48,7 +48,7 @@ enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
         return ETCD_NO_KEY;
     }
     if (key.len > STATE_KEY_MAX || end.len > STATE_END_MAX) {
-        return ETCD_TOO_LARGE;
+        return ETCD_KEY_TOO_LONG;
     }
     return user_may_use(user, out) ? ETCD_OK : ETCD_DENIED;
 }
@@ -58,14 +58,15 @@ static ProtobufCBinaryData at_most(ProtobufCBinaryData bytes, size_t size)
     return (ProtobufCBinaryData){bytes.len < size ? bytes.len : size, bytes.data};
 }
 
-/* The span with the same keys whose bounds the state accepts. No key begins with the first
- * STATE_KEY_MAX bytes of a longer bound and is above them. */
-static struct span shorten(ProtobufCBinaryData key, ProtobufCBinaryData end, struct pool *pool)
+/* The span with the same keys, if no key is longer than `key_max`. None begins with that many bytes of
+ * a longer bound and is above them. */
+static struct span shorten(ProtobufCBinaryData key, ProtobufCBinaryData end, size_t key_max,
+                           struct pool *pool)
 {
-    struct span span = {key.data, end.data, (uint16_t)at_most(key, STATE_KEY_MAX).len,
-                        (uint16_t)at_most(end, STATE_END_MAX).len};
+    struct span span = {key.data, end.data, (uint16_t)at_most(key, key_max).len,
+                        (uint16_t)at_most(end, key_max + 1).len};
 
-    if (key.len <= STATE_KEY_MAX) {
+    if (key.len <= key_max) {
         return span;
     }
     const struct span below =
@@ -83,7 +84,7 @@ static enum etcd_failure compile_bounds(const struct compiler *c, ProtobufCBinar
     enum etcd_failure failure =
         compile_span(at_most(key, STATE_KEY_MAX), at_most(end, STATE_END_MAX), c->in->user, out);
 
-    *out = shorten(key, end, c->in->pool);
+    *out = shorten(key, end, c->out->key_max, c->in->pool);
     return failure;
 }
 
@@ -226,8 +227,8 @@ static enum etcd_failure compile_put(struct compiler *c, const Etcd__PutRequest 
                             .value = r->value.data,
                             .value_size = (uint32_t)r->value.len,
                             .lease = (uint64_t)r->lease};
-    enum etcd_failure failure = r->key.len > STATE_KEY_MAX
-                                    ? ETCD_TOO_LARGE
+    enum etcd_failure failure = r->key.len > c->out->key_max
+                                    ? ETCD_KEY_TOO_LONG
                                     : set_keys(c, r->key, (ProtobufCBinaryData){0}, to);
     if (failure) {
         return failure;
@@ -252,14 +253,15 @@ static enum etcd_failure compile_delete(struct compiler *c, const Etcd__DeleteRa
     return set_keys(c, r->key, r->range_end, to);
 }
 
-uint32_t compile_cut_delete(const Etcd__RequestOp *op, struct pool *pool, struct span parts[2])
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
+                            struct span parts[2])
 {
     const Etcd__DeleteRangeRequest *r = op->request_delete_range;
 
     if (op->request_case != ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
         return 0;
     }
-    const struct span keys = shorten(r->key, r->range_end, pool);
+    const struct span keys = shorten(r->key, r->range_end, key_max, pool);
     return own_cut(&keys, parts);
 }
 
@@ -269,7 +271,7 @@ static enum etcd_failure cut_delete(struct compiler *c, const Etcd__RequestOp *o
 {
     struct state_op part = ops[*ops_count - 1];
     struct span parts[2];
-    uint32_t count = compile_cut_delete(op, c->in->pool, parts);
+    uint32_t count = compile_cut_delete(op, c->out->key_max, c->in->pool, parts);
 
     if (count == 2 && *ops_count == STATE_OPS_MAX) {
         return ETCD_TOO_MANY_OPS;
@@ -414,6 +416,10 @@ static enum etcd_failure encode(struct compiler *c, uint32_t position)
     struct own_member mark;
 
     state_txn_init(&txn);
+    if (position == 0 && c->out->key_max == STATE_SHORT_KEY_MAX) {
+        txn.compares[txn.compares_count++] = STATE_KEYS_ARE_SHORT;
+        c->elements++;
+    }
     for (size_t i = 0; !failure && i < r->n_compare; i++) {
         failure = add_compare(c, r->compare[i], &txn);
     }
@@ -459,12 +465,12 @@ static bool has_duplicate(const struct compiler *c)
     return false;
 }
 
-enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
-                              struct compiled *out)
+static enum etcd_failure compile(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                                 size_t key_max, struct compiled *out)
 {
     struct compiler c = {.in = in, .out = out};
 
-    *out = (struct compiled){0};
+    *out = (struct compiled){.key_max = key_max};
     list(&c, request, (struct branch){0}, 1);
     for (uint32_t i = 0; i < c.txns_count; i++) {
         enum etcd_failure failure = list_children(&c, i);
@@ -481,4 +487,18 @@ enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct comp
         return ETCD_TOO_MANY_OPS;
     }
     return c.txns[0].failure || !has_duplicate(&c) ? c.txns[0].failure : ETCD_DUPLICATE_KEY;
+}
+
+/* Long bounds alone do not raise the level, which would end the way back to an earlier raftd. */
+enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct compile_setting *in,
+                              struct compiled *out)
+{
+    enum etcd_failure failure = compile(request, in, STATE_KEY_MAX, out);
+
+    if (failure || !out->writes || state_level(in->state) > 2 ||
+        state_txn_version(in->txn->data, in->txn->size) < 3) {
+        return failure;
+    }
+    return compile(request, in, STATE_SHORT_KEY_MAX, out) ? compile(request, in, STATE_KEY_MAX, out)
+                                                          : ETCD_OK;
 }

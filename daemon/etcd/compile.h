@@ -14,6 +14,7 @@ struct compiled {
     bool needs_contest;   /* it compares the lease of a contestant's key */
     bool marks_member;    /* if its compares hold, its last step is not the client's */
     bool used_state;      /* it is right only if the state was current */
+    size_t key_max; /* of its bounds. If they are short, it begins with STATE_KEYS_ARE_SHORT */
 };
 
 struct compile_setting {
@@ -30,7 +31,8 @@ enum etcd_failure compile_txn(const Etcd__TxnRequest *request, const struct comp
                               struct compiled *out);
 /* As own_cut(), for a valid operation. A delete with two parts becomes two operations. The parts
  * borrow from the operation and from the pool. */
-uint32_t compile_cut_delete(const Etcd__RequestOp *op, struct pool *pool, struct span parts[2]);
+uint32_t compile_cut_delete(const Etcd__RequestOp *op, size_t key_max, struct pool *pool,
+                            struct span parts[2]);
 /* The span borrows the bytes. Long ones are refused. */
 enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
                                const struct user *user, struct span *out);

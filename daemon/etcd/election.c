@@ -11,7 +11,7 @@ enum { UNRENEWED_TTL_MS = 60000 };
 static struct contestant *begin(struct call *call, ProtobufCBinaryData name)
 {
     if (name.len > STATE_NAME_MAX) {
-        etcd_fail(call, ETCD_TOO_LARGE);
+        etcd_fail(call, ETCD_NAME_TOO_LONG);
         return NULL;
     }
     return contestant_begin(call, name.data, name.len);
@@ -207,9 +207,8 @@ static void follow(struct call *call)
     }
     enum watch_found found = watch_read(call->watches->open, &budget, &event);
     if (found == WATCH_CANCELLED) {
-        if (contestant_watch(call)) {
-            tell(call, state_revision(call_state(call)));
-        }
+        contestant_watch(call);
+        tell(call, state_revision(call_state(call)));
     } else if (found != WATCH_EVENT) {
         call_wait(call, follow);
     } else if (seen->fence &&
@@ -227,7 +226,8 @@ static void caught_up(struct call *call)
 {
     if (call->code) {
         call_sleep(call, call->calls->now + CONTESTANT_AGAIN_MS, catch_up);
-    } else if (!call_blocks(call, caught_up) && contestant_watch(call)) {
+    } else if (!call_blocks(call, caught_up)) {
+        contestant_watch(call);
         tell(call, state_revision(call_state(call)));
     }
 }

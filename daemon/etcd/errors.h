@@ -20,9 +20,10 @@ enum grpc_code {
 /* The `detail` of a struct call_error. */
 enum etcd_failure {
     ETCD_OK,
-    ETCD_MALFORMED, /* these three have the text of the error */
+    ETCD_MALFORMED, /* these four have the text of the error */
     ETCD_LEFT_OUT,
     ETCD_NOT_MOVED,
+    ETCD_BELOW_LEVEL_3,
     ETCD_NO_KEY,
     ETCD_KEY_NOT_FOUND,
     ETCD_VALUE_PROVIDED,
@@ -30,11 +31,14 @@ enum etcd_failure {
     ETCD_TOO_MANY_OPS,
     ETCD_DUPLICATE_KEY,
     ETCD_TOO_LARGE,
+    ETCD_KEY_TOO_LONG,
+    ETCD_NAME_TOO_LONG,
     ETCD_NO_USER,
     ETCD_WRONG_SECRET,
     ETCD_NEGATIVE_LEASE,
     ETCD_NO_LEASE,
     ETCD_NO_PATH,
+    ETCD_NO_SERVICE,
     ETCD_DENIED,
     ETCD_BROWSER,
     ETCD_BAD_TOKEN,

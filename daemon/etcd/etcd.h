@@ -31,6 +31,7 @@ const struct etcd_method *etcd_find_rpc(const char *path, size_t size);
 
 struct etcd_context {  /* the `context` of the entrance */
     int64_t compacted; /* the revision of the last compaction; -1: none */
+    bool is_healthy;   /* in the last turn */
     /* Appends the token of this user. */
     enum etcd_failure (*log_in)(void *arg, const struct call *call, const char *name,
                                 const char *secret, struct buf *token);
@@ -42,6 +43,7 @@ struct etcd_status etcd_status_of(const struct etcd_method *method, const struct
                                   const struct call_error *error);
 
 bool etcd_is_healthy(const struct calls *calls); /* for /health, and gRPC's own health check */
+void etcd_health_turn(struct entrance *port);    /* wakes the streams that watch it */
 
 void *etcd_new(struct pool *pool, const ProtobufCMessageDescriptor *type); /* an empty message */
 

@@ -18,6 +18,7 @@ void etcd_reply(struct call *call, const ProtobufCMessage *message);
 void etcd_reply_within(struct call *call, const ProtobufCMessage *message, size_t size_max);
 void etcd_reply_header(struct call *call); /* or the failure of its write */
 void etcd_fail(struct call *call, enum etcd_failure failure);
+void etcd_fail_with_why(struct call *call, enum etcd_failure failure); /* of the node's answer */
 bool etcd_failed(struct call *call); /* as call_failed(), but a failed compare is an answer */
 
 call_step etcd_operate; /* kv.c: each request that a RequestOp can hold */
@@ -29,6 +30,7 @@ call_step etcd_keep_alive; /* keepalive.c */
 call_step etcd_campaign, etcd_proclaim, etcd_resign, etcd_leader, etcd_observe; /* election.c */
 call_step etcd_lock, etcd_unlock;
 call_step etcd_members, etcd_status, etcd_nothing, etcd_authenticate; /* cluster.c */
-call_step etcd_move_leader, etcd_check_health;
+call_step etcd_move_leader;
+call_step etcd_check_health, etcd_watch_health; /* health.c */
 
 #endif

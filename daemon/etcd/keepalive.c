@@ -5,8 +5,7 @@
 #include "call/calls.h"
 #include "etcd/handlers.h"
 
-/* Parts of one stream, and of all streams of an entrance. The second is half of what the node takes.
- * A stream may always have one. */
+/* Parts of one stream, and of all streams of an entrance. A stream may always have one. */
 enum { STREAM_PARTS_MAX = 1024, ENTRANCE_PARTS_MAX = 2048 };
 
 struct renewal { /* of one request. It lies in the pool of that request */

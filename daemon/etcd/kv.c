@@ -17,6 +17,7 @@ struct kv_call {
     Etcd__RequestOp op;
     bool has_read;       /* the state has all that was committed before the call */
     bool marks_member;   /* as in struct compiled */
+    size_t key_max;      /* the same */
     const uint8_t *read; /* the encoded transaction, if it only reads */
     size_t read_size;
     struct state_answer *below; /* what the first of two deletes has found */
@@ -26,6 +27,17 @@ struct kv_call {
 static const Etcd__RequestOp *op_of(const struct call *call)
 {
     return &((const struct kv_call *)call->own)->op;
+}
+
+static bool is_shortened(const struct call *call)
+{
+    return ((const struct kv_call *)call->own)->key_max < STATE_KEY_MAX;
+}
+
+static uint32_t cut_delete(struct call *call, const Etcd__RequestOp *op, struct span parts[2])
+{
+    return compile_cut_delete(op, ((const struct kv_call *)call->own)->key_max,
+                              &call->calls->scratch, parts);
 }
 
 /* ---- The answer to one operation ---- */
@@ -133,7 +145,7 @@ static uint32_t add_step(const struct found *whole, struct level *in,
                       etcd_message(call, &etcd__response_header__descriptor),
                       whole->size};
     struct span parts[2];
-    bool is_cut = compile_cut_delete(f.op, &call->calls->scratch, parts) == 2;
+    bool is_cut = cut_delete(call, f.op, parts) == 2;
 
     if (is_cut) {
         f.step.count += step[1].count;
@@ -234,7 +246,7 @@ static void delete_part(struct call *call, uint32_t number, call_step *next)
     bool wants_keys = op_of(call)->request_delete_range->prev_kv;
     struct span parts[2];
 
-    rd_assert(compile_cut_delete(op_of(call), &call->calls->scratch, parts) == 2);
+    rd_assert(cut_delete(call, op_of(call), parts) == 2);
     const struct state_op op = {.type = STATE_OP_DELETE,
                                 .flags =
                                     wants_keys ? STATE_IN_PARTS | STATE_PREVIOUS : STATE_IN_PARTS,
@@ -242,7 +254,7 @@ static void delete_part(struct call *call, uint32_t number, call_step *next)
                                 .key_size = parts[number].key_size,
                                 .end = parts[number].end,
                                 .end_size = parts[number].end_size};
-    call_write(call, state_txn_of(NULL, &op), next);
+    call_write(call, state_txn_of(is_shortened(call) ? &STATE_KEYS_ARE_SHORT : NULL, &op), next);
 }
 
 static void deleted_above(struct call *call)
@@ -271,14 +283,20 @@ static void deleted_below(struct call *call)
     }
 }
 
+static void compile_and_run(struct call *call);
+
 /* A delete that was cut around raftd's own keys is two operations, and only a single one may take
  * several entries. */
 static void written(struct call *call)
 {
     struct span parts[2];
 
-    if (call->code == -RD_ETOO_LARGE &&
-        compile_cut_delete(op_of(call), &call->calls->scratch, parts) == 2) {
+    if (call->code == -RD_ETOO_LARGE && is_shortened(call) && state_level(call_state(call)) > 2) {
+        call->code = 0;
+        compile_and_run(call);
+        return;
+    }
+    if (call->code == -RD_ETOO_LARGE && cut_delete(call, op_of(call), parts) == 2) {
         delete_part(call, 0, deleted_below);
         return;
     }
@@ -317,6 +335,7 @@ static void compile_and_run(struct call *call)
         compile_txn(is_txn(call) ? op->request_txn : &single, &in, &compiled);
     call->kind = failure || compiled.writes ? call->kind : CALL_READ;
     own->marks_member = compiled.marks_member;
+    own->key_max = compiled.key_max;
     if (failure) {
         etcd_fail(call, failure);
     } else if (compiled.used_state && !own->has_read &&

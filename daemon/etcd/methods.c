@@ -9,6 +9,7 @@
     {path, rpc, NULL, {0}, 0, "raftd does not have this call; " instead}
 #define SERVER "/etcdserverpb."
 #define ELECTION "/v3electionpb.Election/"
+#define HEALTH "/grpc.health.v1.Health/"
 #define LOCK "/v3lockpb.Lock/"
 
 /* In the order of the manual. A path that ends with a slash stands for all that begin with it. */
@@ -27,7 +28,7 @@ const struct etcd_method etcd_methods[] = {
     {"watch", SERVER "Watch/Watch", TAKES(watch_request), RUN(etcd_watch, UNCOUNTED, METHOD_STREAM | METHOD_MANY | METHOD_HELD), 0,
      "A stream of the changes of keys."},
 
-    {"lease/grant", SERVER "Lease/LeaseGrant", TAKES(lease_grant_request), RUN(etcd_grant, WRITE, 0), 0,
+    {"lease/grant", SERVER "Lease/LeaseGrant", TAKES(lease_grant_request), RUN(etcd_grant, WRITE, METHOD_SETTLES), 0,
      "Makes a lease. Its TTL is at least 2 s and 4 election timeouts."},
     {"lease/revoke", SERVER "Lease/LeaseRevoke", TAKES(lease_id), RUN(etcd_revoke, WRITE, METHOD_URGENT), 0,
      "Ends a lease and deletes its keys."},
@@ -107,15 +108,20 @@ const struct etcd_method *etcd_find(const char *path)
 
 const struct etcd_method *etcd_find_rpc(const char *path, size_t size)
 {
-    static const struct etcd_method health = {.rpc = "/grpc.health.v1.Health/Check",
-                                              .request = TAKES(empty),
-                                              .method = LOCAL(etcd_check_health),
-                                              .flags = ETCD_PUBLIC};
+    static const struct etcd_method health[] = {{NULL, HEALTH "Check", TAKES(health_check_request),
+                                                 LOCAL(etcd_check_health), ETCD_PUBLIC, NULL},
+                                                {NULL,
+                                                 HEALTH "Watch",
+                                                 TAKES(health_check_request),
+                                                 {etcd_watch_health, CALL_UNCOUNTED, METHOD_STREAM},
+                                                 ETCD_PUBLIC,
+                                                 NULL}};
 
     for (const struct etcd_method *m = etcd_methods; m < etcd_methods + METHODS; m++) {
         if (stands_for(m->rpc, path, size)) {
             return m;
         }
     }
-    return stands_for(health.rpc, path, size) ? &health : NULL;
+    const struct etcd_method *m = &health[stands_for(health[1].rpc, path, size)];
+    return stands_for(m->rpc, path, size) ? m : NULL;
 }

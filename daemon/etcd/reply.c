@@ -80,8 +80,22 @@ void etcd_fail(struct call *call, enum etcd_failure failure)
     call_end(call, &error);
 }
 
+void etcd_fail_with_why(struct call *call, enum etcd_failure failure)
+{
+    struct buf *why = call_text(call);
+
+    buf_printf(why, "raftd: %s", call->why);
+    call_end(call,
+             &(struct call_error){.code = call->code, .why = buf_str(why), .detail = failure});
+}
+
+/* Only the gate to level 3 refuses a write as too large before it is in the log. */
 bool etcd_failed(struct call *call)
 {
+    if (call->code == -RD_ETOO_LARGE && call->result.index == 0) {
+        etcd_fail_with_why(call, ETCD_BELOW_LEVEL_3);
+        return true;
+    }
     return call->code != -RD_ECONFLICT && call_failed(call);
 }
 

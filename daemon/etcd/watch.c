@@ -2,6 +2,8 @@
  *
  * Go resumes all watches of a stream after the revision of a progress answer. So no event up to that
  * revision may follow the answer, no later event may precede it, and no watch may start later. */
+#include <string.h>
+
 #include "base/err.h"
 #include "call/calls.h"
 #include "etcd/compile.h"
@@ -259,6 +261,16 @@ static void send_created(struct call *call, int64_t id, const char *refusal)
     call_send(call, &answer->base);
 }
 
+/* etcd's libraries wait for a lock with a watch of one key in its line. That key may be gone by now. */
+static bool waits_for_lock(const struct call *call, const Etcd__WatchCreateRequest *request)
+{
+    const uint8_t *key = request->key.data;
+    const uint8_t *slash =
+        request->key.len && !request->range_end.len ? memrchr(key, '/', request->key.len) : NULL;
+
+    return slash && state_line(call_state(call), key, (size_t)(slash - key)).length > 0;
+}
+
 static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRequest *request,
                                     struct watch_wish wish)
 {
@@ -271,8 +283,10 @@ static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRe
     }
     wish.start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
     s->has_new_watch |= wish.start == 0;
-    struct watcher *w = watchers_open(&s->all, call, request->watch_id, wish);
+    struct watcher *w =
+        watchers_open(&s->all, call, request->watch_id, wish, waits_for_lock(call, request));
     if (!w) {
+        call->entrance->has_reached[LIMIT_WATCHES] = true;
         return ETCD_TOO_MANY;
     }
     w->prev_kv = request->prev_kv;
@@ -334,7 +348,8 @@ static void leave(struct call *call)
     if (call->calls->now < s->leaves_at) {
         call_sleep(call, s->leaves_at, leave);
     } else {
-        call_fail(call, -RD_ETOO_MANY, call_too_many_watches);
+        call_fail(call, -RD_ETOO_MANY,
+                  "too many watches are open: try again, or raise [api] max_streams");
     }
 }
 
@@ -342,7 +357,7 @@ static void leave(struct call *call)
  * was refused, but it takes a whole stream to the next member. It does not pause before that. */
 static bool may_fit_elsewhere(const struct call *call, const struct stream *s)
 {
-    return call->is_duplex && !s->has_new_watch && s->all.count < WATCHES_MAX;
+    return call->is_duplex && !s->has_new_watch && s->all.count < s->all.seats->max;
 }
 
 /* Over gRPC, the other watches of the stream belong to other parts of the application. */
@@ -427,17 +442,30 @@ static void done(struct call *call)
     watchers_done(&s->all);
 }
 
+static void begin(struct call *call)
+{
+    const Etcd__WatchRequest *first = call_request(call);
+    bool creates =
+        first && first->request_union_case == ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+
+    if (call->is_held || call_hold(call, creates && waits_for_lock(call, first->create_request))) {
+        (first ? take_request : serve)(call);
+    } else {
+        call_refuse_held(call, begin);
+    }
+}
+
 /* It begins without asking the leader. So a watch after a read misses as little as possible, and
  * works without a quorum. */
 void etcd_watch(struct call *call)
 {
     struct stream *s = call_own(call, sizeof *s, done);
 
-    watchers_init(&s->all);
+    watchers_init(&s->all, &call->entrance->watches);
     TAILQ_INIT(&s->ready);
     TAILQ_INIT(&s->parked);
     s->ceiling = NO_CEILING;
     s->notices_at = call->calls->now + NOTICE_MS;
     call->on_ready = on_ready;
-    (call->inputs_count > 0 ? take_request : serve)(call);
+    begin(call);
 }

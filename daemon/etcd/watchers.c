@@ -1,5 +1,7 @@
 #include "etcd/watchers.h"
 
+enum { SEAT_BYTES = 1024 }; /* a watch with longer bounds takes more seats */
+
 static int by_id(const struct watcher *a, const struct watcher *b)
 {
     return TREE_ORDER(a->id, b->id);
@@ -21,14 +23,17 @@ TREE_FUNCTIONS(watcher_ids, watcher, by_id, by_id)
 TREE_FUNCTIONS(watcher_places, watcher, by_place, by_place)
 TREE_CLEAR(watcher_ids, watcher, by_id, watcher_free)
 
-void watchers_init(struct watchers *all)
+void watchers_init(struct watchers *all, struct seats *seats)
 {
-    *all = (struct watchers){0};
+    *all = (struct watchers){.seats = seats};
     TAILQ_INIT(&all->early);
 }
 
 void watchers_done(struct watchers *all)
 {
+    for (struct watcher *w = NULL; (w = watchers_each(all, w)) != NULL;) {
+        seats_leave(all->seats, &w->seat);
+    }
     watcher_ids_clear(&all->ids);
 }
 
@@ -80,17 +85,19 @@ static uint32_t free_place(struct watchers *all)
 }
 
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
-                              struct watch_wish wish)
+                              struct watch_wish wish, bool is_for_lock)
 {
-    uint32_t place = free_place(all);
+    struct seat seat =
+        call_seat(call, (uint8_t)(1 + (wish.span.key_size + wish.span.end_size) / SEAT_BYTES));
 
-    wish.token = call->token + place;
-    struct watch *open = watch_open(state_watches(call_state(call)), &wish);
-    if (!open) {
+    if (!seats_take(all->seats, &seat, is_for_lock)) {
         return NULL;
     }
+    uint32_t place = free_place(all);
+    wish.token = call->token + place;
+    struct watch *open = watch_open(state_watches(call_state(call)), &wish);
     struct watcher *w = mem_alloc(sizeof *w);
-    *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .place = place};
+    *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .place = place, .seat = seat};
     all->count++;
     RB_INSERT(watcher_ids, &all->ids, w);
     RB_INSERT(watcher_places, &all->places, w);
@@ -108,6 +115,7 @@ void watchers_close(struct watchers *all, struct watcher *w)
     }
     watcher_enqueue(w, NULL);
     all->count--;
+    seats_leave(all->seats, &w->seat);
     RB_REMOVE(watcher_ids, &all->ids, w);
     RB_REMOVE(watcher_places, &all->places, w);
     watcher_free(w);

@@ -17,6 +17,7 @@ struct watcher {
     int64_t id;
     uint32_t place;     /* the lower part of its token */
     uint64_t waits_for; /* the revision before its start, if the node may not have it yet; else 0 */
+    struct seat seat;
     bool prev_kv, fragment, progress_notify;
     bool is_notice_due;
 };
@@ -25,15 +26,16 @@ struct watchers {
     RB_HEAD(watcher_ids, watcher) ids;
     RB_HEAD(watcher_places, watcher) places;
     struct watcher_queue early; /* those with `waits_for` */
+    struct seats *seats;
     int64_t next_id;
     uint32_t next_place, count;
 };
 
-void watchers_init(struct watchers *all);
+void watchers_init(struct watchers *all, struct seats *seats);
 void watchers_done(struct watchers *all);
 /* With the id 0, it chooses a free one. Another id must be free. NULL: the node has too many. */
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
-                              struct watch_wish wish);
+                              struct watch_wish wish, bool is_for_lock);
 void watchers_close(struct watchers *all, struct watcher *w);
 struct watcher *watchers_find(struct watchers *all, int64_t id); /* NULL: none */
 struct watcher *watchers_at(struct watchers *all, uint32_t place);

@@ -10,8 +10,19 @@
 
 enum { SPARE_BYTES = 1 << 20, LITTLE_SEND_BUFFER = 16 << 10 };
 
+void http_conn_time(struct http_conn *c, bool is_timed)
+{
+    if (is_timed && !c->is_timed) {
+        TAILQ_INSERT_TAIL(&c->http->timed, c, timed);
+    } else if (!is_timed && c->is_timed) {
+        TAILQ_REMOVE(&c->http->timed, c, timed);
+    }
+    c->is_timed = is_timed;
+}
+
 void http_conn_wake(struct http_conn *c)
 {
+    http_conn_time(c, true);
     if (!c->is_ready) {
         c->is_ready = true;
         c->http->ready_count++;
@@ -33,6 +44,8 @@ void http_conn_enter(struct http_conn *c, enum conn_phase phase)
     c->phase = phase;
     c->patience_ms = phase == CONN_ASKS ? c->http->config.idle_ms : HTTP_STALL_MS;
     c->since = 0;
+    http_conn_time(c, true);
+    http_conn_place(c, true);
     if (phase != CONN_WAITS && phase != CONN_STREAMS) {
         c->http->received -= c->received;
         c->received = 0;
@@ -109,7 +122,7 @@ ssize_t http_conn_send(struct http_conn *c)
 
 /* ---- The end ---- */
 
-void http_conn_end_session(struct http_conn *c)
+static void end_session(struct http_conn *c)
 {
     void *session = c->session;
 
@@ -118,6 +131,13 @@ void http_conn_end_session(struct http_conn *c)
         c->http->config.http2->closed(session);
         c->is_paused = c->session_has_more = false;
     }
+}
+
+void http_conn_dismiss(struct http_conn *c)
+{
+    end_session(c);
+    http_conn_enter(c, CONN_DISCARDS);
+    c->is_last = true;
 }
 
 static void end_request(struct http_conn *c)
@@ -142,8 +162,11 @@ void http_conn_close(struct http_conn *c)
         (void)http_conn_send(c);
     }
     end_request(c);
-    http_conn_end_session(c);
+    end_session(c);
     http_conn_rest(c);
+    http_conn_time(c, false);
+    http_conn_place(c, false);
+    h->admitted -= !c->is_guest;
     TAILQ_REMOVE(&h->conns, c, link);
     h->conns_count--;
     h->unsent -= http_conn_unsent(c);

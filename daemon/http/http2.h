@@ -21,7 +21,7 @@ struct http2_handler {
      * bytes, or a little more. Then it runs again when the client has taken them. False: the
      * connection ends when `out` is sent. */
     bool (*write)(void *session, struct buf *out, size_t room);
-    /* It has no stream, so it may be closed to make room for a new connection. */
+    /* It has no stream, so as a guest it may have to make room for another one. */
     bool (*is_idle)(const void *session);
     void (*closed)(void *session); /* the connection is not used again */
 };

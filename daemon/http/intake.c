@@ -20,7 +20,9 @@ static const struct http_refusal refusals[] = {
     [HTTP_UNKNOWN_METHOD] = {501, -RD_EINVALID, "raftd does not know this method"},
     [HTTP_UNKNOWN_EXPECT] = {417, -RD_EINVALID, "raftd knows only Expect: 100-continue"},
     [HTTP_NO_BODY] = {413, -RD_ETOO_LARGE, "this port is read-only: send no body"},
-    [HTTP_LONG_HEAD] = {400, -RD_EINVALID, "the path and the headers are above the limit of 8 KiB"},
+    [HTTP_LONG_HEAD] =
+        {400, -RD_EINVALID,
+         "the path and the headers are above the limit of 8 KiB, or 15 KiB on the [api] port"},
     [HTTP_TOO_GREEDY] = {400, -RD_EINVALID,
                          "the request has more than 128 lines of headers, or broken chunks"},
     [HTTP_TOO_LARGE] = {413, -RD_ETOO_LARGE,
@@ -103,17 +105,32 @@ static void refuse_protocol(struct http_conn *c, bool is_tls)
 
 /* ---- Requests ---- */
 
+static void begin_session(struct http_conn *c)
+{
+    const struct http_server_config *config = &c->http->config;
+    struct http_conn *instead_of;
+
+    if (!places_find_for_session(c, &instead_of)) {
+        give_up(c, HTTP_NO_ROOM);
+        return;
+    }
+    if (instead_of) {
+        http_conn_dismiss(instead_of);
+        http_conn_wake(instead_of);
+    }
+    request_free(c->request);
+    http_conn_enter(c, CONN_HTTP2);
+    c->session = config->http2->open(config->http2_user, c);
+}
+
 /* An incomplete first line is read again with the next bytes, so the preface may come in parts. */
 static void choose_protocol(struct http_conn *c, const struct cursor *in)
 {
-    const struct http_server_config *config = &c->http->config;
     size_t size = strlen(HTTP2_PREFACE);
     bool is_http2 = in->left >= size && memcmp(in->data, HTTP2_PREFACE, size) == 0;
 
-    if (is_http2 && config->http2) {
-        request_free(c->request);
-        http_conn_enter(c, CONN_HTTP2);
-        c->session = config->http2->open(config->http2_user, c);
+    if (is_http2 && c->http->config.http2) {
+        begin_session(c);
     } else if (is_http2 || in->data[0] == TLS_HANDSHAKE) {
         refuse_protocol(c, !is_http2);
     }
@@ -136,6 +153,7 @@ static void hand_over(struct http_conn *c)
 
     h->requests++;
     c->is_used = true;
+    (void)http_admits(c, false);
     r->method = method_of(r->message.method);
     http_conn_enter(c, CONN_WAITS);
     r->owner = h->config.on_request(h->config.user, r);
@@ -160,7 +178,9 @@ void intake_read(struct http_conn *c, struct cursor *in)
 {
     if (!c->request) {
         c->request = request_new(c);
-        c->since = c->is_used ? 0 : c->since;
+        if (c->is_used) {
+            http_conn_enter(c, CONN_ASKS); /* its time begins anew */
+        }
         c->patience_ms = HTTP_REQUEST_MS;
     }
     struct http_message *m = &c->request->message;

@@ -39,6 +39,9 @@ enum conn_phase {
 struct http_conn {
     TAILQ_ENTRY(http_conn) link;
     TAILQ_ENTRY(http_conn) ready; /* in http->ready, while is_ready */
+    TAILQ_ENTRY(http_conn) timed; /* in http->timed, while is_timed */
+    TAILQ_ENTRY(http_conn) placed;
+    struct http_line *place; /* NULL: it does not have to make room for others */
     struct http_server *http;
     int fd;
     struct event readable, writable;
@@ -55,7 +58,7 @@ struct http_conn {
     mono_ms since;        /* when its patience began; 0: at the next sweep */
     mono_ms behind_since; /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
     char begin[16];       /* the first bytes of the present request */
-    bool is_ready, is_reading, is_writing;
+    bool is_ready, is_timed, is_reading, is_writing, is_guest;
     bool is_full;      /* its socket takes nothing now */
     bool is_used;      /* it has sent a request, so its protocol is chosen */
     bool has_ended;    /* the client sends no more */
@@ -64,6 +67,11 @@ struct http_conn {
     bool is_paused, session_has_more;
 };
 TAILQ_HEAD(http_conns, http_conn);
+
+struct http_line { /* in the order in which they entered their phase */
+    struct http_conns conns;
+    uint32_t count;
+};
 
 struct http_request {
     struct http_server *http;
@@ -87,8 +95,13 @@ struct http_server {
     mono_ms now;             /* time of the turn */
     struct http_conns conns; /* oldest first */
     struct http_conns ready; /* those that the next flush looks at */
+    struct http_conns timed; /* those that the next sweep looks at */
+    struct http_line spare, guests,
+        guest_sessions; /* the first two speak HTTP/1.1, or nothing yet */
     uint32_t conns_count, ready_count;
-    mono_ms sweep_at;
+    uint32_t admitted; /* connections that are no guests */
+    mono_ms sweep_at, swapped_at;
+    bool was_full, expects_clients;
     size_t received, unsent; /* of all connections */
     size_t turn_bytes;       /* read since the last turn */
     uint32_t turns_needed;   /* counts down after the last progress of a large transfer */
@@ -99,17 +112,25 @@ struct http_server {
     size_t spare_bytes; /* of spare_bufs */
     time_t date_at;
     char date[48]; /* the header's line */
-    struct log_limit secrets_limit, protocols_limit, room_limit;
+    struct log_limit secrets_limit, protocols_limit;
     uint64_t requests, refused, cut_off;
     uint8_t piece[HTTP_READ_MAX]; /* all connections are read into it */
 };
 
+/* places.c */
+void http_conn_place(struct http_conn *c, bool stays);
+struct http_conn *places_surplus(const struct http_server *h); /* has to be closed; NULL: none */
+/* For a connection that begins HTTP/2. False: there is none. `instead_of` has to go, or is NULL. */
+bool places_find_for_session(struct http_conn *c, struct http_conn **instead_of);
+
 /* conn.c */
+void http_conn_time(struct http_conn *c,
+                    bool is_timed);        /* the next sweep looks at it, or does not */
 void http_conn_close(struct http_conn *c); /* sends what the socket takes now, and frees it */
 void http_conn_enter(struct http_conn *c, enum conn_phase phase);
-void http_conn_wake(struct http_conn *c); /* the next flush looks at it */
-void http_conn_rest(struct http_conn *c); /* it does not */
-void http_conn_end_session(struct http_conn *c);
+void http_conn_wake(struct http_conn *c);    /* the next flush looks at it */
+void http_conn_rest(struct http_conn *c);    /* it does not */
+void http_conn_dismiss(struct http_conn *c); /* ends its session, and then the connection */
 void http_borrow(struct http_server *h, struct buf *b); /* a spare buffer, if `b` has no memory */
 void http_give_back(struct http_server *h, struct buf *b);
 size_t http_conn_unsent(const struct http_conn *c);

@@ -253,7 +253,7 @@ static enum http_problem read_first_line(struct http_message *m, const char *lin
 {
     const http_parser *p = m->parser;
     const size_t end = without_blanks(line, size);
-    char plain[HTTP_HEADERS_MAX + 1];
+    char plain[HTTP_KEY_HEADERS_MAX + 1];
 
     for (size_t i = 0; i < end; i++) {
         plain[i] = (char)(line[i] == '\t' || (uint8_t)line[i] > 127 ? '|' : line[i]);
@@ -348,13 +348,13 @@ static bool read_chunk_line(struct http_message *m, const char *line, size_t siz
 }
 
 /* Takes nothing if the line is not complete. */
-static enum http_problem read_line(struct http_message *m, struct cursor *in)
+static enum http_problem read_line(struct http_message *m, struct cursor *in, size_t size_max)
 {
     const uint8_t *end = memchr(in->data, '\n', in->left);
     size_t size = end ? (size_t)(end - in->data) + 1 : in->left;
     bool is_field = m->part == PART_HEAD || m->part == PART_TRAILERS;
 
-    if (size + (is_field ? m->line_bytes : 0) > HTTP_HEADERS_MAX) {
+    if (size + (is_field ? m->line_bytes : 0) > size_max) {
         return m->part == PART_HEAD ? HTTP_LONG_HEAD : HTTP_TOO_GREEDY;
     }
     if (!end) {
@@ -391,7 +391,8 @@ enum http_problem message_read(struct http_message *m, struct cursor *in, uint32
     for (size_t took = 1; !problem && took > 0 && in->left > 0 && m->part != PART_DONE;) {
         size_t before = in->left;
 
-        problem = m->left ? read_data(m, in) : read_line(m, in);
+        problem = m->left ? read_data(m, in)
+                          : read_line(m, in, body_max ? HTTP_KEY_HEADERS_MAX : HTTP_HEADERS_MAX);
         took = before - in->left;
         m->size += took;
         if (!problem &&

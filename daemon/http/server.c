@@ -15,7 +15,7 @@
     "HTTP/1.1 400 Bad Request\r\nCache-Control: no-store\r\nContent-Type: text/plain; "            \
     "charset=utf-8\r\nConnection: close\r\n\r\n" PLAIN_TEXT
 
-enum { BACKLOG = 1024 };
+enum { BACKLOG = 4096 }; /* the clients of a member that has died come all at once */
 
 _Static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
                "a listener has space for all addresses, and for the inherited sockets");
@@ -127,56 +127,35 @@ static mono_ms patience(const struct http_conn *c)
     return c->is_used && !c->request ? 0 : HTTP_SWEEP_MS;
 }
 
-static bool may_make_room(const struct http_conn *c)
-{
-    return c->phase == CONN_HTTP2 ? c->http->config.http2->is_idle(c->session)
-                                  : c->phase != CONN_WAITS && c->phase != CONN_STREAMS;
-}
-
-/* The connection that has been idle, sending a request or taking its answer for the longest time;
- * NULL: there is none. */
-static struct http_conn *slowest(struct http_server *h)
-{
-    struct http_conn *found = NULL;
-    struct http_conn *c;
-
-    TAILQ_FOREACH (c, &h->conns, link) {
-        if ((!found || c->since < found->since) && may_make_room(c)) {
-            found = c;
-        }
-    }
-    return found;
-}
-
-/* A client of gRPC connects again at once, and tells nobody. */
-static void log_no_room(struct http_server *h)
-{
-    uint32_t suppressed;
-
-    if (h->config.http2 && log_limit_allows(&h->room_limit, 1, h->now, &suppressed)) {
-        log_warning("api", "too many connections are open, so idle ones are closed",
-                    LOG_U64("limit", h->config.connections_max),
-                    LOG_STR("do", "raise [api] max_streams"), LOG_U64("suppressed", suppressed));
-    }
-}
-
+/* A connection without a time limit leaves the list until it is used again. */
 static void sweep_run(struct http_server *h)
 {
-    struct http_conn *c, *next;
-
-    for (c = TAILQ_FIRST(&h->conns); c; c = next) {
-        next = TAILQ_NEXT(c, link);
+    for (struct http_conn *c = TAILQ_FIRST(&h->timed), *next; c; c = next) {
+        next = TAILQ_NEXT(c, timed);
         c->since = c->since ? c->since : h->now;
         if ((owes(c) && h->now >= c->since + patience(c)) || is_in_the_way(c)) {
             h->cut_off += c->phase != CONN_ASKS && !has_all(c);
             turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
+        } else {
+            http_conn_time(c, c->is_ready || (owes(c) && patience(c) != UINT32_MAX));
         }
     }
-    while (h->conns_count > h->config.connections_max && (c = slowest(h)) != NULL) {
-        log_no_room(h);
-        turn_away(c, HTTP_NO_ROOM);
-    }
-    h->sweep_at = h->conns_count ? h->now + HTTP_SWEEP_MS : UINT64_MAX;
+    h->sweep_at = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
+}
+
+bool http_server_is_full(const struct http_server *h)
+{
+    return h->was_full || h->conns_count > h->config.connections_max;
+}
+
+bool http_server_lacks_memory(const struct http_server *h)
+{
+    return h->received > HTTP_MEMORY_MAX || http_server_is_crowded(h);
+}
+
+void http_server_expect_clients(struct http_server *h, bool expects)
+{
+    h->expects_clients = expects;
 }
 
 /* ---- Life ---- */
@@ -193,6 +172,10 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
     h->sweep_at = UINT64_MAX;
     TAILQ_INIT(&h->conns);
     TAILQ_INIT(&h->ready);
+    TAILQ_INIT(&h->timed);
+    TAILQ_INIT(&h->spare.conns);
+    TAILQ_INIT(&h->guests.conns);
+    TAILQ_INIT(&h->guest_sessions.conns);
     if (config->tls) {
         h->tunnels = tunnels_new(base, config->tls, PLAIN_ANSWER, config->http2 != NULL);
     }
@@ -239,6 +222,9 @@ void http_server_set_tls(struct http_server *h, struct tls_context *tls)
 void http_server_drain(struct http_server *h)
 {
     h->is_draining = true;
+    for (struct http_conn *c = TAILQ_FIRST(&h->conns); c; c = TAILQ_NEXT(c, link)) {
+        http_conn_time(c, true);
+    }
     listener_hold(h->listener, true);
     for (int i = 0; i < h->own_sockets; i++) {
         listener_accept(h->listener, h->listener->fds[i], BACKLOG + 1);
@@ -254,15 +240,18 @@ bool http_server_is_drained(const struct http_server *h)
 
 void http_server_turn(struct http_server *h, mono_ms now)
 {
-    bool is_first = h->conns_count && h->sweep_at == UINT64_MAX;
+    struct http_conn *surplus;
 
     h->now = now;
+    h->was_full = false;
     h->turns_needed -= h->turns_needed > 0;
     h->turn_bytes = 0;
     http_server_flush(h);
-    if (is_first || now >= h->sweep_at || h->is_draining ||
-        h->conns_count > h->config.connections_max) {
+    if (h->sweep_at == UINT64_MAX || now >= h->sweep_at || h->is_draining) {
         sweep_run(h);
+    }
+    while ((surplus = places_surplus(h)) != NULL) {
+        turn_away(surplus, HTTP_NO_ROOM);
     }
     if (h->tunnels) { /* after the answers, because handshakes take time */
         tunnels_turn(h->tunnels);
@@ -278,8 +267,9 @@ bool http_server_needs_turns(const struct http_server *h)
 mono_ms http_server_due(const struct http_server *h)
 {
     bool has_work = h->ready_count > 0 || (h->tunnels && tunnels_has_work(h->tunnels));
+    mono_ms latest = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
 
-    return has_work ? h->now : h->sweep_at;
+    return has_work ? h->now : mono_earlier(h->sweep_at, latest);
 }
 
 void http_server_stats(const struct http_server *h, struct http_stats *out)

@@ -3,8 +3,11 @@
  *
  * Threads:   loop thread only.
  * Limits:    `body_max` and those of bounds.h for a request.
- *            If more than `connections_max` connections are open, the server closes the one that
- *            has been idle, sending a request or reading an answer for the longest time.
+ *            If more than `connections_max` connections are open, the server closes the one of
+ *            HTTP/1.1 that has been idle, sending a request or reading an answer for the longest
+ *            time. If there is none, up to `guests_max` newcomers stay as guests: the server's user
+ *            gives them nothing that lasts. Beyond that, a newcomer with HTTP/2 is refused before its
+ *            handshake. From time to time it takes the place of an idle guest instead.
  *            A client is also disconnected if it does not send a whole request within
  *            HTTP_REQUEST_MS, does not take a whole answer within HTTP_STALL_MS, or reads nothing
  *            of a stream for HTTP_STALL_MS.
@@ -67,7 +70,7 @@ struct http_refusal { /* of a request that the server's user has not seen, or ca
 
 struct http_server_config {
     struct http_listen listen;
-    uint32_t connections_max;
+    uint32_t connections_max, guests_max;
     uint32_t body_max;
     uint32_t idle_ms;        /* from an answer to the next request */
     struct tls_context *tls; /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
@@ -98,8 +101,12 @@ bool http_server_is_drained(const struct http_server *h);
 void http_server_turn(struct http_server *h, mono_ms now); /* once per turn, outside callbacks */
 /* Sends what was answered, with one write for each connection. A turn does this too. */
 void http_server_flush(struct http_server *h);
-mono_ms http_server_due(const struct http_server *h);     /* UINT64_MAX: no time is set */
-bool http_server_is_crowded(const struct http_server *h); /* by unsent answers */
+mono_ms http_server_due(const struct http_server *h);       /* UINT64_MAX: no time is set */
+bool http_server_is_crowded(const struct http_server *h);   /* by unsent answers */
+bool http_server_is_full(const struct http_server *h);      /* since its last turn, or now */
+bool http_server_lacks_memory(const struct http_server *h); /* for requests, or for answers */
+/* Clients are losing another server, so idle guests make room more often. */
+void http_server_expect_clients(struct http_server *h, bool expects);
 /* A large body or answer is making progress. A turn moves only a piece of it. */
 bool http_server_needs_turns(const struct http_server *h);
 
@@ -153,6 +160,7 @@ bool http_query_has(const struct http_request *r, const char *name);
 
 struct http_conn *http_conn_of(const struct http_request *r); /* NULL: the client is gone */
 int http_socket(const struct http_conn *c);                   /* to the client */
+bool http_admits(struct http_conn *c, bool in_any_case);      /* false: it stays a guest */
 /* The same memory for all requests of a connection, zeroed at first. `size` does not change. */
 void *http_connection_memory(struct http_conn *c, size_t size);
 /* Logs a wrong secret or token, once a minute for each user. `c` may be NULL. `user` is NULL if no

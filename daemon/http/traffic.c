@@ -186,9 +186,7 @@ static void ask_session(struct http_conn *c)
         http_give_back(h, &c->out);
     }
     if (!goes_on) {
-        http_conn_end_session(c);
-        http_conn_enter(c, CONN_DISCARDS);
-        c->is_last = true;
+        http_conn_dismiss(c);
     }
 }
 
@@ -286,4 +284,9 @@ void traffic_open(struct http_server *h, int fd, bool is_tcp)
     set_event(&c->readable, &c->is_reading, !c->tunnel);
     TAILQ_INSERT_TAIL(&h->conns, c, link);
     h->conns_count++;
+    c->is_guest = h->config.guests_max && h->admitted >= h->config.connections_max;
+    h->admitted += !c->is_guest;
+    h->was_full |= c->is_guest;
+    http_conn_time(c, true);
+    http_conn_place(c, true);
 }

@@ -20,7 +20,6 @@ struct native { /* the `own` of each call */
     uint64_t told;   /* what a stream has sent last. A release: the index at which it began */
     mono_ms beat_at; /* the next heartbeat */
 };
-_Static_assert(sizeof(struct native) <= CALL_OWN_MAX, "call_own() has room for it");
 
 /* steps.c */
 struct native *native_of(const struct call *call);

@@ -182,7 +182,7 @@ static bool ends_with(const char *name, size_t size, const char *folded)
 
 bool lock_name_may_end_with(const struct state *state, const char *folded)
 {
-    char name[STATE_KEY_MAX] = "";
+    char name[STATE_SHORT_KEY_MAX] = "";
     struct state_line line;
 
     if (state_lines(state) > LOCK_NAME_SCAN_MAX) {

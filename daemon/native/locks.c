@@ -288,7 +288,7 @@ void native_holder(struct call *call)
     }
 }
 
-static bool watch_marks(struct call *call, uint64_t lease)
+static void watch_marks(struct call *call, uint64_t lease)
 {
     struct own_key bounds[2];
 
@@ -298,7 +298,7 @@ static bool watch_marks(struct call *call, uint64_t lease)
     const struct watch_wish wish = {.span = own_marks_span(lease, bounds),
                                     .token = call_watch_token(call)};
 
-    return call_watch(call, watch_open(state_watches(call_state(call)), &wish)) != NULL;
+    call_watch(call, watch_open(state_watches(call_state(call)), &wish));
 }
 
 /* Not 0, and it changes with everything that the client acts on. A drain does not wake a holder, so
@@ -327,9 +327,8 @@ static void follow(struct call *call)
     }
     const struct state_kv holder = holder_of(call);
     uint64_t lease = call->lease ? call->lease : holder.lease;
-    if (!contestant_watch(call) || !watch_marks(call, lease)) {
-        return;
-    }
+    contestant_watch(call);
+    watch_marks(call, lease);
     uint64_t mark = news_of(call, &holder, lease);
     if (native_of(call)->told != mark) {
         struct buf *json = call_text(call);

@@ -14,7 +14,7 @@ static const char *check_name(const struct blob *name)
 const char *native_check_key(const struct admin_request *r)
 {
     if (!r->key || r->key->size == 0 || r->key->size > STATE_KEY_MAX) {
-        return "a key is required: 1 to 480 bytes";
+        return "a key is required: 1 to 4096 bytes";
     }
     if (r->lock && !r->fence_set) {
         return "lock: the fence of its holder is required, too";
@@ -24,7 +24,7 @@ const char *native_check_key(const struct admin_request *r)
 
 const char *native_check_prefix(const struct admin_request *r)
 {
-    return r->key && r->key->size > STATE_KEY_MAX ? "a prefix has at most 480 bytes" : NULL;
+    return r->key && r->key->size > STATE_KEY_MAX ? "a prefix has at most 4096 bytes" : NULL;
 }
 
 static const char *check_value(const struct admin_request *r)

@@ -82,8 +82,7 @@ static void follow(struct call *call)
     }
 }
 
-/* False: the call has ended. */
-static bool open_watch(struct call *call)
+static void open_watch(struct call *call)
 {
     const struct admin_request *r = native_request(call);
     uint8_t end[STATE_KEY_MAX];
@@ -91,7 +90,7 @@ static bool open_watch(struct call *call)
                                     .start = r->after_set ? r->after + 1 : 0,
                                     .token = call_watch_token(call)};
 
-    return call_watch(call, watch_open(state_watches(call_state(call)), &wish));
+    call_watch(call, watch_open(state_watches(call_state(call)), &wish));
 }
 
 static bool is_ahead(const struct call *call)
@@ -105,8 +104,8 @@ static void begin(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
-    if (!r->after_set && !open_watch(call)) {
-        return;
+    if (!r->after_set) {
+        open_watch(call);
     }
     if (is_ahead(call)) {
         (void)snprintf(call->why, sizeof call->why,
@@ -119,7 +118,9 @@ static void begin(struct call *call)
     native_of(call)->told = watch_revision(call->watches->open);
     call_send(call,
               &(struct native_news){.topic = NATIVE_NEWS_BEGUN, .revision = native_of(call)->told});
-    call->checkpoint = r->progress ? tell_revision : NULL;
+    if (r->progress) {
+        call_at_checkpoints(call, tell_revision);
+    }
     call->stop = follow;
     follow(call);
 }
@@ -135,7 +136,11 @@ void native_watch(struct call *call)
     const struct span keys = native_span(r->key, r->prefix, end);
     bool needs_read = !r->after_set || is_ahead(call) || call->calls->is_behind;
 
-    if (call_may_use(call, &keys) && (!r->after_set || open_watch(call))) {
-        (needs_read ? call_read : call_yield)(call, begin);
+    if (!call_may_use(call, &keys)) {
+        return;
     }
+    if (r->after_set) {
+        open_watch(call);
+    }
+    (needs_read ? call_read : call_yield)(call, begin);
 }

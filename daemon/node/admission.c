@@ -107,10 +107,10 @@ static int check_protocol(const struct node *n, const struct peer_hello *hello,
     }
     if (peer_protocol(hello) < level_protocol_min(n)) {
         (void)snprintf(refusal->why, PEER_WHY_SIZE,
-                       "the cluster is at level 2, which needs protocol %d, but node %" PRIu32
+                       "the cluster is at level %u, which needs protocol %d, but node %" PRIu32
                        " (raftd %s) speaks %u to %u: upgrade it",
-                       PEER_PROTOCOL_LEVEL_2, hello->id, hello->version, hello->protocol_min,
-                       hello->protocol_max);
+                       level_ahead(n), level_protocol_min(n), hello->id, hello->version,
+                       hello->protocol_min, hello->protocol_max);
         return -RD_EINVALID;
     }
     if (hello->id == n->config.raft.id) {

@@ -35,6 +35,13 @@ static struct saved_owner owner_of(const struct node *n)
     return (struct saved_owner){.cluster = view.cluster, .store = n->config.raft.store};
 }
 
+void node_restore_summary(struct node *n, const void *data, size_t size)
+{
+    struct cursor in = cursor_over(data, size);
+
+    saved_take_summary(n->state, &in, false);
+}
+
 const char *node_restore_history(struct node *n, const void *data, size_t size)
 {
     const struct saved_owner owner = owner_of(n);
@@ -109,6 +116,9 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
 
     rd_assert(node_checkpoint_wanted(n));
     n->checkpoint.under_way = true;
+    n->checkpoint.hand.summary.size = 0;
+    saved_put_summary(incoming_is_whole(n) ? n->incoming.state : n->state,
+                      &n->checkpoint.hand.summary);
     if (incoming_is_whole(n)) {
         incoming_checkpoint(n, &n->checkpoint.hand);
         return &n->checkpoint.hand;
@@ -161,5 +171,6 @@ void checkpoint_free(struct node *n)
 {
     state_rows_done(&n->checkpoint.rows);
     state_rows_done(&n->checkpoint.hand.rows);
+    buf_done(&n->checkpoint.hand.summary);
     raft_point_done(&n->checkpoint.hand.mark.at);
 }

@@ -128,7 +128,7 @@ void formation_reason(const struct node *n, char *text, size_t size)
  * quota, so a founder that crashed writes the same entry again. NULL: level 1 stays. */
 static struct blob *first_command(struct node *n, const struct raft_membership *founders)
 {
-    if (n->config.founds_at_level_1 || !level_is_read_by_all(n, founders)) {
+    if (n->config.founds_at_level_1 || !level_is_read_by_all(n, 2, founders)) {
         return NULL;
     }
     struct blob *txn = state_txn_of(NULL, NULL);

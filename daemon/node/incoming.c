@@ -5,6 +5,7 @@
  * snapshot. Until then this node's own data is unchanged, so an incomplete snapshot can be
  * dropped at any time (traps 39 to 42). */
 #include "node/internal.h"
+#include "state/saved.h"
 #include "state/stream.h"
 
 static bool is_from(const struct incoming *in, const struct raft_msg *m)
@@ -27,6 +28,7 @@ static void incoming_drop(struct node *n)
     }
     state_free(in->state);
     state_rows_done(&in->rows);
+    buf_done(&in->history);
     raft_point_done(&in->mark.at);
     *in = (struct incoming){0};
 }
@@ -35,8 +37,12 @@ static int take_row(void *arg, const void *key, size_t key_size, const void *val
                     size_t value_size)
 {
     struct incoming *in = arg;
-    int code = state_load_row(in->state, key, key_size, value, value_size);
 
+    if (key_size == 1 && *(const uint8_t *)key == STREAM_HISTORY) {
+        buf_put(&in->history, value, value_size);
+        return in->history.size <= STREAM_HISTORY_MAX ? 0 : -RD_ECORRUPT;
+    }
+    int code = state_load_row(in->state, key, key_size, value, value_size);
     if (code == 0) {
         state_rows_put(&in->rows, key, key_size, value, value_size);
     }
@@ -78,6 +84,18 @@ static int take_head(struct incoming *in, const struct blob *data)
     return 0;
 }
 
+/* The snapshot is sound without it. */
+static void take_history(struct incoming *in)
+{
+    struct cursor bytes = cursor_over(in->history.data, in->history.size);
+
+    if (bytes.left > 0) {
+        saved_take_summary(in->state, &bytes, true);
+        (void)saved_load(in->state, &(struct saved_owner){0}, bytes.data, bytes.left);
+    }
+    buf_done(&in->history);
+}
+
 static int take_piece(struct incoming *in, const struct node_piece *p)
 {
     const struct blob *data = p->data;
@@ -90,6 +108,9 @@ static int take_piece(struct incoming *in, const struct node_piece *p)
         code = state_load_done(in->state, in->mark.at.index, in->mark.at.term, in->mark.revision,
                                in->mark.digest);
         in->phase = NODE_INCOMING_WHOLE;
+    }
+    if (code == 0 && p->done) {
+        take_history(in);
     }
     return code;
 }
@@ -164,12 +185,22 @@ static void remember(struct incoming *in, const struct raft_msg *m)
     in->last.entries_count = 0;
 }
 
+/* Two attempts for one snapshot have the same rows, but their histories may end at different places. */
+static bool is_of_another_attempt(const struct incoming *in, const struct node_piece *p)
+{
+    return in->phase == NODE_INCOMING_RECEIVING && p->offset < in->received &&
+           (p->done || p->offset + p->data->size > in->received);
+}
+
 void incoming_take(struct node *n, const struct raft_msg *m)
 {
     const struct node_piece piece = {.offset = m->offset, .done = m->done, .data = m->data};
     struct incoming *in = &n->incoming;
     int code = 0;
 
+    if (is_of(in, m) && is_of_another_attempt(in, &piece)) {
+        incoming_drop(n);
+    }
     if (!is_of(in, m)) {
         /* its sender has given it up */
         bool is_older = is_from(in, m) && m->index < in->last.index;

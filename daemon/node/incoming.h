@@ -19,6 +19,7 @@ struct incoming {
     uint32_t held_count;
     struct state *state;
     struct state_rows rows;
+    struct buf history; /* of the sender */
 };
 
 void incoming_take(struct node *n, const struct raft_msg *m); /* a piece from the leader */

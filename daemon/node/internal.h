@@ -107,7 +107,7 @@ struct node {
     struct handover handover;
     struct tasks tasks;
     struct changes changes;
-    struct level level;
+    struct level levels[STATE_LEVEL_MAX + 1];
     struct quota quota;
     struct proposals proposals;
     struct writes writes;

@@ -2,7 +2,7 @@
 
 #include "node/internal.h"
 
-enum { OPEN_MAX = 4096 };
+enum { OPEN_MAX = 65536 };
 
 static void open_request(struct node *n, uint64_t token, const uint64_t *ids, uint32_t count,
                          struct peer_lease ask, mono_ms deadline)
@@ -15,7 +15,7 @@ static void open_request(struct node *n, uint64_t token, const uint64_t *ids, ui
     }
     if (k->count == OPEN_MAX) {
         output_refuse(n, token, -RD_ENOT_READY,
-                      "4096 requests about leases are open on this node: try again");
+                      "65536 requests about leases are open on this node: try again");
         return;
     }
     struct peer_leases *items = mem_zalloc(peer_leases_size(count));
@@ -95,8 +95,8 @@ static bool refuse_if_over(struct node *n, const struct keepalive *r)
     if (!requests_are_taken(n, r->token)) {
         return true;
     }
-    if (leader && !level_is_read_by(n, leader)) {
-        level_refuse(n, r->token, &(struct peer_lacking){1, {leader}});
+    if (leader && !level_is_read_by(n, 2, leader)) {
+        level_refuse(n, r->token, 2, &(struct peer_lacking){1, {leader}});
         return true;
     }
     if (n->now >= r->deadline) {

@@ -131,3 +131,18 @@ bool node_hides_own_keys(const struct node *n)
 {
     return known_earlier_member(n) == 0;
 }
+
+bool node_misses_member(const struct node *n)
+{
+    const struct raft_membership *m = raft_membership(n->raft);
+
+    for (const struct raft_member *each = m->members; each < m->members + m->members_count;
+         each++) {
+        const struct node_peer *peer = known_find(n, each->id);
+
+        if (each->id != n->config.raft.id && peer && !peer->up) {
+            return true;
+        }
+    }
+    return false;
+}

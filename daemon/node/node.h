@@ -142,6 +142,7 @@ struct node_checkpoint {
     bool anew;              /* `rows` is the whole state: delete all older rows */
     struct state_rows rows; /* of several rows with one key, the last one counts */
     struct node_mark mark;
+    struct buf summary; /* for node_restore_summary() */
 };
 
 /* Are there changes to checkpoint? Only with config.keeps_rows, while no checkpoint is under way,
@@ -200,6 +201,8 @@ int node_restore_row(struct node *n, const void *key, size_t key_size, const voi
                      size_t value_size);
 int node_restore_applied(struct node *n, const struct node_mark *mark);
 void node_restore_anew(struct node *n);
+/* Then, and optional: the summary of the checkpoint. One that does not fit is ignored. */
+void node_restore_summary(struct node *n, const void *data, size_t size);
 /* Last, and optional: what node_save_history() gave at an earlier stop. NULL, or why it is not used. */
 const char *node_restore_history(struct node *n, const void *data, size_t size);
 void node_save_history(const struct node *n, size_t size_max, struct buf *out); /* saved_encode() */
@@ -369,6 +372,9 @@ void node_save_names(const struct node *n, struct buf *out);
 bool node_restore_names(struct node *n, const void *data, size_t size);
 /* False: a member is known to run a raftd that shows the keys of state/own.h to its clients. */
 bool node_hides_own_keys(const struct node *n);
+bool node_misses_member(const struct node *n); /* its link to one is down */
+/* Since the oldest one that is open. The node refuses writes at STATE_WINDOW_MAX. */
+uint64_t node_writes_begun(const struct node *n);
 
 /* A member's progress as the leader sees it, this node included: from this node if it leads,
  * else from the last report of the current leader. `contact` is on this node's clock; 0: never.

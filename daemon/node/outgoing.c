@@ -11,17 +11,19 @@
 #include <string.h>
 
 #include "node/internal.h"
+#include "state/saved.h"
 
 enum {
     WINDOW_BYTES = 1024 * 1024, /* unacknowledged */
-    READERS_MAX = 4,            /* more receivers wait */
-    SILENCE_MS = 30000,         /* without progress; a link waits as long for the rest of a frame */
-    LOST_TIMEOUTS = 10,         /* election timeouts until a lost link has to be up again */
-    WRITE_MS = 120000,          /* for the receiver to store a whole snapshot */
-    ASK_BEATS = 2,              /* heartbeat intervals without an answer until the first question */
-    ASK_BEATS_MAX = 16,         /* and at most between two questions */
-    AGAIN_TIMEOUTS = 2,         /* election timeouts until the next attempt after a failure */
-    AGAIN_DOUBLED_MAX = 6,      /* doubled after each refusal, at most this often */
+    HISTORY_PIECE_BYTES = 64 * 1024,
+    READERS_MAX = 4,       /* more receivers wait */
+    SILENCE_MS = 30000,    /* without progress; a link waits as long for the rest of a frame */
+    LOST_TIMEOUTS = 10,    /* election timeouts until a lost link has to be up again */
+    WRITE_MS = 120000,     /* for the receiver to store a whole snapshot */
+    ASK_BEATS = 2,         /* heartbeat intervals without an answer until the first question */
+    ASK_BEATS_MAX = 16,    /* and at most between two questions */
+    AGAIN_TIMEOUTS = 2,    /* election timeouts until the next attempt after a failure */
+    AGAIN_DOUBLED_MAX = 6, /* doubled after each refusal, at most this often */
 };
 
 static struct node_outgoing *outgoing_find(struct node *n, raft_id to)
@@ -48,6 +50,7 @@ static void clear(struct node *n, struct node_outgoing *o)
     for (uint32_t i = 0; i < o->count; i++) {
         blob_unref(o->pieces[i].data);
     }
+    buf_done(&o->history);
     blob_unref(o->head);
     o->head = NULL;
     raft_point_done(&o->mark.at);
@@ -186,6 +189,33 @@ static bool read_piece(struct node *n, struct node_outgoing *o)
     return true;
 }
 
+/* So that the watches on the receiver continue. */
+static void prepare_history(const struct node *n, struct node_outgoing *o)
+{
+    const struct node_peer *peer = known_find(n, o->to);
+    struct buf saved = BUF_INIT;
+
+    o->history_sent = 0;
+    if (peer && peer_protocol(&peer->hello) >= PEER_PROTOCOL_HISTORY) {
+        saved_put_summary(n->state, &o->history);
+        saved_encode(n->state, &(struct saved_owner){0}, STREAM_HISTORY_MAX - 2 * SAVED_SUMMARY_MAX,
+                     &saved);
+        buf_put(&o->history, saved.data, saved.size);
+        buf_done(&saved);
+    }
+}
+
+static void add_history(struct node *n, struct node_outgoing *o)
+{
+    size_t size = mono_earlier(o->history.size - o->history_sent, HISTORY_PIECE_BYTES);
+
+    n->scratch.size = 0;
+    stream_put_row(&n->scratch, &(uint8_t){STREAM_HISTORY}, 1, o->history.data + o->history_sent,
+                   size);
+    o->history_sent += size;
+    add_piece(n, o, false);
+}
+
 static void add_tail(struct node *n, struct node_outgoing *o)
 {
     n->scratch.size = 0;
@@ -199,7 +229,7 @@ static void fill_window(struct node *n, struct node_outgoing *o)
 {
     while (!o->all_sent && o->count < NODE_PIECES_MAX && o->sent - o->acked < WINDOW_BYTES) {
         if (!o->snapshot) {
-            add_tail(n, o);
+            (o->history_sent < o->history.size ? add_history : add_tail)(n, o);
         } else if (!read_piece(n, o)) {
             fail(n, o, NODE_SNAPSHOT_GIVEN_UP);
             return;
@@ -236,6 +266,7 @@ static void begin(struct node *n, struct node_outgoing *o)
     o->lost_at = 0;
     set_patience(n, o, 0);
     o->began = o->moved = n->now;
+    prepare_history(n, o);
     add_head(n, o);
 }
 

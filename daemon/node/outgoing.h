@@ -18,7 +18,9 @@ struct node_outgoing { /* the snapshot for one member */
     raft_id to;
     bool begun;
     bool all_sent;
-    void *snapshot; /* opened at the source; NULL: all rows were read */
+    void *snapshot;     /* opened at the source; NULL: all rows were read */
+    struct buf history; /* follows the rows */
+    size_t history_sent;
     struct node_mark mark;
     struct blob *head;    /* the first piece. Sent again, it asks the receiver how much it has */
     uint64_t sent, acked; /* bytes */

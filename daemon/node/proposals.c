@@ -97,7 +97,7 @@ int proposals_add(struct node *n, const struct request_id *id, const struct blob
     struct blob *data = blob_copy(n->scratch.data, n->scratch.size);
     /* The origin answers version 2, and node_transact() in any version, only after it has applied
      * the entry. A forward does not say which call it comes from. */
-    bool is_awaited = state_level(n->state) > 1 || state_txn_version(txn->data, txn->size) == 2;
+    bool is_awaited = state_level(n->state) > 1 || state_txn_version(txn->data, txn->size) > 1;
     raft_id awaited_by = is_awaited ? id->node : 0;
     /* With an [api] port, watches and contestants wait on all members. */
     bool by_all = n->config.api_url[0] != 0 && !note_steady(&n->proposals, n->now);

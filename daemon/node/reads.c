@@ -1,7 +1,7 @@
 /* Clients' linearizable reads. */
 #include "node/internal.h"
 
-enum { READS_MAX = 4096 };
+enum { READS_MAX = 65536 };
 
 void reads_init(struct node *n)
 {
@@ -14,7 +14,7 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
         return;
     }
     if (n->reads.count == READS_MAX) {
-        output_refuse(n, token, -RD_ENOT_READY, "4096 reads are open on this node: try again");
+        output_refuse(n, token, -RD_ENOT_READY, "65536 reads are open on this node: try again");
         return;
     }
     n->reads.slots =

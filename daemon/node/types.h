@@ -20,7 +20,7 @@ enum {
  * one that both offer. */
 enum {
     PEER_PROTOCOL_MIN = 2,
-    PEER_PROTOCOL_MAX = 4,
+    PEER_PROTOCOL_MAX = 5,
     /* From this version on, a node accepts long frames in parts. */
     PEER_PROTOCOL_PARTS = 3,
     /* From this version on, a node can change the address of a member, and reports the addresses
@@ -28,7 +28,19 @@ enum {
     PEER_PROTOCOL_ADDRESSES = 3,
     /* From this version on, a node applies transactions of version 2, and knows key leases. */
     PEER_PROTOCOL_LEVEL_2 = 4,
+    /* From this version on, a node applies transactions of version 3, and takes the history of
+     * changes with a snapshot. */
+    PEER_PROTOCOL_LEVEL_3 = 5,
+    PEER_PROTOCOL_HISTORY = 5,
 };
+
+/* The lowest one whose nodes read this level. */
+static inline uint16_t peer_protocol_for(unsigned level)
+{
+    return level > 2    ? PEER_PROTOCOL_LEVEL_3
+           : level == 2 ? PEER_PROTOCOL_LEVEL_2
+                        : PEER_PROTOCOL_MIN;
+}
 
 /* What a data directory has promised to another node, as that node remembers it. It holds for
  * the whole term: an entry that was acknowledged is never removed within the term. */
@@ -126,7 +138,7 @@ struct peer_forward {
 
 enum { PEER_LACKING_MAX = 8 };
 
-struct peer_lacking { /* the first members that are not known to read level 2 */
+struct peer_lacking { /* the first members that are not known to read a level */
     uint32_t count;
     raft_id ids[PEER_LACKING_MAX];
 };
@@ -139,7 +151,7 @@ struct peer_forward_reply {
     /* -RD_ENO_SPACE with index 0: the leader's disk is low. Its free space and reserve. */
     bool disk_low;
     uint64_t free_bytes, reserve_bytes;
-    struct peer_lacking lacking; /* -RD_ENOT_READY: the write needs level 2 */
+    struct peer_lacking lacking; /* -RD_ENOT_READY: the write needs a higher level */
 };
 
 enum { PEER_LEASES_MAX = 1024 };

@@ -89,7 +89,7 @@ enum {
     HELD_BYTES_MAX = 64 * 1024 * 1024,     /* clients' writes that wait for an answer */
     FORWARDED_BYTES_MAX = 8 * 1024 * 1024, /* the part of them that is on its way to the leader */
     FORWARD_TIMEOUTS = 32, /* election timeouts until a write is sent again to a silent leader */
-    LEVEL_TIMEOUTS = 2,    /* election timeouts in which members may still connect for level 2 */
+    LEVEL_TIMEOUTS = 2,    /* election timeouts in which members may still connect for a level */
 };
 
 /* Not all writes are sent at once. A waiting write fails as "not applied", one on its way as
@@ -133,7 +133,12 @@ static void retry_soon(struct node *n, struct node_write_slot *w)
     alarm_by(n, w->resend_at);
 }
 
-/* These members keep the cluster at level 1. True: the write has waited for them long enough, and
+static unsigned level_of(const struct node_write_slot *w)
+{
+    return state_txn_version(w->txn->data, w->txn->size);
+}
+
+/* These members keep the cluster at its level. True: the write has waited for them long enough, and
  * was refused. */
 static bool refuse_if_lacking(struct node *n, struct node_write_slot *w,
                               const struct peer_lacking *lacking)
@@ -146,14 +151,9 @@ static bool refuse_if_lacking(struct node *n, struct node_write_slot *w,
     if (lacking->count == 0 || w->handed > 0 || may_retry) {
         return false;
     }
-    level_refuse(n, w->token, lacking);
+    level_refuse(n, w->token, level_of(w), lacking);
     close_slot(n, w);
     return true;
-}
-
-static bool is_version_2(const struct blob *txn)
-{
-    return state_txn_version(txn->data, txn->size) == 2;
 }
 
 /* If the leader cannot take the write's version, the write waits or is refused. */
@@ -161,8 +161,9 @@ static bool passes_gate(struct node *n, struct node_write_slot *w, const struct 
 {
     struct peer_lacking lacking = {1, {view->leader}};
 
-    if (view->state == RAFT_LEADER ? level_allows(n, w->txn, &lacking)
-                                   : !is_version_2(w->txn) || level_is_read_by(n, view->leader)) {
+    if (view->state == RAFT_LEADER
+            ? level_allows(n, w->txn, &lacking)
+            : level_of(w) < 2 || level_is_read_by(n, level_of(w), view->leader)) {
         return true;
     }
     if (!refuse_if_lacking(n, w, &lacking)) {
@@ -196,11 +197,16 @@ static void hand_over(struct node *n, struct node_write_slot *w, const struct ra
     }
 }
 
+uint64_t node_writes_begun(const struct node *n)
+{
+    return n->writes.next_seq - n->writes.floor;
+}
+
 /* The state remembers results for STATE_WINDOW_MAX requests from the oldest open one. The limit
  * in bytes protects this node's memory. */
 static bool window_is_full(const struct node *n, const struct blob *txn)
 {
-    return n->writes.next_seq - n->writes.floor >= STATE_WINDOW_MAX ||
+    return node_writes_begun(n) >= STATE_WINDOW_MAX ||
            n->writes.held_bytes + txn->size > HELD_BYTES_MAX;
 }
 
@@ -211,8 +217,8 @@ static void refuse_full(struct node *n, uint64_t token)
     (void)snprintf(a->message, sizeof a->message,
                    "%" PRIu32 " writes of %" PRIu64 " bytes wait on this node, the oldest %" PRIu64
                    " writes ago (at most %d and %d bytes): try again",
-                   n->writes.open, n->writes.held_bytes, n->writes.next_seq - n->writes.floor,
-                   STATE_WINDOW_MAX, HELD_BYTES_MAX);
+                   n->writes.open, n->writes.held_bytes, node_writes_begun(n), STATE_WINDOW_MAX,
+                   HELD_BYTES_MAX);
 }
 
 /* Takes `txn`. */
@@ -321,7 +327,7 @@ static void write_next_part(struct node *n, struct node_write_slot *w,
 void writes_complete(struct node *n, struct node_write_slot *w, const struct state_result *result,
                      uint64_t quota)
 {
-    if (result->code == 0 && result->actual > 0 && is_version_2(w->txn)) {
+    if (result->code == 0 && result->actual > 0 && level_of(w) > 1) {
         write_next_part(n, w, result);
         return;
     }
@@ -356,7 +362,7 @@ void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_rep
         return;
     }
     if (!is_refused(&reply->result)) {
-        if (reply->result.code != -RD_EINVALID && (w->found || is_version_2(w->txn))) {
+        if (reply->result.code != -RD_EINVALID && (w->found || level_of(w) > 1)) {
             forward_ended(n, w); /* the entry comes soon */
         } else {
             writes_complete(n, w, &reply->result, 0);

@@ -113,7 +113,7 @@ const struct schema node_schemas[] = {
         FIELD("quorum.reachable", F_INTEGER, "How many of them are reachable.")
         FIELD("quorum.able", F_INTEGER, "How many of them can store a write.")
         FIELD("quorum.failure_tolerance", F_INTEGER, "How many more have the ability `sound` than are needed.")
-        FIELD("level", F_INTEGER, "The level of the cluster. Level 2 has key leases and watches.")
+        FIELD("level", F_INTEGER, "The level of the cluster. Level 2 has key leases and watches, and level 3 keys above 480 bytes.")
         FIELD("keys", F_INTEGER, "The number of keys.")
         FIELD("key_leases", F_INTEGER, "The number of key leases.")
         FIELD("key_watches", F_INTEGER, "The number of watches of keys on this node.")
@@ -153,7 +153,12 @@ const struct schema node_schemas[] = {
         FIELD("lease_cgroups", F_OBJECT | F_LIST, "The control groups of `lease_cgroup` in raftd.conf.")
         FIELD("lease_cgroups.path", F_STRING, "The path of the group.")
         FIELD("lease_cgroups.leases", F_INTEGER, "The number of leases that end with it.")
-        FIELD("lease_cgroups.trouble", STRING_OR_NULL, "Why it has no effect, or null if it has."))},
+        FIELD("lease_cgroups.trouble", STRING_OR_NULL, "Why it has no effect, or null if it has.")
+        FIELD("api_limits", F_OBJECT | F_LIST, "The limits of the [api] port.")
+        FIELD("api_limits.name", F_STRING, "`connections`, `streams`, `watches` or `memory`.")
+        FIELD("api_limits.value", F_INTEGER, "The limit; for memory in bytes.")
+        FIELD("api_limits.reached", F_BOOLEAN, "True if it was reached in the last minute.")
+        FIELD("api_limits.advice", F_STRING, "What to do then."))},
 
     {"Overview", "What the page shows. The lists of locks and their counts are null if show_locks is no.", FIELDS(
         NOW

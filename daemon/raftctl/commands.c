@@ -267,7 +267,7 @@ const struct command command_table[] = {
      .unanswered = CHECK_FIRST,
      .help = "store a value; VALUE - reads standard input",
      .details =
-         "Keys have 1 to 480 bytes, values at most 1 MiB. Write -- before a value that "
+         "Keys have 1 to 4096 bytes, values at most 1 MiB. Write -- before a value that "
          "begins with -, unless it is a number. With --ttl or --lease, the key is deleted when its "
          "lease ends; see add-lease. A put without them makes the key permanent again.",
      .examples = "  raftctl put maintenance on --ttl 15m\n",

@@ -84,7 +84,7 @@ static void submit(struct server *s)
     const struct node_checkpoint *f = node_checkpoint_take(s->node);
 
     s->checkpoint_snapshot = f->mark.installed ? f->mark.at.index : 0;
-    s->checkpoint_format = f->level;
+    s->checkpoint_format = store_format_for(f->level);
     for (uint32_t i = 0; i < f->rows.count; i++) {
         const struct state_row *row = &f->rows.rows[i];
         s->checkpoint_rows =
@@ -96,11 +96,12 @@ static void submit(struct server *s)
                                                    .deleted = row->deleted};
     }
     const struct store_checkpoint checkpoint = {
-        .format = f->level,
+        .format = s->checkpoint_format,
         .anew = f->anew,
         .rows = s->checkpoint_rows,
         .rows_count = f->rows.count,
-        .mark = {f->mark.at, f->mark.revision, f->mark.digest, f->mark.installed}};
+        .mark = {f->mark.at, f->mark.revision, f->mark.digest, f->mark.installed},
+        .summary = cursor_over(f->summary.data, f->summary.size)};
     store_state_submit(s->store, &checkpoint);
     s->checkpoint_at = s->now + CHECKPOINT_EVERY_MS;
 }
@@ -109,7 +110,10 @@ static void note_format(struct server *s)
 {
     if (s->checkpoint_format > s->info.format) {
         s->info.format = s->checkpoint_format;
-        log_notice("raftd", "the data has the format for leases, which raftd 0.1.0 cannot read",
+        log_notice("raftd",
+                   s->info.format == store_format_for(2)
+                       ? "the data has the format for leases, which raftd 0.1.0 cannot read"
+                       : "the data has the format for long keys, which raftd 0.3.0 cannot read",
                    LOG_U64("format", s->info.format));
     }
 }
@@ -194,7 +198,7 @@ void raftd_checkpoint_last(struct server *s)
     }
 }
 
-/* ---- The history of keys goes from a clean stop to the next start, so that watches can resume ---- */
+/* ---- The history of keys goes to the next start, so that watches can resume ---- */
 
 enum { SAVED_BYTES_MAX = 256 << 20 }; /* it bounds the time and the memory of a stop and a start */
 enum { FILE_BYTES_MAX = SAVED_BYTES_MAX + (1 << 20) }; /* with room for the summary */
@@ -203,6 +207,9 @@ void raftd_key_history_load(struct server *s)
 {
     struct buf saved = BUF_INIT;
 
+    store_state_summary(s->store, &saved);
+    node_restore_summary(s->node, saved.data, saved.size);
+    buf_done(&saved);
     if (!store_read_history(s->store, FILE_BYTES_MAX, &saved)) {
         return;
     }

@@ -55,8 +55,18 @@ void history_reset(struct history *h, uint64_t revision)
         drop_first(h);
     }
     mem_free(h->ring);
+    *h = (struct history){
+        .oldest = revision, .newest = revision, .dropped = h->dropped, .earlier = h->earlier};
+    history_set_summary(h, (struct summary){.since = revision});
+}
+
+void history_set_summary(struct history *h, struct summary summary)
+{
     summary_done(&h->dropped);
-    *h = (struct history){.oldest = revision, .newest = revision, .dropped.since = revision};
+    summary_done(&h->earlier);
+    h->dropped = summary;
+    h->earlier = summary_copy(&summary);
+    h->noted = h->first;
 }
 
 static void grow(struct history *h)
@@ -74,6 +84,9 @@ static void grow(struct history *h)
 
 void history_add(struct history *h, const struct change *change)
 {
+    for (; h->noted < h->end && change->revision > h->newest; h->noted++) {
+        change_summarize(history_at(h, h->noted), &h->earlier);
+    }
     if (h->end - h->first == h->capacity) {
         grow(h);
     }

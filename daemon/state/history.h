@@ -27,10 +27,14 @@ struct history {
     uint64_t compacted;      /* a client has asked to forget the revisions before this one */
     uint64_t bytes;
     struct summary dropped; /* the changes before `oldest` */
+    struct summary earlier; /* those before `newest`, for a state that is rebuilt from its rows */
+    uint64_t noted;         /* the number of the first change that `earlier` lacks */
 };
 
 /* Empties it and frees its memory. It then begins with this revision. */
 void history_reset(struct history *h, uint64_t revision);
+/* Takes a summary of at least all changes before `oldest`. No change of the history is in it yet. */
+void history_set_summary(struct history *h, struct summary summary);
 void history_add(struct history *h, const struct change *change); /* takes its references */
 void history_drop_before(struct history *h, uint64_t revision);   /* at most the newest one */
 /* Drops the oldest revisions until the rest fits, but never the newest one. */

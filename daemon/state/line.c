@@ -54,7 +54,7 @@ void line_set_done(struct line_set *set)
 
 uint16_t state_contestant_prefix(const struct state_kv *kv)
 {
-    uint16_t size = kv->key_size;
+    uint16_t size = kv->key_size <= STATE_SHORT_KEY_MAX ? kv->key_size : 0;
     uint64_t rest = kv->lease;
 
     for (; rest && size && kv->key[size - 1] == (uint8_t)"0123456789abcdef"[rest % 16]; size--) {

@@ -52,7 +52,7 @@ struct own_contestant {
 
 struct own_member { /* memory for own_member_put() */
     struct own_key key;
-    uint8_t value[5 + STATE_KEY_MAX];
+    uint8_t value[5 + STATE_SHORT_KEY_MAX];
 };
 
 struct own_contestant own_contestant(const struct state *s, uint64_t lease);

@@ -37,6 +37,10 @@ static int compare(struct run *r, const struct state_compare *c, uint64_t *actua
 {
     const struct span span = SPAN_OF(c);
 
+    if (c->type == STATE_COMPARE_TERM && c->relation == STATE_KEYS_ARE_SHORT.relation &&
+        r->state->level > 2) {
+        return run_refuse(r, -RD_ETOO_LARGE, STATE_SHORT_KEY_MAX);
+    }
     if (c->type == STATE_COMPARE_TERM) {
         return holds_for(r->state, c, NULL, actual) ? 0 : -RD_ESTALE_FENCE;
     }

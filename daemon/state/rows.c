@@ -257,10 +257,12 @@ int rows_parse_deleted(const void *key, size_t key_size, const void *value, size
 int rows_parse_level(const void *key, size_t key_size, const void *value, size_t value_size,
                      unsigned *level)
 {
-    if (!is_one_byte(key, key_size, ROW_LEVEL) || !is_one_byte(value, value_size, 2)) {
+    const unsigned found = value_size == 1 ? *(const uint8_t *)value : 0;
+
+    if (!is_one_byte(key, key_size, ROW_LEVEL) || found < 2 || found > STATE_LEVEL_MAX) {
         return -RD_ECORRUPT;
     }
-    *level = 2;
+    *level = found;
     return 0;
 }
 

@@ -10,7 +10,7 @@
  *   'l', id (u64, big-endian)       u8 format, u8 ended, u64 TTL in seconds, u64 index of its grant
  *   'd', the key                    u8 format. The newest revision deleted this key
  *
- * A state at level 1 has only 'r' rows, and 'k' rows in format 1.
+ * A state at level 1 has only 'r' rows, and 'k' rows in format 1. Only level 3 has long keys.
  *
  * The slot is seq modulo STATE_WINDOW_MAX. So the row of a request replaces one that its origin no
  * longer needs: no row has to be deleted, and an origin has a limited number of them. Rows below

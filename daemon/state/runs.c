@@ -9,7 +9,7 @@
 
 static const char prefix[] = OWN_PREFIX "run-";
 enum { PREFIX_SIZE = sizeof prefix - 1 };
-_Static_assert(PREFIX_SIZE + STATE_NAME_MAX <= STATE_KEY_MAX, "each lock can have a record");
+_Static_assert(PREFIX_SIZE + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can have a record");
 
 static uint16_t key_of(const void *name, size_t name_size, uint8_t key[STATE_KEY_MAX])
 {

@@ -239,6 +239,13 @@ static const char *take_revisions(struct reader *r)
     return r->digest == r->state->map.digest ? NULL : "it belongs to other keys than the state has";
 }
 
+/* For bytes that have lost their own summary. */
+static struct summary summary_of_rest(const struct history *h, uint64_t oldest)
+{
+    return h->dropped.since < oldest ? summary_copy(&h->dropped)
+                                     : (struct summary){.since = oldest};
+}
+
 const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
                        size_t size)
 {
@@ -248,14 +255,15 @@ const char *saved_load(struct state *s, const struct saved_owner *owner, const v
 
     why = why ? why : take_revisions(&r);
     kv_map_done(&r.replaced);
-    if (!why) {
-        history_reset(s->history, r.revision + 1);
-        s->history->compacted = compacted;
-    }
-    if (!why && r.summary.since > 0) {
-        s->history->dropped = r.summary;
-    } else {
+    if (why) {
         summary_done(&r.summary);
+    } else {
+        const struct summary summary =
+            r.summary.since ? r.summary : summary_of_rest(s->history, r.revision + 1);
+
+        history_reset(s->history, r.revision + 1);
+        history_set_summary(s->history, summary);
+        s->history->compacted = compacted;
     }
     while (r.count-- > 0) {
         if (why) {
@@ -267,4 +275,37 @@ const char *saved_load(struct state *s, const struct saved_owner *owner, const v
     s->history->newest = why ? s->history->newest : s->revision;
     mem_free(r.changes);
     return why;
+}
+
+/* ---- The summary alone ---- */
+
+void saved_put_summary(const struct state *s, struct buf *out)
+{
+    struct writer w = {.out = out, .sealed = out->size};
+
+    if (s->level > 1) {
+        buf_put_u64(out, s->revision);
+        buf_put_u64(out, s->map.digest);
+        summary_encode(&s->history->earlier, out);
+        seal(&w);
+    }
+}
+
+void saved_take_summary(struct state *s, struct cursor *in, bool may_be_later)
+{
+    struct reader r = {.in = *in, .sealed = in->data};
+    const uint64_t revision = cursor_u64(&r.in), digest = cursor_u64(&r.in);
+    bool fits =
+        revision == s->revision ? digest == s->map.digest : may_be_later && revision > s->revision;
+
+    if (r.in.bad) {
+        return;
+    }
+    take_summary(&r);
+    if (fits && s->level > 1 && r.summary.since > 0) {
+        history_set_summary(s->history, r.summary);
+    } else {
+        summary_done(&r.summary);
+    }
+    *in = r.in;
 }

@@ -1,4 +1,5 @@
-/* saved.h - the history as bytes, so that it survives a clean stop.
+/* saved.h - the history as bytes, so that it survives a clean stop and a snapshot. Its summary alone
+ * is written with each checkpoint, and survives a crash.
  *
  * The bytes say how to undo the changes, from the newest one back. The versions that are still in
  * use come from the state.
@@ -10,6 +11,9 @@
  *             With flag 2: u64 hash of the new version. With flag 1: u64 create revision,
  *             u64 mod revision, u64 version, u64 lease, u32 value size, value
  *   summary   u32 0xffffffff, all that is known of earlier revisions (summary.h), u32 crc
+ *
+ * The summary alone is: u64 revision, u64 digest of the keys, the summary of the revisions before
+ * that one, u32 crc.
  *
  * Numbers are little-endian. Each crc is the CRC32C of all bytes before it, except the other crcs.
  * So if the end is missing or damaged, the revisions before it are a shorter history.
@@ -38,5 +42,10 @@ void saved_encode(const struct state *s, const struct saved_owner *owner, size_t
  * Returns NULL, or why the bytes do not fit; then nothing has changed. */
 const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
                        size_t size);
+
+void saved_put_summary(const struct state *s, struct buf *out); /* appends nothing at level 1 */
+/* Also for a state that was just loaded, before saved_load(). It takes only a summary of that state,
+ * or with `may_be_later` one of a later state of the cluster. */
+void saved_take_summary(struct state *s, struct cursor *in, bool may_be_later);
 
 #endif

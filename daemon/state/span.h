@@ -7,7 +7,8 @@
 #include <stdint.h>
 
 enum {
-    STATE_KEY_MAX = 480,               /* bytes; at least 1 */
+    STATE_KEY_MAX = 4096,              /* bytes; at least 1 */
+    STATE_SHORT_KEY_MAX = 480,         /* below level 3, and for the key of a contestant */
     STATE_END_MAX = STATE_KEY_MAX + 1, /* so that a span can end right after the longest key */
 };
 

@@ -66,6 +66,7 @@ void state_succeed(struct state *s, struct state *old)
         old->history = rebuilt;
     } else {
         s->history->compacted = old->history->compacted;
+        history_trim(s->history, s->history_bytes_max);
     }
     watch_set_move(s->watches, s);
     state_free(old);
@@ -153,10 +154,12 @@ static void txn_apply(struct state *s, const struct state_command *c, struct sta
 
 /* Level 2 begins with a revision that changes no key. The history cannot begin with the revision
  * before it, because level 1 does not record which keys a revision deleted. */
-static void raise_level(struct state *s, struct state_rows *rows)
+static void raise_level(struct state *s, unsigned level, struct state_rows *rows)
 {
-    s->level = 2;
-    history_reset(s->history, ++s->revision);
+    if (s->level == 1) {
+        history_reset(s->history, ++s->revision);
+    }
+    s->level = level;
     if (rows) {
         rows_put_level(rows, s->level);
     }
@@ -167,8 +170,10 @@ static void raise_level(struct state *s, struct state_rows *rows)
 static void request_apply(struct state *s, const struct state_command *c, struct state_result *r,
                           struct state_rows *rows, struct state_answer *answer)
 {
-    if (state_txn_version(c->txn, c->txn_size) > s->level) {
-        raise_level(s, rows);
+    const unsigned version = state_txn_version(c->txn, c->txn_size);
+
+    if (version > s->level) {
+        raise_level(s, version, rows);
         r->revision = s->revision;
     }
     if (c->request.node == 0) {

@@ -6,7 +6,7 @@
  * every node. It uses no clock and no random numbers, and lists keys in byte order.
  *
  * A state begins at level 1, which every raftd reads. The first transaction of version 2 raises it
- * to level 2, which has key leases, a history and watches.
+ * to level 2, which has key leases, a history and watches. Level 3 has keys above 480 bytes.
  *
  * Threads: one state, one thread. Ownership: stated per function. */
 #ifndef RAFTD_STATE_STATE_H
@@ -60,7 +60,7 @@ struct state_result {
     uint32_t deleted; /* keys deleted */
 };
 
-/* Changes for the store, in this order: key -> bytes, or a deletion. A key has at most 480 + 1
+/* Changes for the store, in this order: key -> bytes, or a deletion. A key has at most 4096 + 1
  * bytes. A later row replaces an earlier one with the same key. */
 struct state_row {
     size_t key_at, key_size;     /* offset in rows->bytes */
@@ -152,7 +152,7 @@ void state_each_leased_from(const struct state *s, uint64_t id, const void *from
 uint64_t state_leases(const struct state *s);
 
 /* The contestants of a name are its keys NAME/LEASE that have this lease, whose id is in hex. They
- * stand in line in the order of their creation, and those of one revision in the order of their
+ * have at most STATE_SHORT_KEY_MAX bytes, and stand in line in the order of their creation, and those of one revision in the order of their
  * keys. Each of these functions takes O(log n). */
 struct state_line {
     struct state_kv first; /* its key begins with the name */
@@ -202,7 +202,7 @@ void state_amend(struct state *s, const struct state_op *op, struct state_rows *
 /* For a state that another cluster uses. */
 void state_forget_origins(struct state *s);
 
-/* Appends all rows except those of origins, in the order of the store. */
+/* Appends all rows except those of origins, in the order of their keys. */
 void state_data_rows(const struct state *s, struct state_rows *rows);
 
 /* ---- Rebuilding from rows (each once, any order) into a new state, then state_load_done ---- */

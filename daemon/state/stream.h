@@ -10,6 +10,9 @@
  * here. Members of different versions exchange this layout, and backups contain it, so it may only
  * change with a new format number.
  *
+ * For a member with PEER_PROTOCOL_HISTORY, rows with the key STREAM_HISTORY follow the others. Their
+ * values together are the sender's summary and its history, without an owner (saved.h).
+ *
  * A backup has one more piece, the origin, before the head:
  *   origin u8 format, u32 node id, 16 bytes cluster id, u64 created (ms since 1970),
  *          version of raftd
@@ -29,7 +32,7 @@ enum stream_kind { /* of a piece in a backup, in this order */
                    STREAM_TAIL,
 };
 
-enum { STREAM_VERSION_SIZE = 32 };
+enum { STREAM_VERSION_SIZE = 32, STREAM_HISTORY = 'h', STREAM_HISTORY_MAX = 16 << 20 };
 
 struct stream_origin { /* where a backup comes from; for information, except `node` */
     uint32_t node;

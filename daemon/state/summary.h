@@ -22,7 +22,7 @@ struct summary {
 
 void summary_done(struct summary *s);
 struct summary summary_copy(const struct summary *s);
-/* Revisions come in rising order. */
+/* Revisions come in rising order. One that comes again lowers its part, so all later ones follow again. */
 void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision);
 /* Is it certain that no key in the span was noted with this revision or a later one? */
 bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision);

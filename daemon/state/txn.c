@@ -1,4 +1,4 @@
-/* Layout, all integers little-endian. Version 2 appends what is in brackets.
+/* Layout, all integers little-endian. Versions 2 and 3 append what is in brackets.
  *
  *   transaction  u8 version, u16 compares, u16 ops, u16 else_ops, then these in that order
  *   compare      u8 type, key, u64 number [u8 relation, end, value]
@@ -79,7 +79,7 @@ unsigned state_txn_version(const void *data, size_t size)
     struct cursor c = cursor_over(data, size);
     unsigned version = cursor_u8(&c);
 
-    return version <= 2 ? version : 0;
+    return version <= STATE_LEVEL_MAX ? version : 0;
 }
 
 /* ---- Checks, for both directions ---- */
@@ -130,31 +130,52 @@ static bool counts_fit(uint32_t compares, uint32_t ops, uint32_t else_ops)
     return compares <= STATE_OPS_MAX && ops <= STATE_OPS_MAX && else_ops <= STATE_OPS_MAX;
 }
 
+/* ---- The lowest version that can express a valid element ---- */
+
+static unsigned higher(unsigned a, unsigned b)
+{
+    return a > b ? a : b;
+}
+
+static bool is_long(uint16_t key_size, uint16_t end_size)
+{
+    return key_size > STATE_SHORT_KEY_MAX || end_size > STATE_SHORT_KEY_MAX + 1;
+}
+
+static unsigned compare_version(const struct state_compare *c)
+{
+    if (is_long(c->type == STATE_COMPARE_TERM ? 0 : c->key_size, c->end_size)) {
+        return 3;
+    }
+    return c->type > STATE_COMPARE_TERM || c->relation != STATE_EQUAL || c->end_size > 0 ? 2 : 1;
+}
+
+static unsigned op_version(const struct state_op *op)
+{
+    const unsigned fields = shapes[op->type].fields;
+
+    if (is_long(fields & KEY ? op->key_size : 0, fields & END ? op->end_size : 0) ||
+        (op->type == STATE_OP_TXN && state_txn_version(op->value, op->value_size) == 3)) {
+        return 3;
+    }
+    bool has_more = op->type == STATE_OP_PUT ? op->lease > 0 : op->end_size > 0;
+    return op->type > STATE_OP_DELETE || op->flags || has_more ? 2 : 1;
+}
+
 /* ---- Encoding ---- */
 
-static bool compare_is_version_2(const struct state_compare *c)
-{
-    return c->type > STATE_COMPARE_TERM || c->relation != STATE_EQUAL || c->end_size > 0;
-}
-
-static bool op_is_version_2(const struct state_op *op)
-{
-    return op->type > STATE_OP_DELETE || op->flags ||
-           (op->type == STATE_OP_PUT ? op->lease > 0 : op->end_size > 0);
-}
-
-static int txn_check(const struct state_txn *txn, bool *is_version_2)
+static int txn_check(const struct state_txn *txn, unsigned *version)
 {
     int err = counts_fit(txn->compares_count, txn->ops_count, txn->else_count) ? 0 : -RD_ETOO_LARGE;
 
-    *is_version_2 = txn->is_version_2;
+    *version = txn->is_version_2 ? 2 : 1;
     for (uint32_t i = 0; err == 0 && i < txn->compares_count; i++) {
         err = compare_check(&txn->compares[i]);
-        *is_version_2 |= compare_is_version_2(&txn->compares[i]);
+        *version = higher(*version, compare_version(&txn->compares[i]));
     }
     for (uint32_t i = 0; err == 0 && i < txn->ops_count + txn->else_count; i++) {
         err = op_check(state_txn_op(txn, i));
-        *is_version_2 |= op_is_version_2(state_txn_op(txn, i));
+        *version = err ? 0 : higher(*version, op_version(state_txn_op(txn, i)));
     }
     return err;
 }
@@ -212,21 +233,21 @@ static void op_encode(const struct state_op *op, bool is_version_2, struct buf *
 int state_txn_encode(const struct state_txn *txn, struct buf *out)
 {
     const size_t start = out->size, limit = start + STATE_REQUEST_MAX;
-    bool is_version_2;
-    int err = txn_check(txn, &is_version_2);
+    unsigned version;
+    int err = txn_check(txn, &version);
 
     if (err) {
         return err;
     }
-    buf_put_u8(out, is_version_2 ? 2 : 1);
+    buf_put_u8(out, (uint8_t)version);
     buf_put_u16(out, (uint16_t)txn->compares_count);
     buf_put_u16(out, (uint16_t)txn->ops_count);
     buf_put_u16(out, (uint16_t)txn->else_count);
     for (uint32_t i = 0; i < txn->compares_count && out->size <= limit; i++) {
-        compare_encode(&txn->compares[i], is_version_2, out);
+        compare_encode(&txn->compares[i], version > 1, out);
     }
     for (uint32_t i = 0; i < txn->ops_count + txn->else_count && out->size <= limit; i++) {
-        op_encode(state_txn_op(txn, i), is_version_2, out);
+        op_encode(state_txn_op(txn, i), version > 1, out);
     }
     if (out->size > limit) {
         out->size = start;
@@ -284,7 +305,7 @@ static int compare_decode(struct cursor *c, bool is_version_2, struct state_comp
         out->end = take_key(c, &out->end_size);
         out->value = take_value(c, &out->value_size);
     }
-    if ((!is_version_2 && compare_is_version_2(out)) ||
+    if ((!is_version_2 && out->type > STATE_COMPARE_TERM) ||
         (out->type == STATE_COMPARE_TERM && out->key_size > 0)) {
         return -RD_EINVALID;
     }
@@ -318,7 +339,8 @@ static int op_decode(struct cursor *c, bool is_version_2, struct state_op *out)
 int state_txn_decode(const void *data, size_t size, struct state_txn *txn)
 {
     struct cursor c = cursor_over(data, size);
-    bool is_version_2 = cursor_u8(&c) == 2;
+    unsigned version = cursor_u8(&c), needed = 1;
+    bool is_version_2 = version > 1;
     uint32_t compares = cursor_u16(&c);
     uint32_t ops = cursor_u16(&c);
     uint32_t else_ops = cursor_u16(&c);
@@ -329,11 +351,16 @@ int state_txn_decode(const void *data, size_t size, struct state_txn *txn)
     int err = size <= STATE_REQUEST_MAX && counts_fit(compares, ops, else_ops) ? 0 : -RD_ETOO_LARGE;
     for (uint32_t i = 0; i < compares && err == 0; i++) {
         err = compare_decode(&c, is_version_2, &txn->compares[i]);
+        needed = higher(needed, compare_version(&txn->compares[i]));
     }
     for (uint32_t i = 0; i < ops + else_ops && err == 0; i++) {
-        err = op_decode(&c, is_version_2, i < ops ? &txn->ops[i] : &txn->else_ops[i - ops]);
+        struct state_op *op = i < ops ? &txn->ops[i] : &txn->else_ops[i - ops];
+
+        err = op_decode(&c, is_version_2, op);
+        needed = err || c.bad ? needed : higher(needed, op_version(op));
     }
-    if (err || c.bad || c.left > 0) {
+    err = !err && needed > version ? -RD_ETOO_LARGE : err;
+    if (err || c.bad || c.left > 0 || (version == 3 && needed < 3)) {
         return err ? err : -RD_EINVALID;
     }
     txn->is_version_2 = is_version_2;

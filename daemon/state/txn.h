@@ -2,8 +2,8 @@
  *
  * The encoding is stored in the log, so it can only be extended by new versions. Version 1 has
  * puts and deletes of single keys, and three compares for equality. Version 2 has the rest, and
- * raises the cluster to level 2. A transaction is written in the lowest version that can express
- * it.
+ * raises the cluster to level 2. Version 3 has the same layout with long keys, and raises it to
+ * level 3. A transaction is written in the lowest version that can express it.
  *
  * Threads: any. Ownership: all pointers borrow. Errors: -RD_EINVALID, -RD_ETOO_LARGE. */
 #ifndef RAFTD_STATE_TXN_H
@@ -14,14 +14,15 @@
 #include "state/span.h"
 
 enum {
-    STATE_NAME_MAX = STATE_KEY_MAX - 17, /* of a lock: a slash and 16 digits follow it */
-    STATE_VALUE_MAX = 1024 * 1024,       /* bytes */
-    STATE_REQUEST_MAX = 1536 * 1024,     /* bytes of one encoded transaction */
-    STATE_OPS_MAX = 128,                 /* compares, and operations per branch */
-    STATE_DEPTH_MAX = 8,                 /* levels of transactions, with the outermost */
-    STATE_ELEMENTS_MAX = 1024,           /* compares and operations of all levels */
-    STATE_DELETES_MAX = 10000,           /* keys that one operation deletes */
-    STATE_EXAMINED_MAX = 100000,         /* keys that one transaction compares, reads or deletes */
+    STATE_LEVEL_MAX = 3,                       /* and the highest version */
+    STATE_NAME_MAX = STATE_SHORT_KEY_MAX - 17, /* of a lock: a slash and 16 digits follow it */
+    STATE_VALUE_MAX = 1024 * 1024,             /* bytes */
+    STATE_REQUEST_MAX = 1536 * 1024,           /* bytes of one encoded transaction */
+    STATE_OPS_MAX = 128,                       /* compares, and operations per branch */
+    STATE_DEPTH_MAX = 8,                       /* levels of transactions, with the outermost */
+    STATE_ELEMENTS_MAX = 1024,                 /* compares and operations of all levels */
+    STATE_DELETES_MAX = 10000,                 /* keys that one operation deletes */
+    STATE_EXAMINED_MAX = 100000, /* keys that one transaction compares, reads or deletes */
     /* Other work that the size of a request does not limit also counts as one examined key: */
     STATE_EXAMINED_BYTES = 256,  /* of a stored value that a put keeps, or that a range sorts by */
     STATE_EXAMINED_CHANGES = 16, /* after the revision that a range reads */
@@ -53,6 +54,11 @@ struct state_compare { /* holds if "found `relation` number" is true for each ke
     const uint8_t *value; /* VALUE: instead of the number */
     uint32_t value_size;
 };
+
+/* For a write whose long bounds were replaced by short ones, which is right only while no key is
+ * long. It holds in each raftd, but at level 3 it refuses the transaction with -RD_ETOO_LARGE. */
+#define STATE_KEYS_ARE_SHORT                                                                       \
+    ((struct state_compare){.type = STATE_COMPARE_TERM, .relation = STATE_GREATER})
 
 enum state_op_type {
     STATE_OP_PUT = 1,
@@ -118,7 +124,7 @@ struct blob *state_txn_blob(const struct state_txn *txn);
 /* The same for one compare and one operation, in version 2. Each may be NULL. */
 struct blob *state_txn_of(const struct state_compare *compare, const struct state_op *op);
 
-/* 1 or 2; 0: this raftd does not know the version. The rest is not checked. */
+/* 1 to 3; 0: this raftd does not know the version. The rest is not checked. */
 unsigned state_txn_version(const void *data, size_t size);
 
 /* The operation with this number; the else branch follows the other one. */

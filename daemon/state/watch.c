@@ -106,9 +106,6 @@ static bool is_counted(const struct span *span)
 struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
 {
     rd_assert(set->history->newest > 0);
-    if (set->count == WATCHES_MAX && is_counted(&wish->span)) {
-        return NULL;
-    }
     struct group *g = (void *)span_index_find(&set->groups[wish->is_line], wish->span);
     struct watch *w = mem_alloc(sizeof *w);
 
@@ -208,6 +205,13 @@ static bool is_old_news(const struct watch *w, const struct kv_item *item)
            (w->no_puts ? item->create_revision : item->mod_revision) < w->next;
 }
 
+/* Is this version all that the watch has missed? A holder's first proclamation is such a change. */
+static bool is_only_news(const struct watch *w, const struct kv_item *item)
+{
+    return item && item->version == 2 && item->create_revision < w->next &&
+           item->mod_revision >= w->next && !w->no_puts;
+}
+
 /* Is the revision from before a loss of entries? Then the client may know versions that are lost.
  * A loss at level 1 leaves no note. But it shows, because there are more revisions than entries. */
 static bool is_before_loss(const struct state *s, uint64_t revision)
@@ -226,8 +230,9 @@ static bool may_pass_gap(const struct watch *w)
 }
 
 /* The version that the one key of the watch had where the history begins decides: that of the state,
- * or the one that the first change of the key replaced. Each call examines one change. */
-static bool pass_by_version(struct watch *w)
+ * or the one that the first change of the key replaced. Each call examines one change. If it fails,
+ * `first` may be that version. */
+static bool pass_by_version(struct watch *w, const struct kv_item **first)
 {
     const struct history *h = w->set->history;
     const struct span *span = &w->group->span;
@@ -240,6 +245,7 @@ static bool pass_by_version(struct watch *w)
             return true;
         }
         if (now && now->mod_revision < h->oldest) {
+            *first = now;
             return false;
         }
         w->at = h->first;
@@ -254,27 +260,42 @@ static bool pass_by_version(struct watch *w)
     } else if (is_old_news(w, change->before)) {
         w->next = change->revision;
     } else {
+        *first = change->before;
         return false;
     }
     return true;
 }
 
 /* The history lacks revisions that the watch needs. False: it may have missed an event. */
-static bool pass_gap(struct watch *w)
+static bool pass_gap(struct watch *w, const struct kv_item **first)
 {
     const struct history *h = w->set->history;
 
     if (w->at > h->first) {
-        return pass_by_version(w); /* its search has begun */
+        return pass_by_version(w, first); /* its search has begun */
     }
     if (!may_pass_gap(w)) {
         return false;
     }
     if (!summary_is_quiet(&h->dropped, &w->group->span, w->next)) {
-        return w->group->span.end_size == 0 && pass_by_version(w);
+        return w->group->span.end_size == 0 && pass_by_version(w, first);
     }
     w->next = h->oldest;
     w->at = h->first;
+    if (w->at >= w->group->quiet) {
+        enqueue(w, &w->group->idle);
+    }
+    return true;
+}
+
+static bool take_missed(struct watch *w, const struct kv_item *first, struct watch_event *event)
+{
+    if (!is_only_news(w, first) || kv_is_own(first)) {
+        return false;
+    }
+    *event = (struct watch_event){.kv = kv_view(first)};
+    w->next = first->mod_revision + 1;
+    w->at = w->at > w->set->history->first ? w->at : w->set->history->first;
     if (w->at >= w->group->quiet) {
         enqueue(w, &w->group->idle);
     }
@@ -292,10 +313,12 @@ enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_even
         }
         --*budget;
         if (w->next < h->oldest) {
-            if (!pass_gap(w)) {
-                return WATCH_CANCELLED;
+            const struct kv_item *first = NULL;
+
+            if (pass_gap(w, &first)) {
+                continue;
             }
-            continue;
+            return take_missed(w, first, event) ? WATCH_EVENT : WATCH_CANCELLED;
         }
         const struct change *change = history_at(h, w->at);
         bool is_event = is_wanted(w, change);

@@ -7,7 +7,8 @@
  *   taken   its owner calls watch_read() at its own pace, until the watch is idle again
  *
  * A watch passes revisions that the history lacks, if its keys are known not to have changed in them:
- * from the summary (summary.h), or from the version of its one key.
+ * from the summary (summary.h), or from the version of its one key. If that key has changed only once
+ * since its creation, this version is the missing event.
  *
  * Watches belong to one node, and are not replicated. They need level 2.
  * Threads: that of the state. Ownership: the set owns its watches. */
@@ -17,8 +18,6 @@
 #include "state/state.h"
 
 struct watch;
-
-enum { WATCHES_MAX = 10000 };
 
 struct watch_wish {
     struct span span; /* is copied */
@@ -31,7 +30,7 @@ struct watch_wish {
     uint64_t token; /* the owner's */
 };
 
-/* NULL: WATCHES_MAX are open. If `start` is too old, a read says so. */
+/* If `start` is too old, a read says so. */
 struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish);
 void watch_close(struct watch *w); /* NULL is allowed */
 uint32_t watch_count(const struct watch_set *set);

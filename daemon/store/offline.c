@@ -158,8 +158,10 @@ static int match_mark(struct store_offline *o)
 
 static void describe(struct store_offline *o, const struct store_contents *c)
 {
-    o->found = (struct store_found){.format = o->files.replayed.format ? STORE_FORMAT_JOURNAL
-                                                                       : c->identity.format,
+    o->found = (struct store_found){.format = o->files.replayed.format &&
+                                                      c->identity.format < STORE_FORMAT_JOURNAL
+                                                  ? STORE_FORMAT_JOURNAL
+                                                  : c->identity.format,
                                     .journal_entries = o->files.replay.tail.count,
                                     .id = c->identity.id,
                                     .store = c->identity.store,

@@ -9,6 +9,7 @@
  *   jrn   u32 crc, u32 pages, u64 number, u32 page, u32 zero, u64 held: struct store_position
  *   applied (in state/)  u32 crc, u32 flags (1: came as a snapshot), u64 revision, u64 digest,
  *         a point
+ *   summary (in state/)  bytes that came with the last checkpoint. They have a checksum of their own
  * A point: u64 index, u64 term, u64 chain, u64 membership index, the membership
  *
  * Log records (database `log`, key u64 index in the machine's byte order). The CRC covers the index
@@ -31,16 +32,17 @@
 #define STORE_NAME_BASE "base"
 #define STORE_NAME_POSITION "jrn"
 #define STORE_NAME_MARK "applied"
+#define STORE_NAME_SUMMARY "summary"
 #define STORE_NAME_LOG "log"   /* the database of entries, in log/ */
 #define STORE_NAME_ROWS "rows" /* the database of the state's rows, in state/ */
 
 enum {
     /* The formats that this raftd reads. A directory begins with the first. state/ gets format 2 with
-     * the first rows of level 2. A new named record needs no new format. A further level needs
-     * format 4, because this raftd would accept format 3 in state/. */
+     * the first rows of level 2, and format 4 with those of level 3. A new named record needs no new
+     * format. */
     STORE_FORMAT_MIN = 1,
     STORE_FORMAT_JOURNAL = 3, /* only log/, from a start to a clean stop: the journal is needed */
-    STORE_FORMAT = 3,
+    STORE_FORMAT = 4,
     STORE_POSITION_SIZE = 32,
     STORE_IDENTITY_SIZE = 36,
     STORE_HARD_SIZE = 36,

@@ -6,31 +6,9 @@
 #include "store/fault.h"
 #include "store/long_work.h"
 #include "store/record.h"
+#include "store/row.h"
 
 /* ---- State thread ---- */
-
-/* LMDB only reads the data of a put, but its types are not const. */
-static MDB_val val(const void *data, size_t size)
-{
-    union {
-        const void *read_only;
-        void *data;
-    } as = {.read_only = data};
-
-    return (MDB_val){size, as.data};
-}
-
-static int put_row(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
-{
-    MDB_val key = val(row->key, row->key_size);
-    MDB_val value = val(row->value, row->value_size);
-
-    if (!row->deleted) {
-        return mdb_put(txn, dbi, &key, &value, 0);
-    }
-    int rc = mdb_del(txn, dbi, &key, NULL);
-    return rc == MDB_NOTFOUND ? 0 : rc; /* it was added and deleted between two checkpoints */
-}
 
 static struct cursor key_of(const void *rows, uint32_t number)
 {
@@ -46,7 +24,7 @@ static int put_rows(MDB_txn *txn, MDB_dbi dbi, const struct store_checkpoint *ch
     int rc = 0;
 
     for (uint32_t i = 0; rc == 0 && i < checkpoint->rows_count; i++) {
-        rc = is_latest[i] ? put_row(txn, dbi, &checkpoint->rows[i]) : 0;
+        rc = is_latest[i] ? store_row_write(txn, dbi, &checkpoint->rows[i]) : 0;
     }
     mem_free(is_latest);
     return rc;
@@ -104,6 +82,10 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
     if (rc == 0 && checkpoint->format > STORE_FORMAT_MIN) {
         rc = raise_format(r->env, txn, checkpoint->format);
     }
+    if (rc == 0 && checkpoint->summary.left > 0) {
+        rc = store_env_put(r->env, txn, STORE_NAME_SUMMARY, checkpoint->summary.data,
+                           checkpoint->summary.left);
+    }
     if (rc == 0) {
         rc = put_mark(r->env, txn, &checkpoint->mark);
     }
@@ -124,10 +106,11 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
                                   (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + copied / page * 8,
                               .pages_bytes = copied};
 
+    store_reserve_record(checkpoint->summary.left, page, &need);
     for (uint32_t i = 0; i < checkpoint->rows_count; i++) {
         const struct store_row *row = &checkpoint->rows[i];
         if (!row->deleted) {
-            store_reserve_record(row->key_size + row->value_size, page, &need);
+            store_reserve_record(store_row_size(row), page, &need);
         }
     }
     return need;
@@ -238,7 +221,9 @@ static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb,
         return store_fault_report("the state cannot be read", r->env->path, rc);
     }
     while (code == 0 && (rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
-        code = cb(arg, key.mv_data, key.mv_size, value.mv_data, value.mv_size);
+        const struct store_row row = store_row_read(key, value);
+
+        code = cb(arg, row.key, row.key_size, row.value, row.value_size);
         if (code == 0) {
             code = store_long_work_report("loading the state", "rows", ++done, stat.ms_entries);
         }

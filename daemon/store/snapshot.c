@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "store/fault.h"
+#include "store/row.h"
 
 #define GROWTH_MIN_BYTES (UINT64_C(64) << 20) /* the file may always grow by this */
 
@@ -70,7 +71,7 @@ int store_snapshot_next(struct store_snapshot *s, struct store_row *out)
     if (rc != 0) {
         return store_fault_report_running("the state cannot be read", s->rows->env->path, rc);
     }
-    *out = (struct store_row){key.mv_data, key.mv_size, value.mv_data, value.mv_size, false};
+    *out = store_row_read(key, value);
     return 1;
 }
 

@@ -218,6 +218,19 @@ int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_
     return store_rows_load(&s->rows, cb, arg, out);
 }
 
+void store_state_summary(struct store *s, struct buf *out)
+{
+    MDB_txn *txn;
+    MDB_val value;
+
+    if (mdb_txn_begin(s->rows.env->mdb, NULL, MDB_RDONLY, &txn) == 0) {
+        if (store_env_get(s->rows.env, txn, STORE_NAME_SUMMARY, &value) == 0) {
+            buf_put(out, value.mv_data, value.mv_size);
+        }
+        mdb_txn_abort(txn);
+    }
+}
+
 void store_state_submit(struct store *s, const struct store_checkpoint *checkpoint)
 {
     rd_assert(checkpoint->mark.at.index != 0);

@@ -128,27 +128,35 @@ struct store_mark {       /* says which state the rows are */
     bool installed;  /* they came as a snapshot, so the log may end earlier */
 };
 
-/* Call this between store_open() and store_start(). cb gets every row in key order (borrowed).
+/* Call this between store_open() and store_start(). cb gets every row (borrowed).
  * The caller gets a reference to the mark. -RD_ECORRUPT after one log line. A negative code of
  * cb ends the work, too, and is returned. */
 typedef int store_row_cb(void *arg, const void *key, size_t key_size, const void *value,
                          size_t value_size);
 int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_mark *out);
+/* Appends the last summary that a checkpoint had, if there is one. An earlier raftd leaves it as it is. */
+void store_state_summary(struct store *s, struct buf *out);
 
 struct store_row {
-    const void *key; /* 1..511 bytes */
+    const void *key; /* 1..65535 bytes; above 511 only in format 4 */
     size_t key_size;
     const void *value;
     size_t value_size;
     bool deleted;
 };
 
+static inline uint32_t store_format_for(unsigned level) /* format 3 belongs to log/ */
+{
+    return level < 3 ? level : level + 1;
+}
+
 struct store_checkpoint {
-    uint32_t format; /* that the rows need: the level of their state */
+    uint32_t format; /* that the rows need: store_format_for() the level of their state */
     bool anew;       /* these are all rows: delete the old ones */
     const struct store_row *rows;
     uint32_t rows_count;
     struct store_mark mark; /* the log has to have every entry up to it durably */
+    struct cursor summary; /* for store_state_summary(); borrowed like the rows, and may be empty */
 };
 
 /* Submits one checkpoint. Only one may be in flight. Its rows stay the caller's, and unchanged
@@ -169,7 +177,7 @@ struct store_snapshot;
 /* The rows as they are on disk now; later checkpoints do not change them. The caller gets a
  * reference to their mark. NULL: there are no rows, or an error, which was logged in one line. */
 struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *mark);
-/* The next row in key order, borrowed until the next call. Returns 1; 0: there are no more rows;
+/* The next row, borrowed until the next call. Returns 1; 0: there are no more rows;
  * -RD_ENOT_READY: the snapshot has been open for so long that the file has grown too much, so
  * close it; -RD_ECORRUPT after one log line. */
 int store_snapshot_next(struct store_snapshot *snapshot, struct store_row *out);

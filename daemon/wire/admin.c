@@ -48,7 +48,7 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
                   {"text", m->text.len, sizeof refused->text - 1},
                   {"key", has_key ? m->key.len : 0, STATE_KEY_MAX},
                   {"from", m->from.len, STATE_KEY_MAX},
-                  {"lock", m->lock.len, STATE_KEY_MAX},
+                  {"lock", m->lock.len, STATE_SHORT_KEY_MAX},
                   {"cgroup", m->cgroup.len, ADMIN_CGROUP_MAX},
                   {"lingering_cgroup", m->lingering_cgroup.len, ADMIN_CGROUP_MAX},
                   {"the value", value_size, STATE_VALUE_MAX}};

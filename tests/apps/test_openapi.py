@@ -66,7 +66,7 @@ def refusals_of_each_call(api):
             if p.get("required") and p["in"] == "query":
                 api.ask(name, 400, **{other: given[other] for other in given if other != p["name"]})
             if p["name"] in ("key", "name", "prefix"):
-                api.ask(name, 413, **{p["name"]: "k" * 481, **{k: given[k] for k in given.keys() & {"lease"}}})
+                api.ask(name, 413, **{p["name"]: "k" * 4097, **{k: given[k] for k in given.keys() & {"lease"}}})
             if p["name"] == "id":
                 api.ask(name, 404, id="7")
 
@@ -98,9 +98,17 @@ def keys_and_leases(api, node):
     last = api.ask("deleteKey", key="/a/b")["revision"]
     for stream in streams:
         assert any(line["event"] == "delete" and line["revision"] == last for line in stream)
-    for name, given in (("watchKeys", {"key": "k"}), ("getLock", {"name": "n", "watch": True}),
-                        ("acquireLock", {"name": "n"})):
+    for name, given in (("watchKeys", {"key": "k"}), ("getLock", {"name": "n", "watch": True})):
         api.ask(name, 429, **given)
+    with contextlib.ExitStack() as stack:  # waiting for a lock has room of its own
+        blocker = stack.enter_context(Client(node.api, api.headers))
+        blocker.ok("kv/put", {"key": b64("n/other")})
+        for _ in range(STREAMS):
+            stack.enter_context(Client(node.api, api.headers)).send("lock/lock", {"name": b64("n")})
+        wait_until(lambda: len(node.ok("list", "n/")["kvs"]) == STREAMS + 1, 30, "they wait")
+        api.ask("acquireLock", 429, name="n")
+    wait_until(lambda: len(node.ok("list", "n/")["kvs"]) == 1, 30, "they have left")
+    node.ok("del", "n/other")
     end_streams(api, node)
     api.ask("watchKeys", 410, key="k", headers={"Last-Event-ID": "999"})
     Client(node.api, api.headers).ok("kv/compaction", {"revision": last})

@@ -1,10 +1,12 @@
 #!/usr/bin/python3
-"""etcd_programs.py - Traefik, CoreDNS and Kubernetes' API server on three nodes, through rolling restarts.
+"""etcd_programs.py - Traefik, CoreDNS, Vault and Kubernetes' API server on three nodes, through restarts and kills.
 
 usage: etcd_programs.py [--rounds N] [--programs DIR]
 
-Each round restarts all nodes, one after the other. Meanwhile clients ask CoreDNS for a name and write to Kubernetes.
-Checks: no request fails, each program sees a change after each restart, and none of them loses a watch.
+Each round restarts all nodes, one after the other. Meanwhile clients ask CoreDNS for a name, and write to Kubernetes
+and to two servers of Vault. Then the clients pause, and each node is killed and started as often.
+Checks: no request fails, each program sees a change after each restart, and none of them loses a watch. Vault keeps
+its active server, and each secret, whose names need keys above 480 bytes.
 The programs are in DIR/bin (default: conda-forge/ in the build directory). If they are missing, micromamba installs
 them from conda-forge. They use only loopback, and as root they get a network namespace that has nothing else.
 Exit status: 0 if all checks passed, 1 if one failed, 77 if the programs cannot be installed.
@@ -36,7 +38,8 @@ from certs import Certs
 from harness import BUILD, SLOWDOWN, WITH_PARENT, Cluster, new_network, wait_until
 from shaped import can_make_namespaces
 
-PACKAGES = {"traefik": "traefik", "coredns": "coredns", "kube-apiserver": "kubernetes-server"}  # by program
+PACKAGES = {"traefik": "traefik", "coredns": "coredns", "kube-apiserver": "kubernetes-server",
+            "vault": "vault"}  # by program
 SKIPPED = 77
 PATIENCE_S = 60 * SLOWDOWN
 
@@ -61,7 +64,7 @@ class Program:
         self.cluster = cluster
         self.host, self.port = cluster.address, cluster.new_ports(1)[0]
         self.urls = [f"http://{node.api}" for node in cluster]
-        self.log = cluster.dir / f"{self.name}.log"
+        self.log = cluster.dir / f"{self.name}-{self.port}.log"
         self.requests = 0
 
     @contextlib.contextmanager
@@ -240,10 +243,79 @@ class Kubernetes(Program):
         assert not again, f"these caches have lost their watch: {again}"
 
 
+class Vault(Program):
+    """The active server holds a lock. With `active`, this is a standby, which passes its requests on."""
+    name = "vault"
+    SECRETS = "secret/data/acme/prod/eu/team/shop/api/db/"
+
+    def __init__(self, cluster: Cluster, active: "Vault | None" = None) -> None:
+        super().__init__(cluster)
+        self.active = active
+        self.token = self.unseal_key = ""
+        self.names: list[str] = []
+
+    def configure(self) -> list[str]:
+        own, forwarding = f"{self.host}:{self.port}", f"{self.host}:{self.cluster.new_ports(1)[0]}"
+        path = self.log.with_suffix(".json")
+        path.write_text(json.dumps({
+            "storage": {"etcd": {"address": ",".join(self.urls), "ha_enabled": "true"}}, "disable_mlock": True,
+            "listener": {"tcp": {"address": own, "cluster_address": forwarding, "tls_disable": True}},
+            "api_addr": f"http://{own}", "cluster_addr": f"https://{forwarding}"}))
+        return ["server", f"-config={path}"]
+
+    def ask(self, path: str, body: Any = None) -> tuple[int, Any]:
+        with contextlib.closing(http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_S)) as connection:
+            connection.request("POST" if body else "GET", f"/v1/{path}", body and json.dumps(body),
+                               {"X-Vault-Token": self.token})
+            answer = connection.getresponse()
+            text = answer.read()
+            return answer.status, json.loads(text) if text.startswith(b"{") else text
+
+    def call(self, path: str, body: Any = None) -> Any:
+        status, answer = self.ask(path, body)
+        assert status in (200, 204), f"Vault, {path}: {status} {answer}; see {self.log}"
+        return answer
+
+    def is_ready(self) -> bool:
+        return self.ask("sys/seal-status")[0] == 200
+
+    def begin(self) -> None:
+        if self.active:
+            self.token, self.unseal_key = self.active.token, self.active.unseal_key
+        else:
+            made = self.call("sys/init", {"secret_shares": 1, "secret_threshold": 1})
+            self.token, self.unseal_key = made["root_token"], made["keys"][0]
+        self.call("sys/unseal", {"key": self.unseal_key})
+        wait_until(lambda: self.ask("sys/mounts")[0] == 200, 60, "Vault serves requests", 0.2)
+        if not self.active:
+            self.call("sys/mounts/secret", {"type": "kv", "options": {"version": "2"}})
+        wait_until(lambda: self.ask("secret/config")[0] == 200, 60, "Vault has its engine", 0.2)
+        self.leader = self.call("sys/leader")
+
+    def store(self, name: str) -> None:
+        name = f"{self.port}/{name}"
+        self.call(self.SECRETS + name, {"data": {"password": name}})
+        self.names.append(name)
+
+    def request(self) -> None:
+        self.store(f"admin{self.requests}")
+
+    def see_change(self, number: int) -> None:
+        self.store(f"change{number}")
+
+    def end(self) -> None:
+        for name in self.names:
+            assert self.call(self.SECRETS + name)["data"]["data"] == {"password": name}
+        leader = self.call("sys/leader")
+        assert leader["is_self"] == (not self.active) and leader == self.leader, f"{self.leader}, and now {leader}"
+        assert self.cluster[1].status()["level"] == 3, "no key was long"
+
+
 class Rounds:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        self.programs = [Traefik(cluster), CoreDNS(cluster), Kubernetes(cluster)]
+        vault = Vault(cluster)
+        self.programs = [Traefik(cluster), CoreDNS(cluster), Kubernetes(cluster), vault, Vault(cluster, vault)]
         self.stopping = threading.Event()
         self.restarts = 0
 
@@ -252,9 +324,14 @@ class Rounds:
             program.request()
             program.requests += 1
 
-    def restart_all(self, clients: list[Future[None]]) -> None:
+    def restart_all(self, clients: list[Future[None]], kills: bool = False) -> None:
         for node in self.cluster:
-            node.restart()
+            if kills:
+                time.sleep(1.5)  # until a checkpoint has the last changes, so that the log does not repeat them
+                node.kill()
+                node.start()
+            else:
+                node.restart()
             self.cluster.leader()
             self.restarts += 1
             time.sleep(1.5)  # Go connects again after a second, and the node then gets calls
@@ -276,14 +353,16 @@ class Rounds:
                         say(f"round {number}: each program saw a change after each restart")
                 finally:
                     self.stopping.set()
-            for program, client in zip(self.programs, clients):
-                client.result()
+            for number in range(1, rounds + 1):
+                self.restart_all(clients, kills=True)
+                say(f"round {number} of kills: each program saw a change after each one")
+            for program in self.programs:
                 program.end()
         return self
 
     def summary(self) -> str:
         requests = ", ".join(f"{program.requests} to {program.name}" for program in self.programs)
-        return f"{self.restarts} restarts; requests: {requests}; 0 failed, 0 watches lost"
+        return f"{self.restarts // 2} restarts and as many kills; requests: {requests}; 0 failed, 0 watches lost"
 
 
 def main() -> int:
@@ -296,8 +375,7 @@ def main() -> int:
         say(f"etcd_programs: skipped, because it needs {', '.join(PACKAGES)}: {reason}")
         return SKIPPED
     with new_network() if can_make_namespaces() else contextlib.nullcontext():
-        # The history has to hold all writes, also the secrets: a quiet watch of a prefix resumes at its start.
-        cluster = Cluster(3, name="programs", api=True, options={"storage.history_bytes": "256M"})
+        cluster = Cluster(3, name="programs", api=True)
         return run_campaign("etcd_programs", cluster, lambda: Rounds(cluster).run(directory, options.rounds))
 
 

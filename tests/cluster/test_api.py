@@ -72,8 +72,9 @@ def test_bytes_of_answers(api_node):
             ("kv/range", named("foo"), "200 OK", f'{{{header},"kvs":[{{"key":"Zm9v","create_revision":"2",'
              '"mod_revision":"2","version":"1","value":"YmFy"}],"count":"1"}'),
             ("kv/put", {}, "400 Bad Request", f'{{"error":{no_key},"message":{no_key},"code":3}}'),
-            ("watch", {"create_request": named("k" * 481)}, "400 Bad Request", '{"error":{"grpc_code":3,'
-             '"http_code":400,"message":"etcdserver: request is too large","http_status":"Bad Request"}}\n')):
+            ("watch", {"create_request": named("k" * 4097)}, "400 Bad Request", '{"error":{"grpc_code":3,'
+             '"http_code":400,"message":"raftd: the key is too long: the limit is 4096 bytes",'
+             '"http_status":"Bad Request"}}\n')):
         head, got = exchange(api_node, request(path, body, close)).decode().split("\r\n\r\n")
         assert got == text and head.startswith(f"HTTP/1.1 {line}\r\n")
         assert f"Content-Length: {len(text)}" in head.split("\r\n") and "Trailer" not in head

@@ -59,7 +59,7 @@ def until_counted(node, name):
 def test_sizes_of_requests(api_node):
     client = Client(api_node.api)
     for path, make, most in (
-            ("kv/put", lambda n: named("k" * n), 480),
+            ("kv/put", lambda n: named("k" * n), 4096),
             ("lock/lock", lambda n: {"name": b64("e" * n)}, 463),
             ("kv/put", lambda n: named("k", value=b64(bytes(n))), MIB),
             ("election/campaign", lambda n: {"value": b64(bytes(n))}, MIB),
@@ -67,7 +67,8 @@ def test_sizes_of_requests(api_node):
             ("kv/txn", nested, 8),
             ("kv/txn", b"{}".ljust, 5 * MIB // 2)):
         client.ok(path, make(most))
-        assert failure(client.call(path, make(most + 1)))[1] == TOO_LARGE[1], (path, most)
+        text = failure(client.call(path, make(most + 1)))[1]
+        assert text.endswith(f"is too long: the limit is {most} bytes" if most in (4096, 463) else TOO_LARGE[1]), path
     assert failure(client.call("kv/put", bytes(4 * MIB))) == TOO_LARGE
     assert metrics(api_node)["raftd_api_refused_total"] == 8
     for body in (txn("txn", [{}] * 129), txn("txn", [txn("txn", [{}] * 40)] * 25)):
@@ -123,21 +124,21 @@ def test_sizes_of_answers(api_node):
 def test_numbers_of_streams_and_watches(make_cluster):
     node = make_cluster(1, api=True, options={**CALM, "api.max_streams": 11}).formed()[1]
     client, create = Client(node.api), {"create_request": named("k")}
-
-    def all_are_refused():
-        calls = [client.stream(path, create) for path in ("watch", "election/observe", "lock/lock")]
-        assert [failure(call.client.receive()) for call in calls] == [TOO_MANY, *[(500, TOO_MANY[1])] * 2]
-        assert client.ok("kv/range", ALL)["header"]["revision"] == "1"
     with crowd(node, 11, request("watch", create)):
         until_metric(node, "streams", 11)
-        all_are_refused()
+        calls = [client.stream(path, create) for path in ("watch", "election/observe")]
+        assert [failure(call.client.receive()) for call in calls] == [TOO_MANY, (500, TOO_MANY[1])]
+        assert client.ok("lock/lock", {"name": b64("e")})
+        with crowd(node, 11, request("lock/lock", {"name": b64("e")})):
+            until_metric(node, "streams", 22)
+            assert failure(client.call("lock/lock", {"name": b64("other")})) == (500, TOO_MANY[1])
+            assert not client.ok("kv/range", named("other/", range_end=b64("other0"))).get("kvs")
     until_metric(node, "streams", 0)
     with contextlib.ExitStack() as stack:
         for _ in range(10):
             stream = stack.enter_context(client.stream("watch", json.dumps(create).encode() * 1000))
             assert all(stream.next()["result"]["created"] for _ in range(1000))
         assert failure(client.call("watch", create)) == TOO_MANY
-        all_are_refused()
 
 
 def test_memory_for_bodies(api_node):

@@ -6,7 +6,7 @@ import subprocess
 import urllib.request
 
 from gateway import Client, Stream
-from harness import CALM, SLOWDOWN, WITH_PARENT
+from harness import CALM, SLOWDOWN, WITH_PARENT, wait_until
 from test_api import examples_of_the_manual, exchange, is_cut, until_metric
 from test_api_access import _guarded, _users, line, log_in  # noqa: F401
 
@@ -88,7 +88,7 @@ ERRORS = {
     (405, "invalid"): ["POST keys/k", "DELETE keys", "PUT locks/a", "PATCH keys/k"],
     (409, "conflict"): ["PUT keys/k?if_revision=9&ttl=1h", "DELETE keys/k?if_revision=9"],
     (409, "stale_fence"): ["PUT keys/k?fence=99", "PUT keys/k?lock=a&fence=0", "DELETE keys/k?lock=a&fence=1"],
-    (413, "too_large"): ["PUT keys/" + "k" * 481, "GET keys?from=" + "k" * 481],
+    (413, "too_large"): ["PUT keys/" + "k" * 4097, "GET keys?from=" + "k" * 4097],
 }
 
 
@@ -211,7 +211,7 @@ def test_limits(make_cluster):
         for body in (largest + b"x", largest * 3):
             client.ok("maintenance/status")
             assert error(ask(client, request, body)) == (413, "too_large")
-    ok(client, "PUT keys/" + "k" * 480, largest)
+    ok(client, "PUT keys/" + "k" * 4096, largest)
     ok(client, f"POST locks/{'n' * 463}?ttl=9000000000s&wait=9000000000s", largest)
     assert error(ask(client, "GET keys")) == (413, "too_large")
     for request in ("PUT keys/k", "POST locks/a"):
@@ -219,8 +219,11 @@ def test_limits(make_cluster):
     assert error(ask(client, "GET changes?key=k&after=9223372036854775807")) == (410, "future_revision")
     with Stream(send(Client(node.api), "GET changes?key=k")) as stream:
         assert stream.head().status == 200
-        assert error(ask(client, "POST locks/a")) == (429, "not_ready")
-        assert len(ok(client, "GET leases")["leases"]) == 1
+        assert error(ask(client, "GET changes?key=k")) == (429, "not_ready")
+        with send(Client(node.api), f"POST locks/{'n' * 463}?wait=1h"):  # waiting for a lock has room of its own
+            wait_until(lambda: len(ok(client, "GET leases")["leases"]) == 2, 30, "a client waits")
+            assert error(ask(client, "POST locks/a")) == (429, "not_ready")
+            assert len(ok(client, "GET leases")["leases"]) == 2
 
 
 def test_a_stream_ends_with_its_client(api_node):

@@ -195,7 +195,7 @@ def test_a_damaged_backup_is_refused(single):
         refused(flipped, str(file))
     refused(sound + b"x", "ends too early")
     refused(b"root:x:0:0:root:/root:/bin/bash\n", "is not a backup of raftd")
-    refused(sound[:12] + b"\3\0\0\0" + sound[16:], "has the format 3, and this raftctl reads formats up to 2")
+    refused(sound[:12] + b"\4\0\0\0" + sound[16:], "has the format 4, and this raftctl reads formats up to 3")
     answer = node.ctl("restore", single.dir / "none", "--data-dir", target)
     assert answer.code == 1 and "No such file" in answer.message
     file.write_bytes(sound)

@@ -75,7 +75,7 @@ def raise_format(path):
     assert at > 0
     while at > 0:
         record = at + len(b"fmt")
-        rest = struct.pack("<I", 4) + data[record + 8:record + 36]
+        rest = struct.pack("<I", 5) + data[record + 8:record + 36]
         data[record:record + 36] = struct.pack("<I", crc32c(b"fmt" + rest)) + rest
         at = data.find(b"fmt", record)
     path.write_bytes(data)
@@ -89,7 +89,7 @@ def test_a_later_format_is_not_damage(single):
     node.stop()
     for name in ("log", "state"):
         raise_format(node.data / name / "data.mdb")
-    words = f"format 4, reads_from 1, reads_to 3, used_by {node.run('--version', text=True).stdout.split()[1]}"
+    words = f"format 5, reads_from 1, reads_to 4, used_by {node.run('--version', text=True).stdout.split()[1]}"
     answer = node.ctl("check", "--data-dir", node.data)
     assert answer.code == 1 and answer.obj["ok"] is False and words in answer.obj["problem"]
     said = node.run("check", "--data-dir", node.data, text=True).stdout
@@ -100,7 +100,7 @@ def test_a_later_format_is_not_damage(single):
         assert answer.message.endswith("or a later one; nothing was changed"), answer.message
     node.start(wait=False)
     node.wait_exit(expect=79)
-    assert "format=4 reads_from=1 reads_to=3" in node.log_tail()
+    assert "format=5 reads_from=1 reads_to=4" in node.log_tail()
 
 
 def test_check_reports_damage_and_never_crashes(single):

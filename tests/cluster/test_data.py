@@ -8,7 +8,7 @@ import pytest
 from harness import wait_until
 
 VALUE_MAX = 1024 * 1024
-KEY_MAX = 480
+KEY_MAX = 4096
 
 
 @pytest.fixture(params=["leader", "follower"])

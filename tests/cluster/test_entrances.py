@@ -98,7 +98,7 @@ REQUESTS = [
     ("put", {"key": "none", "value": b"", "if_revision": 9}, failed("write", "conflict")),
     ("put", {"key": "k", "value": b"", "fence": 99}, failed("write", "stale_fence")),
     ("put", {"key": "", "value": b""}, failed(None, "invalid")),
-    ("put", {"key": "k" * 481, "value": b""}, failed(None, "too_large")),
+    ("put", {"key": "k" * 4097, "value": b""}, failed(None, "too_large")),
     ("put", {"key": "k", "value": MIB + b"x"}, failed(None, "too_large")),
     ("get", {"key": "a/2"}, READ),
     ("get", {"key": "a/1", "stale": True}, READ),

@@ -44,6 +44,29 @@ def test_users(make_cluster, tmp_path):
         assert c.call("KV/Put", PUT, token=token).code == 16
 
 
+def test_health_can_be_watched(api_trio):
+    health, unknown = "/grpc.health.v1.Health/", field(1, b"other")
+    node = api_trio[1]
+    with Connection(node.api) as c:
+        assert c.call(health + "Check", unknown) == Status(5, "unknown service")
+        assert fields(c.next(c.open(health + "Watch", unknown, END_STREAM))) == {1: [3]}
+        stream = c.open(health + "Watch", b"", END_STREAM)
+
+        def until(status):
+            while fields(c.next(stream)) != {1: [status]}:
+                pass
+        until(1)
+        for other in api_trio.others(node):
+            other.kill()
+        until(2)
+        api_trio[2].start()
+        until(1)
+        node.signal(signal.SIGTERM)
+        wait_until(lambda: isinstance(c.next(stream), Status), 30, "the stream ends")
+        assert c.next(stream).code == 14
+    node.wait_exit(30, expect=0)
+
+
 def test_a_stopping_node_refuses_connections(api_node):
     """nginx sends a call without waiting for SETTINGS. After a reset, it would not ask another member."""
     with Connection(api_node.api, window=0) as slow:

@@ -50,7 +50,7 @@ def test_import_of_a_text_edited_by_hand(single):
 def test_a_mistake_prevents_the_whole_import(single):
     node = single[1]
     for text, what in [("a\t1\nb 2\n", "line 2: no tab after the key"), ("a\t1\n\nb\tC:\\dir", "line 3: a backslash"),
-                       ("a\t1\n" + "k" * 481 + "\t1", "line 2: a key has 1 to 480 bytes"),
+                       ("a\t1\n" + "k" * 4097 + "\t1", "line 2: a key has 1 to 4096 bytes"),
                        ("a\t" + "v" * (VALUE_MAX + 1), "line 1: a value has at most 1 MiB")]:
         answer = node.ctl("import", stdin=text.encode())
         assert answer.code == 1 and what in answer.message and "nothing was imported" in answer.message, answer
@@ -83,12 +83,13 @@ def test_import_of_our_own_json(single):
 
 def test_import_of_what_does_not_fit(make_cluster):
     node = make_cluster(1, options={"storage.state_max_bytes": "8K"}).formed()[1]
-    text = f"a\t1\n{'k' * 481}\t1\nb\t{'v' * 5000}\n".encode()
+    text = f"a\t1\n{'k' * 4097}\t1\nb\t{'v' * 5000}\n".encode()
     assert node.ctl("import", stdin=text).code == 1
     full = node.ctl("import", stdin=b"".join(b"k%d\t1\n" % i for i in range(100)))
     assert full.error == "no_space" and "nothing was imported" in full.message and node.ok("list")["kvs"] == []
     done = node.run("import", "--force", "-q", stdin=text, text=True)
-    assert done.stdout.startswith("imported 2, ") and "skipped line 2: a key has 1 to 480 bytes, not 481" in done.stderr
+    assert done.stdout.startswith("imported 2, ")
+    assert "skipped line 2: a key has 1 to 4096 bytes, not 4097" in done.stderr
     assert node.ok("import", stdin=b"b\t" + b"w" * 5001)["imported"] == 1, "a value that is replaced frees its space"
 
 

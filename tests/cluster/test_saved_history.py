@@ -69,6 +69,44 @@ def test_quiet_watches_resume_after_an_overflow_and_restarts(make_cluster):
             assert int(stream.next()["result"]["compact_revision"]) > start
 
 
+def resumes(node, key, start, end=""):
+    """The revision of the first event, or None if the watch is cancelled."""
+    with watching(Client(node.api), key, range_end=b64(end), start_revision=start) as stream:
+        result = stream.next()["result"]
+        return None if result.get("canceled") else int(result["events"][0]["kv"]["mod_revision"])
+
+
+def test_quiet_watches_outlast_the_crash_of_all_nodes(api_trio):
+    start = put_all(api_trio[1], ["svc/a"])[0] + 1
+    for number in range(2):
+        put_all(api_trio[1], ["lost/a", "other", "other"])
+        for node in api_trio:
+            node.ok("backup", node.dir / f"backup{number}")  # it waits for a checkpoint
+        api_trio.kill()
+        api_trio.formed()
+    last, = put_all(api_trio[1], ["svc/b"])
+    for node in api_trio:
+        assert resumes(node, "svc/", start, "svc0") == last and resumes(node, "lost/", start, "lost0") is None
+
+
+@pytest.mark.parametrize("history", ["8M", "4K"])
+def test_watches_outlast_a_snapshot(make_cluster, history):
+    """A waiting Campaign watches the key of the holder, which proclaims a value."""
+    cluster = make_cluster(3, api=True, options={"storage.log_keep_entries": 1, "storage.history_bytes": history})
+    leader = cluster.formed().leader()
+    node = cluster.others(leader)[0]
+    start = put_all(leader, ["svc/a", "election/1"])[-1] + 1
+    node.stop()
+    proclaimed, missed, *_ = put_all(leader, ["election/1", "lost/a", *"x" * 12], bytes(1500))
+    wait_until(lambda: put_all(leader, "y") and leader.status()["first_index"] > proclaimed + 5, 60, "the log is cut")
+    node.start()
+    last, = put_all(node, ["svc/b"])
+    cluster.settled()
+    assert "installed a snapshot" in node.log_text()
+    assert resumes(node, "svc/", start, "svc0") == last and resumes(node, "election/1", start) == proclaimed
+    assert resumes(node, "lost/", start, "lost0") == (missed if history == "8M" else None)
+
+
 def test_a_crash_and_a_stale_file(single):
     node, file = single[1], single[1].data / FILE
     quiet, first, _ = put_all(node, "kxx")
@@ -85,7 +123,7 @@ def test_a_crash_and_a_stale_file(single):
     node.start()
     assert "it is older than the state" in node.log_text()
     last, = put_all(node, "k")
-    assert [first_event(node, quiet, *w) for w in (["k"], ["x"], ["--prefix", "k"])] == [last, "compacted", "compacted"]
+    assert [first_event(node, quiet, *w) for w in (["k"], ["x"], ["--prefix", "k"])] == [last, "compacted", last]
 
 
 def test_a_smaller_limit_keeps_the_newest_revisions(single):
@@ -121,11 +159,11 @@ def test_a_slow_disk_gets_the_newest_revisions(make_cluster):
     cluster = make_cluster(1, options=CALM)
     with with_slow_syncs(cluster, "1001ms") as node:
         cluster.formed()
-        revisions = put_all(node, "kkkk", bytes(1000000))
+        revisions = put_all(node, "kkkkk", bytes(1000000))
         node.stop()
     assert "only the newest history is saved" in node.log_text()
     node.start()
-    assert [first_event(node, r - 1, "k") for r in revisions[1:3]] == ["compacted", revisions[2]]
+    assert [first_event(node, r - 1, "k") for r in revisions[2:4]] == ["compacted", revisions[3]]
 
 
 @needs_strace

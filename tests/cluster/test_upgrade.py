@@ -22,7 +22,7 @@ from test_backup import data_of
 from test_recovery import check, needs_strace, recover, write
 from test_setup import found, grow, unchanged
 
-PROTOCOL = 4  # the highest that this raftd speaks
+PROTOCOL = 5  # the highest that this raftd speaks
 
 
 class Version(NamedTuple):
@@ -397,7 +397,7 @@ def test_an_old_member_keeps_level_1_and_is_refused_at_level_2(make_cluster, old
     newcomer = cluster.add_node(start=False)
     make_old([newcomer], old)
     newcomer.start()
-    assert "speaks protocol 4 to 4" in cluster[1].ctl("add-server", 4, newcomer.address).message
+    assert "speaks protocol 4 to 5" in cluster[1].ctl("add-server", 4, newcomer.address).message
 
 
 # ---- Members of both versions ----

@@ -109,11 +109,11 @@ def test_watches_leave_connections_for_other_commands(single):
 
 
 @pytest.mark.slow
-def test_a_snapshot_cancels_the_watch_of_a_prefix_but_not_of_an_unchanged_key(make_cluster):
-    cluster = make_cluster(3, options={"storage.log_keep_entries": "100"}).formed()
+def test_a_snapshot_cancels_only_a_watch_that_has_missed_too_much(make_cluster):
+    cluster = make_cluster(3, options={"storage.log_keep_entries": "100", "storage.history_bytes": "4K"}).formed()
     cluster.linked()
     lease = cluster[1].ok("put", "k", "v", "--ttl", "1h")["lease"]
-    with KeyWatch(cluster[3], "--prefix", "k") as watch, KeyWatch(cluster[3], "k") as unchanged:
+    with KeyWatch(cluster[3], "--prefix", "") as watch, KeyWatch(cluster[3], "--prefix", "k") as unchanged:
         has_watches(cluster[3], 2)
         cluster[3].stop()
         write_until(cluster[1], 1400)

@@ -2,8 +2,8 @@
 
 Each Cluster has its own directory, loopback address and free ports, so clusters cannot disturb each
 other. The tests use the programs that people use: raftd and raftctl. Only the status, which they poll, is read from
-the socket directly, because to start raftctl for it took a third of their processor time. The build under test is RAFTD_BUILD
-(default: build/ of this repository). RAFTD_TEST_SLOWDOWN multiplies every deadline and the usual timing of
+the socket directly, because to start raftctl for it took a third of their processor time. The build under test is
+RAFTD_BUILD (default: build/ of this repository). RAFTD_TEST_SLOWDOWN multiplies every deadline and the usual timing of
 Raft, because sanitizers make the programs several times slower.
 """
 import contextlib

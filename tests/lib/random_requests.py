@@ -10,7 +10,7 @@ from typing import Any
 from gateway import Json, b64
 
 # With a holder for each name there are at most 12 keys. Up to that number, etcd's sort keeps the order of ties.
-KEYS = [b"\0", b"a", b"a\0", b"a/1", b"ab", b"b", b"e/1", b"k" * 480, b"\xfb\xff\xbe", b"\xff"]
+KEYS = [b"\0", b"a", b"a\0", b"a/1", b"ab", b"b", b"e/1", b"k" * 4096, b"\xfb\xff\xbe", b"\xff"]
 NAMES = [b"e", b"lock/\xff"]
 ENDS = [*KEYS, b"a0", b"c", b"e0", b"\xff\xff", *[b"\0"] * 5]
 VALUES = [b"", b"0", b"1", b"10", b"\0", b"\xff\xfe\xfd", b'"\\\n', bytes(range(256))]

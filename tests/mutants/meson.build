@@ -28,26 +28,28 @@ executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
   dependencies: [base], include_directories: golden_inc, build_by_default: false)
 unit_mutants = []
 foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/formation', 'node/handover',
-    'node/lag', 'node/leases', 'node/names', 'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
+    'node/lag', 'node/leases', 'node/level', 'node/names', 'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
     'node/transactions', 'node/trust', 'state/history', 'state/level_2', 'state/model', 'state/summary']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
     name == 'state/model' ? state_test_sources['model'] : [],
     objects: node_fixture.extract_all_objects(recursive: false), link_whole: mutated,
-    dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc, build_by_default: false)
+    dependencies: [base, libbsd_headers, health, cmocka], include_directories: inc,
+    c_args: name == 'state/model' ? [] : unit_args, build_by_default: false)
 endforeach
 foreach name : ['call/ties', 'etcd/leases', 'etcd/watches']
   unit_mutants += executable(name.replace('/', '-') + '-mutants', '../unit' / name.replace('/', '/test_') + '.c',
     objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false),
       native_lib.extract_all_objects(recursive: false)],
     link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
-    include_directories: inc, build_by_default: false)
+    include_directories: inc, c_args: unit_args, build_by_default: false)
 endforeach
 mutated_store = static_library('mutated_store', woven['store'], 'switch.c',
   dependencies: store_deps, include_directories: inc, build_by_default: false)
 foreach name : ['journal', 'ring', 'commit']
   unit_mutants += executable('store-' + name + '-mutants', '../unit/store/test_' + name + '.c',
     store_test_sources.get(name, []), objects: store_fixture.extract_all_objects(recursive: false),
-    link_with: mutated_store, dependencies: [store_deps, cmocka], include_directories: inc, build_by_default: false)
+    link_with: mutated_store, dependencies: [store_deps, cmocka], include_directories: inc, c_args: unit_args,
+    build_by_default: false)
 endforeach
 unit_mutants += executable('supervisor-traces-mutants', '../unit/supervisor/test_traces.c', link_whole: mutated,
   dependencies: [base, cmocka], include_directories: inc, c_args: traces_args, build_by_default: false)

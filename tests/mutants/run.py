@@ -6,7 +6,8 @@ usage: run.py BUILD [--seeds N] [--jobs N] [--only PART_OF_A_NAME] [--changed] [
 First build the programs with all mutants, in the build directory BUILD:
 meson compile -C BUILD sim-mutants golden-mutants unit-mutants. Each run of a program switches on one
 mutant. The simulator has to find it within N seeds (default 2000), or a golden trace or a
-unit test has to if its row says so. Without a mutant, the first 100 seeds and these tests have to pass.
+unit test has to if its row says so. A row's `seed` is tried first: give it to a mutant that few seeds find.
+Without a mutant, the first 100 seeds and these tests have to pass.
 Prints one line for each mutant. Exit status 1 if one was not found.
 
 --jobs N    use N cores (default: all)
@@ -21,6 +22,7 @@ import functools
 import os
 import pathlib
 import re
+import resource
 import subprocess
 import sys
 import time
@@ -31,14 +33,20 @@ from weave import mutants
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TRACES = ROOT / "tests/golden"
 FOUND = re.compile(r"^FAILED seed (\d+)", re.M)
+KNOWN_SEEDS = {row["number"]: row["seed"] for row in mutants() if "seed" in row}
 STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
 
 
 def simulate(build, number, options):
     """Run the simulator with one mutant: (the seed that found it or None, the message)."""
-    seeds = options.seeds if number else 100
-    limit = ["timeout", str(100 + seeds // 4)]  # a mutant that loops for ever counts as not found
-    sim = [*limit, f"{build}/tests/mutants/sim-mutants", "--seeds", f"1..{seeds}"]
+    if (seed := KNOWN_SEEDS.get(number)) and (found := run_seeds(build, number, seed, seed, options))[0]:
+        return found
+    return run_seeds(build, number, 1, options.seeds if number else 100, options)
+
+
+def run_seeds(build: str, number: int, first: int, last: int, options: argparse.Namespace) -> tuple[str | None, str]:
+    limit = ["timeout", str(100 + (last - first) // 4)]  # a mutant that loops for ever counts as not found
+    sim = [*limit, f"{build}/tests/mutants/sim-mutants", "--seeds", f"{first}..{last}"]
     done = subprocess.run([*sim, "--failures", "1", "--jobs", str(options.jobs)], check=False,
                           env={**os.environ, "RAFT_MUTANT": str(number)}, capture_output=True, text=True)
     found = FOUND.search(done.stderr)
@@ -58,11 +66,12 @@ def compare(build, number, _):
 
 
 def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple[str | None, str]:
-    """Run one program of unit tests with one mutant: (its name or None, the test that failed)."""
+    """Run one program of unit tests with one mutant, until a test fails: (its name or None, that test)."""
     done = subprocess.run([f"{build}/tests/mutants/{name.replace('/', '-')}-mutants"], check=False,
-                          env={**os.environ, "RAFT_MUTANT": str(number)}, capture_output=True, text=True)
-    failed = re.search(r"FAILED +\] (\w+)", done.stdout)
-    return name if done.returncode else None, failed[1] if failed else " ".join(done.stderr.split())
+                          env={**os.environ, "RAFT_MUTANT": str(number), "CMOCKA_TEST_ABORT": "1"},
+                          capture_output=True, text=True)
+    begun = re.findall(r"RUN +\] (\w+)", done.stdout)
+    return name if done.returncode else None, begun[-1] if begun else " ".join(done.stderr.split())
 
 
 UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
@@ -103,6 +112,7 @@ def changed(rows):
 def hunt(rows, options):
     """Run the mutants side by side, because most are found by their first seeds. Returns the exit status."""
     began = time.monotonic()
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # of the programs that abort
     passed = failed = 0
     rows = sorted(rows, key=lambda row: row["by"] != "sim")  # the longest runs must not come last
     names = sorted({row["by"] for row in rows})

@@ -12,13 +12,15 @@
 
 enum { KEY_SIZE = 11, PUTS = 100000, HISTORY_BYTES = 16 * 1024 * 1024 };
 
+enum { WATCHES = 10000 };
+
 struct bench {
     struct state *state;
     struct state_txn txn;
     struct buf bytes, entry;
     struct state_rows rows;
     uint32_t keys, leases, watches;
-    struct watch *open[WATCHES_MAX];
+    struct watch *open[WATCHES];
     char key[16];
     double start_ns, start_bytes;
 };

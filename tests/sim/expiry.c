@@ -174,7 +174,7 @@ static void check_entry(struct sim *s, struct sim_host *h, const struct raft_ent
     struct state_command c;
 
     if (e->type != RAFT_ENTRY_COMMAND || state_command_decode(e->data->data, e->data->size, &c) ||
-        state_txn_version(c.txn, c.txn_size) != 2) {
+        state_txn_version(c.txn, c.txn_size) < 2) {
         return;
     }
     rd_assert(state_txn_decode(c.txn, c.txn_size, &txn) == 0);

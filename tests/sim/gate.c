@@ -124,7 +124,7 @@ void gate_check_passed(struct sim *s, const struct sim_host *h, const struct pee
 bool gate_needs_level_2(const struct peer_msg *msg)
 {
     if (msg->type == PEER_FORWARD) {
-        return state_txn_version(msg->forward.txn->data, msg->forward.txn->size) == 2;
+        return state_txn_version(msg->forward.txn->data, msg->forward.txn->size) > 1;
     }
     return msg->type == PEER_LEASES && !msg->leases->is_reply;
 }

@@ -47,7 +47,8 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "leader, a hand-over or a keepalive that waits delays this.",
     [22] = "A watch gets each change of its keys once and in order. It is cancelled only if the "
            "history has lost its position, and never while it has nothing to read, or its "
-           "keys are known to be unchanged. It can then start again at the oldest revision.",
+           "keys are unchanged, also after a crash or a snapshot. It can then start again at the "
+           "oldest revision.",
     [23] = "A history has the newest revision, and as many earlier ones as fit its limit. A read "
            "at one of them returns the keys as they were. A saved history is loaded exactly if "
            "it has the revision of the state.",

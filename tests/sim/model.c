@@ -7,8 +7,12 @@
 
 #include "base/err.h"
 
-const char model_keys[SIM_ALL_KEYS][4] = {"k0", "k1", "k2", "k3",  "k4",  "k5",
-                                          "l6", "l7", "l8", "m/1", "m/2", "m/3"};
+#define TIMES_8(text) text text text text text text text text
+
+/* The last plain key needs level 3. */
+const char *const model_keys[SIM_ALL_KEYS] = {
+    "k0",  "k1",  "k2", "k3", "k4", "k5", "l6", "l7", "l8" TIMES_8(TIMES_8("-is-long-")),
+    "m/1", "m/2", "m/3"};
 
 uint32_t model_key_number(const uint8_t *key, size_t size)
 {
@@ -218,7 +222,7 @@ static void apply(struct sim *s, const struct sim_host *h, const struct raft_ent
 static void apply_command(struct sim *s, const struct sim_host *h, const struct raft_entry *e,
                           const struct state_command *c, const struct state_txn *txn)
 {
-    if (s->level_revision == 0 && state_txn_version(c->txn, c->txn_size) == 2) {
+    if (s->level_revision == 0 && state_txn_version(c->txn, c->txn_size) > 1) {
         s->level_revision = ++s->revision;
     }
     if (c->request.node == 0 && txn->ops_count == 1 && txn->ops[0].type == STATE_OP_REVOKE) {

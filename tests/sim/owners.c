@@ -2,6 +2,8 @@
  * not wait for answers. A lease is abandoned if no request happens to renew it. */
 #include "sim.h"
 
+#include <string.h>
+
 #include "base/check.h"
 
 /* Some mixed simulations recover with their old processes, and are upgraded only after that. */
@@ -53,7 +55,7 @@ static struct blob *encode(struct sim *s, const struct sim_op *op)
     if (op->kind == SIM_OP_ATTACH || (op->kind == SIM_OP_GRANT && sim_dice(s, 4))) {
         txn.ops[txn.ops_count++] = (struct state_op){.type = STATE_OP_PUT,
                                                      .key = (const uint8_t *)key,
-                                                     .key_size = 2,
+                                                     .key_size = (uint16_t)strlen(key),
                                                      .value = (const uint8_t *)&number,
                                                      .value_size = sizeof number,
                                                      .lease = op->lease};

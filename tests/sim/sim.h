@@ -109,6 +109,7 @@ struct sim_rows { /* the state's rows in it */
     struct sim_row *items;
     uint32_t count, capacity;
     struct node_mark mark; /* index 0: nothing was checkpointed */
+    struct blob *summary;  /* of the last checkpoint; NULL: none */
     struct blob *history;  /* that a stop has saved; NULL: none. It has these revisions: */
     uint64_t oldest, newest, rebuilt;
 };
@@ -159,9 +160,10 @@ struct sim_exec {
 
 struct sim_history { /* of one process */
     uint64_t bytes_max;
-    uint64_t base;     /* its first revision at the start, or after its last snapshot */
-    uint64_t rebuilt;  /* the revision whose previous versions are unknown */
-    uint64_t revision; /* as of the last check */
+    uint64_t base;       /* its first revision at the start, or after its last snapshot */
+    uint64_t rebuilt;    /* up to this revision, previous versions may be unknown */
+    uint64_t summarized; /* its summary may have come with changes up to this revision */
+    uint64_t revision;   /* as of the last check */
     raft_index snapshot;
 };
 
@@ -728,7 +730,7 @@ void model_commit(struct sim *s, const struct sim_host *h, const struct raft_ent
 const struct sim_version *model_at(const struct sim *s, uint32_t key, raft_index index);
 void model_done(struct sim *s);
 uint32_t model_key_number(const uint8_t *key, size_t size); /* SIM_ALL_KEYS: none */
-extern const char model_keys[SIM_ALL_KEYS][4];
+extern const char *const model_keys[SIM_ALL_KEYS];
 /* Is `kv` this version? Both may be NULL, for a key that does not exist. */
 bool model_matches(const struct sim_version *v, const struct state_kv *kv);
 /* The operation that a client's transaction belongs to. */

@@ -35,6 +35,7 @@ void states_done(struct sim_rows *rows)
     raft_point_done(&rows->mark.at);
     mem_free(rows->items);
     blob_unref(rows->history);
+    blob_unref(rows->summary);
 }
 
 void states_copy(const struct sim_rows *from, struct sim_rows *to)
@@ -44,6 +45,7 @@ void states_copy(const struct sim_rows *from, struct sim_rows *to)
     to->capacity = from->count;
     (void)blob_ref(to->mark.at.membership);
     (void)blob_ref(to->history);
+    (void)blob_ref(to->summary);
     for (uint32_t i = 0; i < to->count; i++) {
         (void)blob_ref(to->items[i].key);
         (void)blob_ref(to->items[i].value);
@@ -95,6 +97,10 @@ void states_write(struct sim_rows *rows, const struct node_checkpoint *checkpoin
     }
     raft_point_done(&rows->mark.at);
     rows->mark = checkpoint->mark;
+    if (checkpoint->summary.size > 0) {
+        blob_unref(rows->summary);
+        rows->summary = blob_copy(checkpoint->summary.data, checkpoint->summary.size);
+    }
     (void)blob_ref(rows->mark.at.membership);
 }
 

@@ -77,7 +77,7 @@ static void check_past_read(struct sim *s, const struct sim_host *h, uint64_t re
     uint32_t key = (uint32_t)sim_dice(s, SIM_PLAIN_KEYS), after = edit_from(s, revision + 1);
     const struct state_op range = {.type = STATE_OP_RANGE,
                                    .key = (const uint8_t *)model_keys[key],
-                                   .key_size = 2,
+                                   .key_size = (uint16_t)strlen(model_keys[key]),
                                    .query.revision = revision};
     struct blob *txn = state_txn_of(NULL, &range);
     struct state_answer *answer = mem_zalloc(sizeof *answer);
@@ -116,7 +116,7 @@ void watchers_host_stops(struct sim *s, struct sim_host *h)
     rows->oldest = state_history(state).oldest;
     rows->newest = state_revision(state);
     /* A snapshot may have been installed since the last check. */
-    rows->rebuilt = h->told_state == h->history.snapshot ? h->history.rebuilt : rows->oldest;
+    rows->rebuilt = h->told_state == h->history.snapshot ? h->history.rebuilt : rows->newest;
     buf_done(&bytes);
 }
 
@@ -127,7 +127,11 @@ void watchers_host_up(struct sim *s, struct sim_host *h, uint64_t history_bytes)
     uint64_t revision = state_revision(state), dice = hash64_mix(s->seed, s->now);
     bool fits = rows->oldest <= revision && revision <= rows->newest, is_cut = dice % 4 == 0;
 
-    h->history = (struct sim_history){history_bytes, .base = revision, .rebuilt = revision};
+    h->history = (struct sim_history){history_bytes, .base = revision, .rebuilt = revision,
+                                      .summarized = s->revision};
+    if (rows->summary) {
+        node_restore_summary(h->node, rows->summary->data, rows->summary->size);
+    }
     if (!rows->history) {
         return;
     }
@@ -185,7 +189,8 @@ static void check_event(struct sim *s, struct sim_watcher *w, const struct watch
     }
     const struct sim_edit *e = &s->edits[w->at++];
     const struct state_kv *previous = got->previous.version ? &got->previous : NULL;
-    bool is_unknown = !previous && revision == w->host->history.rebuilt;
+    bool is_unknown = !previous && (revision <= w->host->history.rebuilt ||
+                                    revision < state_history(node_state(w->host->node)).oldest);
 
     if (model_key_number(got->kv.key, got->kv.key_size) != e->key ||
         !model_matches(model_at(s, e->key, e->index), got->deleted ? NULL : &got->kv) ||
@@ -209,24 +214,26 @@ static bool could_pass(const struct sim *s, const struct sim_watcher *w, uint64_
             continue;
         }
         if (e->revision >= needed) {
-            return exists && e->revision >= oldest && e->revision != w->host->history.rebuilt;
+            return exists && e->revision >= oldest && e->revision > w->host->history.rebuilt;
         }
         exists = !e->deleted;
     }
     return exists;
 }
 
-/* Has the host seen all revisions from `needed` to `oldest`, and no key of the watch in them? The
- * model has so few keys that a summary is exact. */
+/* Has no key of the watch changed from `needed` to `oldest`? The model has so few keys that a summary
+ * is exact. But one that has outlasted a crash or a snapshot may also have later changes. */
 static bool was_quiet(const struct sim *s, const struct sim_watcher *w, uint64_t needed,
                       uint64_t oldest)
 {
-    for (uint32_t at = edit_from(s, needed), end = edit_from(s, oldest); at < end; at++) {
+    uint32_t end = needed > w->host->history.summarized ? edit_from(s, oldest) : s->edits_count;
+
+    for (uint32_t at = edit_from(s, needed); at < end; at++) {
         if (strncmp(model_keys[s->edits[at].key], w->prefix, strlen(w->prefix)) == 0) {
             return false;
         }
     }
-    return *w->prefix && needed >= w->host->history.base && needed >= s->level_revision;
+    return *w->prefix && needed >= s->level_revision;
 }
 
 /* A watch that lags does not know whether the dropped changes concerned it. An idle one does. The
@@ -368,8 +375,12 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     if (!installed && state_revision(state) == own->revision) {
         return;
     }
-    own->base = jumped ? s->commits[h->told_state - 1].revision : own->base;
-    own->rebuilt = jumped ? own->base : own->rebuilt;
+    if (jumped) { /* it may have come with the sender's history */
+        own->rebuilt = s->commits[h->told_state - 1].revision;
+        own->base = mono_earlier(own->rebuilt, state_history(state).oldest);
+        own->summarized = s->revision;
+        s->stats.histories += own->base < own->rebuilt;
+    }
     own->snapshot = h->told_state;
     own->revision = state_revision(state);
     if (state_level(state) < 2) {

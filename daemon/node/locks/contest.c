@@ -247,8 +247,8 @@ int contest_look(struct contest *c, const struct state *state)
     }
     c->ahead.fence = ahead.create_revision;
     c->ahead_lease = ahead.lease;
-    c->ahead.size = ahead.key_size;
-    memcpy(c->ahead.bytes, ahead.key, ahead.key_size);
+    c->ahead.size = ahead.key_size < sizeof c->ahead.bytes ? ahead.key_size : 0;
+    memcpy(c->ahead.bytes, ahead.key, c->ahead.size);
     return CONTEST_WAITS;
 }
 

@@ -19,7 +19,7 @@
 struct contest_key {
     uint64_t fence; /* 0: none */
     uint16_t size;
-    uint8_t bytes[STATE_KEY_MAX + 1];
+    uint8_t bytes[STATE_SHORT_KEY_MAX + 1];
 };
 
 struct contest {
@@ -32,7 +32,8 @@ struct contest {
     uint32_t member;              /* 0: it gets no mark */
     const struct state_txn *more; /* its operations join those of contest_enter(); may be NULL */
     struct contest_key own;
-    struct contest_key ahead; /* a key before it in the line, as of the last look */
+    struct contest_key
+        ahead; /* a key before it in the line, as of the last look; size 0: it is long */
     uint64_t ahead_lease;
 };
 
@@ -50,7 +51,7 @@ void contest_entered(struct contest *c, const struct state_answer *found);
 /* Deletes the key, if only this attempt has put it. The order of two puts in the log does not show
  * which attempt the client still waits for, or has won with. */
 struct blob *contest_leave(const struct contest *c);
-/* After CONTEST_WAITS: deletes the key, whichever attempt has put it, if the key ahead is still in
+/* With only_contestants, after CONTEST_WAITS: deletes the key, whichever attempt has put it, if the key ahead is still in
  * the line. So it never ends the time of a holder. After -RD_ECONFLICT, look again. */
 struct blob *contest_give_up(const struct contest *c);
 struct blob *contest_resign(const struct contest *c); /* deletes the key if it has the lease */
@@ -70,8 +71,7 @@ int contest_holder(const struct contest *c, const struct state *state, uint64_t 
                    struct state_kv *out);
 
 /* Watches the keys that count, from the next revision on; for a contestant, only those that leave
- * the line. With only_contestants, a put that takes the lease from a key does that, too.
- * NULL: too many watches are open. */
+ * the line. With only_contestants, a put that takes the lease from a key does that, too. */
 struct watch *contest_watch(const struct contest *c, const struct state *state, uint64_t token);
 
 #endif

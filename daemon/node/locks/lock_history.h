@@ -82,7 +82,7 @@ RB_HEAD(lock_records, lock_record);
 struct lock_search { /* for locks that got their holder while the history did not follow */
     bool is_on;
     size_t from_size;
-    uint8_t from[STATE_KEY_MAX]; /* the lowest name that it has not reached */
+    uint8_t from[STATE_SHORT_KEY_MAX]; /* the lowest name that it has not reached */
 };
 
 struct lock_history {

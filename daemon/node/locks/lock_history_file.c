@@ -15,8 +15,8 @@ enum {
 };
 enum { IS_CUT = 1, HAS_HOLE = 2, IS_ABANDONED = 4, SAYS_WHY = 8, HAD_WAITER = 16 };
 
-_Static_assert(FRAME_BYTES + LOCK_HISTORY_NAMES * (RECORD_BYTES + STATE_KEY_MAX + CHANGE_BYTES +
-                                                   LOCK_HISTORY_VALUE_MAX) <=
+_Static_assert(FRAME_BYTES + LOCK_HISTORY_NAMES * (RECORD_BYTES + STATE_SHORT_KEY_MAX +
+                                                   CHANGE_BYTES + LOCK_HISTORY_VALUE_MAX) <=
                    LOCK_HISTORY_FILE_MAX,
                "one change of each lock fits");
 
@@ -134,7 +134,7 @@ static bool take_record(struct lock_history *h, struct cursor *in)
     log.first_ms = cursor_u64(in);
     unsigned flags = cursor_u8(in);
     log.count = log.capacity = cursor_u8(in);
-    if (in->bad || r.name_size >= STATE_KEY_MAX || log.count == 0 ||
+    if (in->bad || r.name_size >= STATE_SHORT_KEY_MAX || log.count == 0 ||
         log.count > LOCK_HISTORY_CHANGES || h->count == LOCK_HISTORY_NAMES) {
         return false;
     }

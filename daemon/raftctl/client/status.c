@@ -155,10 +155,14 @@ static void put_keys(const json_t *status, struct buf *out)
 
     if (level > 0) {
         /* A node that has applied nothing does not know the level of its cluster. */
-        bool is_upgraded = level == 1 && answer_number(status, "applied_index", 0) > 0;
-        buf_printf(out, "keys      %" PRIu64 ", leases %" PRIu64 ", watches %" PRIu64 "%s\n",
+        bool is_shown = level != 2 && answer_number(status, "applied_index", 0) > 0;
+        buf_printf(out, "keys      %" PRIu64 ", leases %" PRIu64 ", watches %" PRIu64,
                    answer_number(status, "keys", 0), answer_number(status, "key_leases", 0),
-                   answer_number(status, "key_watches", 0), is_upgraded ? ", level 1" : "");
+                   answer_number(status, "key_watches", 0));
+        if (is_shown) {
+            buf_printf(out, ", level %" PRIu64, level);
+        }
+        buf_put_u8(out, '\n');
     }
     if (level > 1) {
         buf_printf(out, "history   from revision %" PRIu64,
@@ -270,9 +274,21 @@ static void put_port(const json_t *status, const char *name, const char *tls_fie
 
 static void put_ports(const json_t *status, struct buf *out)
 {
+    const json_t *limits = json_object_get(status, "api_limits");
+
     put_port(status, "http", "https", NULL, out);
     put_port(status, "api", "api_https", answer_text(json_object_get(status, "node"), "api_url"),
              out);
+    for (size_t i = 0; i < json_array_size(limits); i++) {
+        const json_t *limit = json_array_get(limits, i);
+
+        if (json_is_true(json_object_get(limit, "reached"))) {
+            terminal_printf(out, "          LIMIT of %" PRIu64 " reached for %s: %s",
+                            answer_number(limit, "value", 0), answer_or_dash(limit, "name"),
+                            answer_or_dash(limit, "advice"));
+            buf_put_u8(out, '\n');
+        }
+    }
     put_port(status, "dns", NULL, NULL, out);
 }
 

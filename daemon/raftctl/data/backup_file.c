@@ -21,7 +21,7 @@ static const char magic[] = {'r', 'a', 'f', 't', 'd', ' ', 'b', 'a', 'c', 'k', '
 
 enum {
     FORMAT_MIN = 1,
-    FORMAT_MAX = 2,
+    FORMAT_MAX = STATE_LEVEL_MAX,
     MAGIC_SIZE = sizeof magic + 4,
     FRAME_SIZE = 8,
     PIECE_MAX = 8 * 1024 * 1024, /* larger than any piece */
@@ -102,7 +102,7 @@ static bool is_compressed(const uint8_t *head)
     return false;
 }
 
-static int read_magic(struct reader *r)
+static int read_magic(struct reader *r, uint32_t *format)
 {
     uint8_t head[MAGIC_SIZE] = {0};
     ssize_t n = read_up_to(r, head, sizeof head);
@@ -118,14 +118,14 @@ static int read_magic(struct reader *r)
                             : "");
     }
     struct cursor c = cursor_over(head + sizeof magic, 4);
-    uint32_t format = cursor_u32(&c);
-    if (format < FORMAT_MIN || format > FORMAT_MAX) {
+    *format = cursor_u32(&c);
+    if (*format < FORMAT_MIN || *format > FORMAT_MAX) {
         return ctl_fail(
             r->error, -RD_EINVALID,
             "%s has the format %" PRIu32
             ", and this raftctl reads formats up to %d: use the version of raftctl that "
             "made it, or a newer one",
-            r->name, format, FORMAT_MAX);
+            r->name, *format, FORMAT_MAX);
     }
     return 0;
 }
@@ -219,11 +219,15 @@ static int load(int fd, const char *name, struct backup *out, struct ctl_error *
 
     *out = (struct backup){.state = state_new()};
     buf_reserve(&r.buf, 1);
-    int code = read_magic(&r);
+    uint32_t format = 0;
+    int code = read_magic(&r, &format);
     while (code == 0 && (code = read_piece(&r)) > 0) {
         code = take_piece(&r);
     }
     code = code ? code : take_end(&r);
+    if (code == 0 && format > 2 && format != state_level(out->state)) { /* it has no checksum */
+        code = ctl_fail(e, -RD_EINVALID, "%s is damaged: its format does not fit its data", name);
+    }
     buf_done(&r.buf);
     if (code) {
         backup_done(out);

@@ -4,7 +4,7 @@
  *   u32 size, u32 crc (CRC32C of size and piece), the piece: a byte (enum stream_kind), its bytes
  *
  * state/stream.h describes the pieces: origin, head, any number of rows, tail. All numbers are
- * little-endian. The format is the level of the state, 1 or 2. Another layout needs a new
+ * little-endian. The format is the level of the state, 1 to 3. Another layout needs a new
  * format number.
  *
  * A file is written under a temporary name. It gets its final name when it is complete, verified

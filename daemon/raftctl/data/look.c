@@ -65,7 +65,7 @@ int look_found(const void *founding, void *answer)
                                                .digest = state_digest(f->state)},
                                       .membership = lone_membership,
                                       .arg = &f->self,
-                                      .format = state_level(f->state),
+                                      .format = store_format_for(state_level(f->state)),
                                       .rows = store_rows,
                                       .rows_count = rows.count};
     int code = store_offline_make(f->data_dir, &b);

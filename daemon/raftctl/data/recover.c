@@ -275,7 +275,7 @@ static int write_snapshot(struct store_offline *o, const struct asked *a, const 
     eviction_after_loss(r->state, a->numbers.revision, &r->rows);
     struct store_row *rows = look_store_rows(&r->rows);
     const struct store_checkpoint state = {
-        .format = state_level(r->state),
+        .format = store_format_for(state_level(r->state)),
         .anew = r->anew,
         .rows = rows,
         .rows_count = r->rows.count,

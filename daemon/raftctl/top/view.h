@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { VIEW_NAME_MAX = 480 }; /* bytes; enough for any key */
+enum { VIEW_NAME_MAX = 480 }; /* bytes; enough for the key of any contestant */
 
 /* The lock under the cursor. It is kept by its name, because its row changes. */
 struct view_cursor {

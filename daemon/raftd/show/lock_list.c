@@ -183,7 +183,7 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
 {
     const struct state *state = node_state(v->node);
     size_t end = j->out->size + LOCK_LIST_BYTES_MAX;
-    uint8_t after[STATE_KEY_MAX];
+    uint8_t after[STATE_SHORT_KEY_MAX];
     struct state_line line;
     uint32_t steps = 0, rows = 0, done = 0; /* done: of the troubled ones */
     bool has_more = state_line_from(state, l->from.data, l->from.left, &line);

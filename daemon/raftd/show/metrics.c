@@ -89,6 +89,14 @@ static void put_disk(struct buf *out, const struct metric *m, const struct metri
     }
 }
 
+static void put_limits(struct buf *out, const struct metric *m, const struct metrics_view *v)
+{
+    for (uint32_t i = 0; i < v->status.limits_count; i++) {
+        buf_printf(out, "%s{limit=\"%s\"} %d\n", m->name, v->status.limits[i].name,
+                   v->status.limits[i].is_reached);
+    }
+}
+
 static void put_contact(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     if (v->status.public.leader) {
@@ -254,7 +262,7 @@ static const struct metric metrics[] = {
     {"raftd_first_index", GAUGE, "Index of the first log entry that is kept.", NUMBER(status.first)},
     {"raftd_last_index", GAUGE, "Index of the last log entry.", NUMBER(status.last)},
     {"raftd_revision", GAUGE, "Revision of the replicated state.", NUMBER(status.revision)},
-    {"raftd_level", GAUGE, "2, or 1 in a cluster that can still go back to raftd 0.1.0: see upgrading.md.", NUMBER(status.level)},
+    {"raftd_level", GAUGE, "1 to 3. Earlier releases read only the lower levels: see upgrading.md.", NUMBER(status.level)},
     {"raftd_keys", GAUGE, "Keys in the replicated state.", NUMBER(status.keys)},
     {"raftd_key_leases", GAUGE, "Key leases in the replicated state.", NUMBER(status.leases)},
     {"raftd_lock_held", GAUGE, "1 while a lock has a holder. A free lock stays for an hour, an abandoned one for a day. At most 512 locks; none if [http] show_locks is no.", LOCKS(is_held)},
@@ -317,6 +325,7 @@ static const struct metric metrics[] = {
     {"raftd_dns_failures_total", COUNTER, "DNS queries that got SERVFAIL, because this node was out of touch or too many waited.", NUMBER(dns.failed)},
     {"raftd_api_connections", GAUGE, "Open connections of the [api] port.", NUMBER(api.http.connections)},
     {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests; the limit is [api] max_streams.", NUMBER(api.http.watchers)},
+    {"raftd_api_limit_reached", GAUGE, "1 if this limit of the [api] port was reached in the last minute.", BY(put_limits)},
     {"raftd_api_requests_total", COUNTER, "Requests on the [api] port.", NUMBER(api.http.requests)},
     {"raftd_api_unavailable_total", COUNTER, "Calls that failed because no leader answered in time.", NUMBER(api.unavailable)},
     {"raftd_api_denied_total", COUNTER, "Requests with missing or wrong credentials, for keys of another user, or from a browser.", NUMBER(api.denied)},

@@ -119,7 +119,7 @@ static void put_identity(struct jw *j, const struct report_status *s)
     jw_str_or_null(j, "api_url", s->api_url);
     put_addresses(j, "dns", s->dns);
     jw_object(j, "protocol");
-    jw_u64(j, "min", s->level > 1 ? PEER_PROTOCOL_LEVEL_2 : PEER_PROTOCOL_MIN);
+    jw_u64(j, "min", peer_protocol_for(s->level));
     jw_u64(j, "max", PEER_PROTOCOL_MAX);
     jw_object_end(j);
     jw_object_end(j);
@@ -208,6 +208,20 @@ static void put_groups(struct jw *j, const struct report_status *s)
     jw_array_end(j);
 }
 
+static void put_limits(struct jw *j, const struct report_status *s)
+{
+    jw_array(j, "api_limits");
+    for (uint32_t i = 0; i < s->limits_count; i++) {
+        jw_object(j, NULL);
+        jw_str(j, "name", s->limits[i].name);
+        jw_u64(j, "value", s->limits[i].value);
+        jw_bool(j, "reached", s->limits[i].is_reached);
+        jw_str(j, "advice", s->limits[i].advice);
+        jw_object_end(j);
+    }
+    jw_array_end(j);
+}
+
 static void put_data(struct jw *j, const struct report_status *s)
 {
     jw_u64(j, "level", s->level);
@@ -262,6 +276,7 @@ void report_status(struct buf *out, const struct report_status *s)
     put_tls(&j, &s->tls);
     put_process(&j, s);
     put_groups(&j, s);
+    put_limits(&j, s);
     jw_object_end(&j);
 }
 

@@ -70,6 +70,8 @@ struct report_health {
     uint64_t age_ms; /* since that leader's report; REPORT_UNKNOWN: there is none */
 };
 
+enum { REPORT_LIMITS_MAX = 4 };
+
 struct report_group { /* of [api] lease_cgroup */
     const char *path;
     uint64_t leases;     /* that end with it */
@@ -97,6 +99,12 @@ struct report_status {
     uint64_t locks, abandoned_locks, flapping_locks, stuck_locks, no_standby_locks;
     struct report_group groups[REPORT_GROUPS_MAX];
     uint32_t groups_count;
+    struct report_limit {
+        const char *name, *advice;
+        uint64_t value;
+        bool is_reached;
+    } limits[REPORT_LIMITS_MAX]; /* of the [api] port */
+    uint32_t limits_count;
     struct state_history history;
     uint64_t history_max_bytes;
     raft_index digest_index;

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -147,11 +148,16 @@ static uint64_t resident_bytes(void)
                                                     : 0;
 }
 
-static uint64_t open_descriptors(void)
+/* Before Linux 6.2 they have to be counted, which takes 1 ms per thousand. So many are counted rarely. */
+static uint64_t open_descriptors(mono_ms now, mono_ms *until)
 {
-    DIR *directory = opendir("/proc/self/fd");
+    struct stat st;
     uint64_t count = 0;
 
+    if (stat("/proc/self/fd", &st) == 0 && st.st_size > 0) {
+        return (uint64_t)st.st_size;
+    }
+    DIR *directory = opendir("/proc/self/fd");
     if (!directory) {
         return 0;
     }
@@ -159,11 +165,11 @@ static uint64_t open_descriptors(void)
         count++;
     }
     (void)closedir(directory);
+    *until = mono_later(*until, now + count);
     return count > 3 ? count - 3 : 0; /* ".", ".." and the directory itself */
 }
 
-/* Cached, because counting descriptors takes 1 ms per thousand, and every local user may ask as
- * often as they like. */
+/* Cached, because every local user may ask as often as they like. */
 static void view_process(mono_ms now, struct report_status *out)
 {
     static uint64_t rss_bytes, fds, until; /* once for the process, whatever the server */
@@ -171,7 +177,7 @@ static void view_process(mono_ms now, struct report_status *out)
     if (now >= until) {
         until = now + PROCESS_VIEW_MS;
         rss_bytes = resident_bytes();
-        fds = open_descriptors();
+        fds = open_descriptors(now, &until);
     }
     out->rss_bytes = rss_bytes;
     out->fds = fds;
@@ -381,6 +387,13 @@ void show_status(struct server *s, struct report_status *out)
                                   .store = s->info.store,
                                   .disk_format = s->info.format,
                                   .uptime_ms = s->now - s->started};
+    _Static_assert((int)LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
+    for (; out->limits_count < LIMITS; out->limits_count++) {
+        const struct api_limit *l = &api_limits(s->api)[out->limits_count];
+
+        out->limits[out->limits_count] =
+            (struct report_limit){l->name, l->advice, l->value, s->now < l->reached_until};
+    }
     view_process(s->now, out);
     view_addresses(&s->config->http_listen, out->http);
     view_addresses(&s->config->api_listen, out->api);

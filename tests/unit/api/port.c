@@ -43,7 +43,8 @@ void port_open(void **state, uint32_t voters, raft_id id)
     owners = owners_open(NULL);
     const struct api_config config = {.listen = {.fds_count = 1, .fds = {bound_socket()}},
                                       .owners = owners,
-                                      .streams_max = DESK_HELD_MAX};
+                                      .streams_max = DESK_HELD_MAX,
+                                      .descriptors = 65536};
     assert_int_equal(api_open(base, &desk.calls, &config, &port), 0);
     desk.take = take;
     desk.turn = turn;

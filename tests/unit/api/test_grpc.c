@@ -366,7 +366,7 @@ static void a_stream_too_many_is_sent_elsewhere(void **state)
 static void a_watch_too_many_is_sent_elsewhere_if_it_resumes(void **state)
 {
     open_alone(state, WIDE);
-    for (int i = 0; i < WATCHES_MAX; i++) {
+    for (int i = 0; i < DESK_WATCHES_MAX; i++) {
         put_request(WATCH, WATCH_K);
     }
     send_bytes(1, WATCH, "", false);
@@ -377,7 +377,7 @@ static void a_watch_too_many_is_sent_elsewhere_if_it_resumes(void **state)
     assert_has(take_message(3, TYPE(watch_response)), "too many requests");
     open_stream(5, WATCH, "{'create_request':{'key':'aw==','start_revision':1}}", "");
     frames_expect_silence(CALL_RETRY_MS - 10);
-    frames_expect("5 200 end 14 raftd: 10000 watches of keys are open on this node");
+    frames_expect("5 200 end 14 raftd: too many watches are open");
 }
 
 /* ---- Without a leader ---- */

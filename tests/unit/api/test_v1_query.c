@@ -106,7 +106,7 @@ static void the_limit_counts_unescaped_bytes(void **state)
     }
     expect(buf_str(&query), ALL, 0, "");
     buf_put_u8(&query, 'x');
-    expect(buf_str(&query), ALL, -RD_ETOO_LARGE, "key has 481 bytes");
+    expect(buf_str(&query), ALL, -RD_ETOO_LARGE, "key has 4097 bytes");
     buf_done(&query);
 }
 

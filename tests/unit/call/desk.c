@@ -34,7 +34,8 @@ void desk_open_engine(void **state, uint32_t voters, raft_id id)
 void desk_open(void **state, uint32_t voters, raft_id id)
 {
     desk_open_engine(state, voters, id);
-    struct entrance model = {.held_max = DESK_HELD_MAX, .too_many = "too many"};
+    struct entrance model = {
+        .held.max = DESK_HELD_MAX, .watches.max = DESK_WATCHES_MAX, .too_many = "too many"};
     desk.port = calls_add_entrance(&desk.calls, &model);
     model.keeps_order = true;
     desk.socket = calls_add_entrance(&desk.calls, &model);

@@ -7,7 +7,7 @@
 #include "call/calls.h"
 #include "native/native.h"
 
-enum { DESK_HELD_MAX = 4 };
+enum { DESK_HELD_MAX = 4, DESK_WATCHES_MAX = 10000 };
 
 struct client {
     struct call *call; /* NULL: it has ended */

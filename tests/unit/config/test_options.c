@@ -60,7 +60,7 @@ static void table_has_the_released_keys(void **state)
                                 "api.client_ca=\n"
                                 "api.users=\n"
                                 "api.open=no\n"
-                                "api.max_streams=1024\n"
+                                "api.max_streams=32768\n"
                                 "api.lease_cgroup= repeatable reloadable\n"
                                 "dns.listen= repeatable\n"
                                 "tls.cert= reloadable\n"

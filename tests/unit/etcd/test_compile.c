@@ -81,14 +81,14 @@ static void the_limits_are_those_of_the_state(void **state)
     struct buf b = BUF_INIT;
 
     (void)state;
-    check_limit(DO(PUT("'key':'<YWFh>'")), STATE_KEY_MAX / 3, ETCD_TOO_LARGE);
+    check_limit(DO(PUT("'key':'<YWFh>'")), STATE_KEY_MAX / 3, ETCD_KEY_TOO_LONG);
     check_limit(DO(PUT(A ",'value':'<YWFh>AA'")), STATE_VALUE_MAX / 3, ETCD_TOO_LARGE);
     check_limit(IF(A "<},{" A ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
     check_limit(DO(GET(A) "<," GET(A) ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
     check_limit(TXN("", GET(A) "<," GET(A) ">"), STATE_OPS_MAX - 1, ETCD_TOO_MANY_OPS);
     check_limit("<" DO(NESTED(">{}<")) ">", STATE_DEPTH_MAX - 1, ETCD_TOO_LARGE);
     /* In 16 bits, this size would be 2. */
-    check(repeated(&b, DO(PUT("'key':'<YWFh>'")), 65538 / 3), ETCD_TOO_LARGE);
+    check(repeated(&b, DO(PUT("'key':'<YWFh>'")), 65538 / 3), ETCD_KEY_TOO_LONG);
     buf_done(&b);
 }
 

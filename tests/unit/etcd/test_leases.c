@@ -100,7 +100,7 @@ static void all_waiting_leases_go_to_the_leader_together(void **state)
     buf_done(&expected);
 }
 
-static void many_streams_stay_below_the_limit_of_the_node(void **state)
+static void many_streams_share_a_limit_of_renewals(void **state)
 {
     enum { STREAMS = 5, EACH = 1500 };
     static struct client others[STREAMS];
@@ -115,6 +115,10 @@ static void many_streams_stay_below_the_limit_of_the_node(void **state)
         call_half_close(c.call);
     }
     desk_run(10);
+    for (int ms = 0; ms < 5; ms++) {
+        desk_run(1);
+        assert_in_range(desk.port->parts, 1, 2048 + STREAMS);
+    }
     for (struct client *other = others; other < others + STREAMS; other++) {
         calls_abandon(other->call);
         assert_int_equal(desk_failure(other), 0);
@@ -133,7 +137,7 @@ static void an_idle_stream_goes_on_and_is_not_counted(void **state)
     feed(1);
     desk_run(10);
     assert_string_equal(c.text, "9999:0 0:0 1:60 ");
-    assert_true(c.call && desk.port->held == 0);
+    assert_true(c.call && desk.port->held.count == 0);
     calls_drain(desk.port);
     assert_int_equal(desk_failure(&c), -RD_ENOT_READY);
     assert_true(c.is_cut);
@@ -342,7 +346,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         desk_test(all_waiting_leases_go_to_the_leader_together),
-        desk_test(many_streams_stay_below_the_limit_of_the_node),
+        desk_test(many_streams_share_a_limit_of_renewals),
         desk_test(an_idle_stream_goes_on_and_is_not_counted),
         desk_test(a_stop_cuts_a_stream_that_is_never_idle),
         desk_test(an_old_stream_outlasts_an_election),

@@ -10,7 +10,7 @@
 static const char *ask_long(const char *path, const char *pattern)
 {
     struct buf b = BUF_INIT;
-    const char *answer = ask(path, repeated(&b, pattern, STATE_KEY_MAX / 3));
+    const char *answer = ask(path, repeated(&b, pattern, STATE_SHORT_KEY_MAX / 3));
 
     buf_done(&b);
     return answer;
@@ -51,8 +51,38 @@ static void a_long_key_does_not_exist(void **state)
     assert_int_equal(count_of("{'key':'<YWFh>AA=='}"), 0);
     assert_has(ask_long("kv/txn", "{'compare':[{'key':'<YWFh>AA==','version':0}]}"), "succeeded");
     assert_null(strstr(ask_long("kv/deleterange", "{'key':'<YWFh>AA=='}"), "deleted"));
-    assert_has(ask_long("kv/put", "{'key':'<YWFh>AA=='}"), "request is too large");
     assert_has(ask_long("kv/deleterange", "{'key':'<YWFh>AA=='" TO_THE_END), "\"deleted\":\"2\"");
+}
+
+/* 4,096 times "a" is the longest key, and 4,097 bytes are the bound right after it. */
+static void bounds_may_be_longer_than_long_keys(void **state)
+{
+#define A_4095 "<YWFh><YWFh><YWFh><YWFh><YWFh><YWFh><YWFh><YWFh>" A_255
+#define A_255 A_51 A_51 A_51 A_51 A_51
+#define A_51 "YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFh"
+    put_long_keys(state);
+    assert_has(ask_long("kv/put", "{'key':'" A_4095 "YQ=='}"), "header");
+    assert_has(ask_long("kv/put", "{'key':'" A_4095 "YQA='}"), "the key is too long");
+    assert_int_equal(count_of("{'count_only':true,'key':'" A_4095 "YQ=='" TO_THE_END), 3);
+    assert_int_equal(count_of("{'count_only':true,'key':'" A_4095 "YQA='" TO_THE_END), 2);
+    assert_int_equal(
+        count_of("{'count_only':true,'key':'<YWFh>AA==','range_end':'" A_4095 "YQAA'}"), 1);
+}
+
+/* The node has not applied the put when it compiles the delete. */
+static void a_delete_finds_the_first_long_key(void **state)
+{
+    struct buf b = BUF_INIT;
+    uint8_t key[STATE_SHORT_KEY_MAX + 3];
+
+    desk_open(state, 1, 1);
+    memset(key, 'a', sizeof key);
+    const struct state_op put = {.type = STATE_OP_PUT, .key = key, .key_size = sizeof key};
+    (void)submit(desk.rig, 1, state_txn_of(NULL, &put));
+    assert_int_equal(state_level(state_at(desk.rig, 1)), 2);
+    assert_has(ask("kv/deleterange", repeated(&b, "{'key':'<YWFh>'}", sizeof key / 3)),
+               "\"deleted\":\"1\"");
+    buf_done(&b);
 }
 
 /* It begins below raftd's own keys, so it is cut in two. */
@@ -104,6 +134,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         desk_test(bounds_may_be_longer_than_keys),
         desk_test(a_long_key_does_not_exist),
+        desk_test(bounds_may_be_longer_than_long_keys),
+        desk_test(a_delete_finds_the_first_long_key),
         desk_test(a_delete_with_a_long_bound_is_cut),
         desk_test(a_read_of_too_many_keys_says_what_to_do),
         desk_test(a_serializable_read_waits_for_its_revision),

@@ -231,16 +231,16 @@ static void only_the_refused_watch_ends(void **state)
     Etcd__WatchCreateRequest *too_long = create(0, 0);
     too_long->key = (ProtobufCBinaryData){sizeof key, key};
     too_long->range_end.len = 0;
-    refuses("etcdserver: request is too large");
+    refuses("raftd: the key is too long: the limit is 4096 bytes");
     (void)create(1, 0);
     refuses("mvcc: duplicate watch ID provided on the WatchStream");
-    for (int i = 0; i < WATCHES_MAX; i++) {
+    for (int i = 0; i < DESK_WATCHES_MAX; i++) {
         (void)create(0, 0);
     }
     refuses("etcdserver: too many requests");
     put_keys(1, 1);
     settle();
-    assert_int_equal(got.events, WATCHES_MAX);
+    assert_int_equal(got.events, DESK_WATCHES_MAX);
     calls_drop(c.call);
 
     open_stream(false);
@@ -250,7 +250,7 @@ static void only_the_refused_watch_ends(void **state)
 }
 
 #ifdef MEM_CACHE_BLOCKS /* AddressSanitizer is slow, and hides its memory from mallinfo2() */
-enum { MILLION = 2 * WATCHES_MAX };
+enum { MILLION = 2 * DESK_WATCHES_MAX };
 #else
 enum { MILLION = 1000000 };
 #endif
@@ -283,14 +283,14 @@ static void a_million_watches_leave_nothing_behind(void **state)
     calls_drop(c.call);
     open_stream(true);
     size_t before = memory();
-    for (int64_t id = 1; id <= WATCHES_MAX; id++) {
+    for (int64_t id = 1; id <= DESK_WATCHES_MAX; id++) {
         (void)create(id, 0);
     }
-    for (int64_t id = 1; id < WATCHES_MAX; id++) {
+    for (int64_t id = 1; id < DESK_WATCHES_MAX; id++) {
         cancel(id);
     }
     settle();
-    for (int64_t id = WATCHES_MAX + 1; got.created < MILLION; id += AT_ONCE) {
+    for (int64_t id = DESK_WATCHES_MAX + 1; got.created < MILLION; id += AT_ONCE) {
         open_and_cancel(id, AT_ONCE);
     }
     assert_true(got.cancelled == got.created - 1 && got.refused == 0);

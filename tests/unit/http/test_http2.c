@@ -155,17 +155,31 @@ static void test_the_last_bytes_arrive_although_the_client_sends(void **state)
     client_close(&c);
 }
 
-static void test_only_an_idle_session_makes_room(void **state)
+static void test_only_an_idle_guest_makes_room(void **state)
 {
     struct fixture *f = *state;
     struct client c = open_session(f);
 
-    echo.is_busy = true;
     f->monitor->server->config.connections_max = 0;
     client_expect_silence(&c);
+    client_close(&c);
+    fixture_settle(f);
+
+    f->monitor->server->config.guests_max = 4;
+    struct client guest = open_session(f);
+    assert_false(http_admits(echo.conn, false));
+    f->monitor->server->config.guests_max = 3; /* then none is for a further session */
+    echo.is_busy = true;
+    c = client_open(f);
+    client_send(&c, PREFACE);
+    client_until(&c, "too many connections");
+    client_close(&c);
+
     echo.is_busy = false;
-    client_expect_end(&c);
-    assert_int_equal(c.in.size, 0);
+    fixture_pass(f, 1000);
+    c = open_session(f);
+    client_expect_end(&guest);
+    client_close(&guest);
     client_close(&c);
 }
 
@@ -178,7 +192,7 @@ int main(void)
         TEST(test_a_paused_session_gets_nothing),
         TEST(test_a_client_that_reads_nothing),
         TEST(test_the_last_bytes_arrive_although_the_client_sends),
-        TEST(test_only_an_idle_session_makes_room),
+        TEST(test_only_an_idle_guest_makes_room),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

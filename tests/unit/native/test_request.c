@@ -29,11 +29,11 @@ static void requests_for_keys(void **state)
     assert_null(native_check_prefix(&none));
     assert_null(native_check_prefix(&at_most));
     assert_null(native_check_put(&both));
-    assert_string_equal(native_check_key(&none), "a key is required: 1 to 480 bytes");
-    assert_string_equal(native_check_key(&empty), "a key is required: 1 to 480 bytes");
-    assert_string_equal(native_check_key(&longer), "a key is required: 1 to 480 bytes");
-    assert_string_equal(native_check_prefix(&longer), "a prefix has at most 480 bytes");
-    assert_string_equal(native_check_put(&none), "a key is required: 1 to 480 bytes");
+    assert_string_equal(native_check_key(&none), "a key is required: 1 to 4096 bytes");
+    assert_string_equal(native_check_key(&empty), "a key is required: 1 to 4096 bytes");
+    assert_string_equal(native_check_key(&longer), "a key is required: 1 to 4096 bytes");
+    assert_string_equal(native_check_prefix(&longer), "a prefix has at most 4096 bytes");
+    assert_string_equal(native_check_put(&none), "a key is required: 1 to 4096 bytes");
     assert_string_equal(native_check_put(&key), "put needs a value; it may be empty");
     admin_request_done(&key);
     admin_request_done(&empty);

@@ -184,24 +184,24 @@ static void a_turn_sends_one_message_for_1024_items(void **state)
     }
 }
 
-static void at_most_4096_requests_are_open(void **state)
+static void at_most_65536_requests_are_open(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
     uint64_t token = 0;
 
     g->drop = drop_leases;
     rig_forget_answers(g);
-    for (int i = 0; i < 4097; i++) {
+    for (int i = 0; i < 65537; i++) {
         token = renew(g, 2, 1);
     }
     assert_code(rig_wait(g, token), -RD_ENOT_READY);
-    assert_says(rig_answer(g, token), "4096 requests");
-    assert_int_equal(g->dropped, 4);
+    assert_says(rig_answer(g, token), "65536 requests");
+    assert_int_equal(g->dropped, 64);
     node_cancel(g->nodes[2], token - 1);
     renew(g, 2, 1);
     rig_run(g, 10);
     assert_int_equal(g->answers_count, 1);
-    assert_int_equal(g->dropped, 5);
+    assert_int_equal(g->dropped, 65);
 }
 
 static void a_keepalive_is_repeated_until_its_deadline(void **state)
@@ -715,7 +715,7 @@ int main(void)
         rig_test(each_member_renews_without_an_entry),
         rig_test(a_question_for_the_time_does_not_renew),
         rig_test(a_turn_sends_one_message_for_1024_items),
-        rig_test(at_most_4096_requests_are_open),
+        rig_test(at_most_65536_requests_are_open),
         rig_test(a_keepalive_is_repeated_until_its_deadline),
         rig_test(a_reply_to_an_earlier_process_is_ignored),
         rig_test(a_keepalive_that_waits_for_its_proof_delays_expiry),

@@ -329,6 +329,50 @@ static void a_restarted_cluster_does_not_close_the_gate(void **state)
     succeeds(g, second);
 }
 
+/* ---- Level 3 ---- */
+
+static struct blob *long_put(void)
+{
+    static const uint8_t key[STATE_SHORT_KEY_MAX + 1];
+
+    return state_txn_of(
+        NULL, &(struct state_op){.type = STATE_OP_PUT, .key = key, .key_size = sizeof key});
+}
+
+static void a_long_key_needs_all_members_at_protocol_5(void **state)
+{
+    struct rig *g = *state;
+
+    rig_grow(g, 3, 3);
+    restart_with(g, 3, PEER_PROTOCOL_LEVEL_2);
+    for (raft_id via = 1; via <= 2; via++) {
+        const struct node_answer *a = rig_wait(g, submit(g, via, long_put()));
+
+        assert_code(a, -RD_ETOO_LARGE);
+        assert_says(a,
+                    "the key is too long: keys above 480 bytes need level 3, but node 3 is down");
+    }
+    restart_with(g, 3, 0);
+    assert_levels(g, 2);
+    assert_int_equal(protocol_min(g, 1), 4);
+    assert_int_equal(succeeds(g, submit(g, 2, long_put()))->result.revision, 2);
+    rig_run(g, 200);
+    assert_levels(g, 3);
+    assert_int_equal(protocol_min(g, 3), 5);
+}
+
+/* Its shortened bounds would miss the long key. */
+static void a_write_for_short_keys_fails_at_level_3(void **state)
+{
+    struct rig *g = *state;
+
+    rig_grow(g, 1, 1);
+    succeeds(g, submit(g, 1, state_txn_of(&STATE_KEYS_ARE_SHORT, NULL)));
+    succeeds(g, submit(g, 1, long_put()));
+    assert_code(rig_wait(g, submit(g, 1, state_txn_of(&STATE_KEYS_ARE_SHORT, NULL))),
+                -RD_ETOO_LARGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -351,6 +395,8 @@ int main(void)
         rig_test(the_protocol_rises_with_a_snapshot),
         rig_test(an_old_hello_is_refused_by_name),
         rig_test(members_may_be_away_at_level_2),
+        rig_test(a_long_key_needs_all_members_at_protocol_5),
+        rig_test(a_write_for_short_keys_fails_at_level_3),
         rig_test(a_restarted_cluster_does_not_close_the_gate),
     };
 

@@ -44,7 +44,7 @@ static void a_refusal_names_both_versions(void **state)
     (void)snprintf(hello.version, sizeof hello.version, "9.9");
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &refusal), -RD_EINVALID);
     assert_string_equal(refusal.why,
-                        "node 2 (raftd 9.9) speaks protocol 5 to 6, node 1 (raftd test) 2 to 4: "
+                        "node 2 (raftd 9.9) speaks protocol 6 to 7, node 1 (raftd test) 2 to 5: "
                         "upgrade the older one, a release at a time");
     hello.protocol_min = PEER_PROTOCOL_MAX;
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &refusal), 0);

@@ -330,8 +330,15 @@ static void a_watch_survives_a_snapshot_unless_it_misses_a_change(void **state)
     assert_events(w, 3, 4); /* the history has kept its limit */
     miss_puts(g, 2);
     assert_true(watch_take_ready(set, &token));
+    assert_events(w, 5, 6); /* from the history of the sender */
+    rig_cut(g, 2, true);
+    succeeds(g, submit(g, 1, put_of("k", 0)));
+    succeeds(g, submit(g, 1, put_of("k", 0)));
+    node_compact(g->nodes[1], 8);
+    catch_up(g);
+    assert_true(watch_take_ready(set, &token));
     assert_int_equal(watch_read(w, &budget, &event), WATCH_CANCELLED);
-    assert_int_equal(state_history(state_at(g, 2)).oldest, 6);
+    assert_int_equal(state_history(state_at(g, 2)).oldest, 8);
     watch_close(w);
 }
 

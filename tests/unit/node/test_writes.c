@@ -345,7 +345,7 @@ static void a_transaction_of_a_later_version_is_not_logged(void **state)
                         membership_find(raft_membership(node_raft(g.nodes[leader])), from)->session,
                     .txn = rig_put("k", "v")}};
     raft_index last = rig_view(&g, leader).last;
-    msg.forward.txn->data[0] = 3;
+    msg.forward.txn->data[0] = STATE_LEVEL_MAX + 1;
     node_begin(g.nodes[leader], g.now, 0);
     node_message(g.nodes[leader], from, &msg);
     const struct node_out *out = node_end(g.nodes[leader]);

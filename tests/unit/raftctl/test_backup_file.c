@@ -273,10 +273,10 @@ static void other_files_are_refused(void **state)
     assert_string_equal(error.message, "the file is not a backup of raftd");
     text.size = 0;
     buf_put_str(&text, "raftd backup");
-    buf_put_u32(&text, 3);
+    buf_put_u32(&text, 4);
     assert_refused(&text, text.size);
     assert_non_null(
-        strstr(error.message, "has the format 3, and this raftctl reads formats up to 2"));
+        strstr(error.message, "has the format 4, and this raftctl reads formats up to 3"));
     buf_done(&text);
     assert_int_equal(backup_load(dir, "the directory", &b, &error), -RD_EINVALID);
     assert_non_null(strstr(error.message, "cannot read the directory at byte 0"));

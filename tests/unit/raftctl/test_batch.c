@@ -61,7 +61,7 @@ static void bad_lines_are_answered_too(void **state)
                         BAD("7", "--help, --version and --socket mean nothing in a batch")
                             BAD("8", "--help, --version and --socket mean nothing in a batch")
                                 BAD("9", "'x' is not one of: error, warning, notice, info, debug")
-                                    BAD("10", "the key is empty; a key has 1 to 480 bytes"));
+                                    BAD("10", "the key is empty; a key has 1 to 4096 bytes"));
 }
 
 static void no_input(void **state)

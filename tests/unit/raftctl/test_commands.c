@@ -312,7 +312,7 @@ static void values_from_standard_input(void **state)
 
 static void key_limits(void **state)
 {
-    char line[600] = "put ";
+    char line[STATE_KEY_MAX + 100] = "put ";
 
     (void)state;
     fake_start("leader");
@@ -320,7 +320,7 @@ static void key_limits(void **state)
     memcpy(line + 4 + STATE_KEY_MAX, " v", 3);
     expect(line, 0, NULL, NULL);
     memcpy(line + 4 + STATE_KEY_MAX, "k v", 4);
-    expect(line, 1, "", "too_large: the key has 481 bytes, the limit is 480");
+    expect(line, 1, "", "too_large: the key has 4097 bytes, the limit is 4096");
     expect("put '' v", 1, "", "invalid: the key is empty");
     expect("get ''", 1, "", "invalid: the key is empty");
     expect("list ''", 0, NULL, NULL);

@@ -13,7 +13,7 @@
 #include "raftctl/top/top.h"
 #include "state/span.h"
 
-_Static_assert((int)VIEW_NAME_MAX >= (int)STATE_KEY_MAX, "the cursor holds each name");
+_Static_assert((int)VIEW_NAME_MAX >= (int)STATE_SHORT_KEY_MAX, "the cursor holds each name");
 
 static json_t *overview;
 static struct scene scene;

@@ -140,7 +140,7 @@ static void test_status_of_a_leader(void **state)
         "\"address\":\"10.0.0.1:7400\",\"listen\":null,\"only_local\":false,\"drained\":false,"
         "\"uri\":\"amqp://"
         "one\",\"http\":[],\"api\":[],\"api_url\":null,\"dns\":[],"
-        "\"protocol\":{\"min\":4,\"max\":4}},"
+        "\"protocol\":{\"min\":4,\"max\":5}},"
         "\"state\":\"leader\",\"is_leader\":true,\"role\":\"voter\",\"reason\":null,"
         "\"term\":7,\"fence\":7,\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\","
         "\"uri\":\"amqp://one\"},\"lease_remaining_ms\":390,\"leader_contact_ms\":0,"
@@ -175,7 +175,7 @@ static void test_status_of_a_leader(void **state)
         "\"state_max_bytes\":2097152},"
         "\"process\":{\"rss_bytes\":5000000,\"fds\":12,\"uptime_ms\":1500},"
         "\"lease_cgroups\":[{\"path\":\"/a\",\"leases\":1,\"trouble\":null},"
-        "{\"path\":\"/b\",\"leases\":0,\"trouble\":\"why\"}]}");
+        "{\"path\":\"/b\",\"leases\":0,\"trouble\":\"why\"}],\"api_limits\":[]}");
 }
 
 /* A fresh node: what it does not know is null, and nothing else is missing. */
@@ -206,7 +206,7 @@ static void test_status_of_an_unconfigured_node(void **state)
         "\"address\":null,\"listen\":null,\"only_local\":false,\"drained\":false,\"uri\":null,"
         "\"http\":[],\"api\":[],"
         "\"api_url\":null,\"dns\":[],"
-        "\"protocol\":{\"min\":2,\"max\":4}},"
+        "\"protocol\":{\"min\":2,\"max\":5}},"
         "\"state\":\"unconfigured\",\"is_leader\":false,\"role\":null,"
         "\"reason\":\"waits for \\\"bootstrap\\\"\",\"term\":0,\"fence\":null,\"leader\":null,"
         "\"lease_remaining_ms\":0,\"leader_contact_ms\":null,"
@@ -224,7 +224,8 @@ static void test_status_of_an_unconfigured_node(void **state)
         "\"disk\":{\"state\":\"stalled\",\"log_commit_p99_us\":0,\"log_bytes\":0,"
         "\"state_bytes\":0,\"log_commit_p50_us\":0,\"free_bytes\":null,\"reserve_bytes\":0,"
         "\"format\":0,\"state_used_bytes\":0,\"state_max_bytes\":0},"
-        "\"process\":{\"rss_bytes\":0,\"fds\":0,\"uptime_ms\":0},\"lease_cgroups\":[]}");
+        "\"process\":{\"rss_bytes\":0,\"fds\":0,\"uptime_ms\":0},\"lease_cgroups\":[],\"api_"
+        "limits\":[]}");
 }
 
 static void test_failure_tolerance_never_wraps(void **state)

@@ -31,7 +31,7 @@ void names_make(struct prng *p)
     for (unsigned i = 0; i < KEYS; i++) {
         struct key_name *n = &names[i];
         /* few different bytes, so that many keys share a prefix; the number makes them unique */
-        n->size = i == 0 ? STATE_KEY_MAX : (uint16_t)prng_range(p, 1, 7);
+        n->size = i == 0 ? STATE_SHORT_KEY_MAX : (uint16_t)prng_range(p, 1, 7);
         for (size_t at = 0; at < n->size; at++) {
             n->bytes[at] = alphabet[prng_range(p, 0, sizeof alphabet)];
         }

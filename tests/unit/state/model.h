@@ -20,7 +20,7 @@ enum {
 
 struct key_name {
     uint16_t size;
-    uint8_t bytes[STATE_KEY_MAX];
+    uint8_t bytes[STATE_SHORT_KEY_MAX];
 };
 extern struct key_name names[KEYS]; /* in byte order */
 

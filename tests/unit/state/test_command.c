@@ -145,21 +145,21 @@ static void txn_unknown_bytes_are_refused(void **unused)
 {
     (void)unused;
     assert_int_equal(decode_damaged(0, 0), -RD_EINVALID); /* version */
-    assert_int_equal(decode_damaged(0, 3), -RD_EINVALID);
+    assert_int_equal(decode_damaged(0, 4), -RD_EINVALID);
     assert_int_not_equal(decode_damaged(0, 2), 0);            /* version 2 has another layout */
     assert_int_equal(decode_damaged(1, 129), -RD_ETOO_LARGE); /* counts */
     assert_int_equal(decode_damaged(3, 129), -RD_ETOO_LARGE);
     assert_int_equal(decode_damaged(6, 1), -RD_ETOO_LARGE);
     assert_int_equal(decode_damaged(7, 0), -RD_EINVALID); /* compare type */
     assert_int_equal(decode_damaged(7, 4), -RD_EINVALID);
-    assert_int_equal(decode_damaged(8, 0), -RD_EINVALID);   /* empty key */
-    assert_int_equal(decode_damaged(9, 2), -RD_ETOO_LARGE); /* key of 515 */
-    assert_int_equal(decode_damaged(34, 1), -RD_EINVALID);  /* a term with a key */
-    assert_int_equal(decode_damaged(44, 0), -RD_EINVALID);  /* op type */
+    assert_int_equal(decode_damaged(8, 0), -RD_EINVALID);    /* empty key */
+    assert_int_equal(decode_damaged(9, 16), -RD_ETOO_LARGE); /* key of 4099 */
+    assert_int_equal(decode_damaged(34, 1), -RD_EINVALID);   /* a term with a key */
+    assert_int_equal(decode_damaged(44, 0), -RD_EINVALID);   /* op type */
     assert_int_equal(decode_damaged(44, 3), -RD_EINVALID);
-    assert_int_equal(decode_damaged(45, 0), -RD_EINVALID);   /* empty key */
-    assert_int_equal(decode_damaged(46, 2), -RD_ETOO_LARGE); /* key of 513 */
-    assert_int_equal(decode_damaged(51, 1), -RD_ETOO_LARGE); /* value of 16 MiB */
+    assert_int_equal(decode_damaged(45, 0), -RD_EINVALID);    /* empty key */
+    assert_int_equal(decode_damaged(46, 16), -RD_ETOO_LARGE); /* key of 4097 */
+    assert_int_equal(decode_damaged(51, 1), -RD_ETOO_LARGE);  /* value of 16 MiB */
 }
 
 static void txn_random_damage_never_decodes_to_other_bytes(void **unused)
@@ -279,12 +279,12 @@ static void txn_limits_are_exact(void **unused)
 static void txn_with_all_operations_round_trips(void **unused)
 {
     struct state_txn *txn = txn_new(), *back = txn_new();
-    char key[STATE_KEY_MAX + 1];
+    char key[STATE_SHORT_KEY_MAX + 1];
     struct buf out = BUF_INIT, again = BUF_INIT;
 
     (void)unused;
-    memset(key, 'k', STATE_KEY_MAX);
-    key[STATE_KEY_MAX] = 0;
+    memset(key, 'k', STATE_SHORT_KEY_MAX);
+    key[STATE_SHORT_KEY_MAX] = 0;
     for (uint32_t i = 0; i < STATE_OPS_MAX; i++) {
         txn_if(txn, STATE_COMPARE_VERSION, key, i);
         txn_then(txn, op_put(key, "value"));

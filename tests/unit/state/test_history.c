@@ -346,6 +346,7 @@ static void a_key_that_may_have_changed_is_compacted(void **unused)
 {
     (void)unused;
     uint64_t start = change("a=1 b=1 c=1 d=1 e=1 f=1") + 1;
+    change("a=0 d=0");
     change("a=2 -b -c d=2");
     change("c=2 e=2 -f");
     crash(); /* the versions before the newest revision are unknown */
@@ -373,12 +374,13 @@ static void an_open_watch_passes_a_snapshot(void **unused)
     (void)unused;
     change("a=1 b=1");
     struct state *old = from_rows();
+    change("b=0");
     change("b=2");
     change("x=1");
     struct state *snapshot = from_rows();
     replace(old);
     struct watch *a = watch_from("a", 0, false), *b = watch_from("b", 0, false);
-    struct watch *future = watch_from("b", revision() + 4, false);
+    struct watch *future = watch_from("b", revision() + 5, false);
     state_succeed(snapshot, old);
     world.state = snapshot;
     change("a=2 b=3");
@@ -397,7 +399,7 @@ static void the_history_overflows_during_the_search(void **unused)
     change("x=1");
     change("x=2");
     crash();
-    change("x=3 a=2");
+    change("x=3 a=0 a=2");
     change("x=4 b=2");
     struct watch *a = watch_from("a", start, false), *b = watch_from("b", start, false);
     assert_int_equal(watch_read(a, &(uint64_t){1}, &e), WATCH_LATER);
@@ -466,6 +468,69 @@ static void the_summary_joins_the_file_or_is_dropped(void **unused)
     }
 }
 
+static void crash_after_checkpoint(void)
+{
+    buf_done(&file);
+    saved_put_summary(world.state, &file);
+    crash();
+    saved_take_summary(world.state, &(struct cursor){.data = file.data, .left = file.size}, false);
+}
+
+static void a_quiet_range_outlasts_crashes(void **unused)
+{
+    (void)unused;
+    uint64_t last = change("a=1");
+    for (int i = 0; i < 3; i++) {
+        change("1=1");
+        change("2=1");
+        crash_after_checkpoint();
+    }
+    change("b=1");
+    expect("", last + 1, "b=1 ");
+    expect("", last, "compacted");
+    change("1=2");
+    crash_after_checkpoint();
+    expect("", last + 1, "compacted");
+}
+
+/* An earlier raftd leaves the summary as it is, and goes on writing. */
+static void an_outdated_or_damaged_summary_is_not_used(void **unused)
+{
+    (void)unused;
+    uint64_t start = change("1=1");
+    change("1=2");
+    crash_after_checkpoint();
+    for (size_t i = 0; i < file.size; i++) {
+        file.data[i] ^= 1;
+        crash();
+        saved_take_summary(world.state, &(struct cursor){.data = file.data, .left = file.size},
+                           true);
+        expect("", start, "compacted");
+        file.data[i] ^= 1;
+    }
+    change("a=1");
+    change("1=3");
+    crash();
+    saved_take_summary(world.state, &(struct cursor){.data = file.data, .left = file.size}, true);
+    expect("", start, "compacted");
+}
+
+static void a_single_missed_put_is_made_up_for(void **unused)
+{
+    (void)unused;
+    uint64_t start = change("a=1 b=1 c=1 d=1") + 1;
+    change("a=2 b=2 c=2");
+    change("c=3 d=2");
+    change("x=1");
+    crash();
+    change("-b");
+    expect("a", start, "a=2 ");
+    expect("b", start, "b=2 -b<2 ");
+    expect("c", start, "compacted");
+    expect("d", start, "d=2 ");
+    expect("a", start - 1, "compacted");
+}
+
 static void no_watch_starts_below_a_compaction(void **unused)
 {
     (void)unused;
@@ -531,6 +596,9 @@ int main(void)
         TEST(the_history_overflows_during_the_search),
         TEST(a_quiet_range_needs_no_history),
         TEST(the_summary_joins_the_file_or_is_dropped),
+        TEST(a_quiet_range_outlasts_crashes),
+        TEST(an_outdated_or_damaged_summary_is_not_used),
+        TEST(a_single_missed_put_is_made_up_for),
         TEST(no_watch_starts_below_a_compaction),
         TEST(no_watch_passes_a_loss_of_entries),
         cmocka_unit_test_setup_teardown(no_watch_passes_a_loss_at_level_1, setup_level_1, teardown),

@@ -407,24 +407,6 @@ static void ids_and_ttls_are_bounded(void **unused)
     assert_int_equal(check(op_leased("k", id + 1)), -RD_ETOO_LARGE);
 }
 
-static void a_node_has_10000_watches(void **unused)
-{
-    const struct watch_wish wish = {.span = {(const uint8_t *)"k", NULL, 1, 0}};
-    struct watch_set *set = state_watches(world.state);
-    struct watch *last = NULL;
-
-    (void)unused;
-    fill(0);
-    for (unsigned i = 0; i < 10000; i++) {
-        last = watch_open(set, &wish);
-        assert_non_null(last);
-    }
-    assert_null(watch_open(set, &wish));
-    watch_close(last);
-    assert_non_null(watch_open(set, &wish));
-    assert_int_equal(watch_count(set), 10000);
-}
-
 static void a_read_changes_nothing(void **unused)
 {
     (void)unused;
@@ -464,7 +446,7 @@ static const struct row {
     ROW("m", "\2"),
 }, CORRUPT_ROWS[] = {
     ROW("d", "\1"), ROW("dk", ""), ROW("dk", "\2"), ROW("dk", "\1\0"),
-    ROW("m", ""), ROW("m", "\1"), ROW("m", "\3"), ROW("m", "\2\0"), ROW("mm", "\2"),
+    ROW("m", ""), ROW("m", "\1"), ROW("m", "\4"), ROW("m", "\2\0"), ROW("mm", "\2"),
     ROW("kk", "\2" U64("\1") U64("\1") U64("\1") U64("\0")),
     ROW("kk", "\2" U64("\1") U64("\1") U64("\1") "\0\0\0\0\0\0\0\x80"),
     ROW("kk", "\2" U64("\1") U64("\1") U64("\1") "\7"),
@@ -636,7 +618,6 @@ int main(void)
         TEST(undone_changes_count_as_examined),
         TEST(stored_values_count_as_examined),
         TEST(ids_and_ttls_are_bounded),
-        TEST(a_node_has_10000_watches),
         TEST(a_read_changes_nothing),
         TEST(txn_bytes_are_stable),
         TEST(rows_and_digest_are_stable),

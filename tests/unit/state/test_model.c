@@ -31,7 +31,7 @@ enum {
     X(no_lease) X(lease_exists) X(not_found) X(compacted) X(future) X(past_read) X(limited) \
     X(previous) X(span_delete) X(grant) X(revoked_keys) X(nested_else) X(deepest) X(put_event) \
     X(delete_event) X(rebuilt_event) X(future_start) X(later) X(cancelled) X(long_idle) \
-    X(restart) X(same_revision) X(next_revision) X(gap)
+    X(restart) X(same_revision) X(next_revision) X(gap) X(made_up)
 /* clang-format on */
 #define FIELD(name) unsigned name;
 
@@ -71,7 +71,7 @@ static void count_step(const struct answer_step *step)
 
 struct kept_row {
     size_t key_size, value_size;
-    uint8_t key[1 + STATE_KEY_MAX], value[128];
+    uint8_t key[1 + STATE_SHORT_KEY_MAX], value[128];
 };
 
 struct kept { /* each row key has its own place */
@@ -359,9 +359,20 @@ static bool watcher_read(struct node *n, struct watcher *w, uint64_t *budget)
     assert_true(watch_revision(w->watch) + 1 >= w->from);
     switch (watch_read(w->watch, budget, &e)) {
     case WATCH_EVENT:
+        if (e.kv.mod_revision < n->oldest && (!due || e.kv.mod_revision < due->kv.mod_revision)) {
+            /* It is from level 1, or from the revisions that a snapshot has skipped. */
+            assert_true(e.kv.version == 2 && e.kv.create_revision < e.kv.mod_revision);
+            assert_true(e.kv.mod_revision >= w->wish.start && !w->wish.no_puts);
+            assert_true(w->wish.span.end_size == 0 && model_span_has(w->wish.span, &e.kv));
+            seen.made_up++;
+            return true;
+        }
         assert_true(due && e.deleted == due->deleted);
         assert_same_kv(&e.kv, &n->events[w->at].kv);
-        assert_same_kv(&e.previous, &n->events[w->at++].previous);
+        seen.made_up += e.kv.mod_revision < n->oldest;
+        assert_same_kv(&e.previous, e.kv.mod_revision < n->oldest ? &(struct state_kv){0}
+                                                                  : &n->events[w->at].previous);
+        w->at++;
         w->from = e.kv.mod_revision;
         seen.put_event += !e.deleted;
         seen.delete_event += e.deleted;

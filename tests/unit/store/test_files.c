@@ -391,7 +391,7 @@ static void a_later_format_is_refused_by_its_number(void **state)
     assert_offline_refused(*state);
     fixture_edit(*state, "state", raise_format, &later);
     assert_refused(&config, -RD_EFORMAT, "a format that this raftd does not read");
-    assert_refused(&config, -RD_EFORMAT, "format=4 reads_from=1 reads_to=3 used_by=7.8.9");
+    assert_refused(&config, -RD_EFORMAT, "format=5 reads_from=1 reads_to=4 used_by=7.8.9");
 }
 
 static void the_last_version_is_remembered(void **state)

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "fixture.h"
 #include "store/files.h"
+#include "store/record.h"
 #include "store/rows.h"
 
 struct seen { /* "key=value " for each row */
@@ -99,6 +100,55 @@ static void rows_are_kept_changed_and_deleted(void **state)
     store_close(s);
     assert_int_equal(load(*state, &seen), 9);
     assert_string_equal(seen.text, "b=5 c=3 ");
+}
+
+/* The place of the key gets another row, as if its key had the same hash. */
+static void collide(MDB_txn *txn, MDB_dbi dbi)
+{
+    static char other[] = "\3\0\xff"
+                          "ab"
+                          "1";
+    MDB_cursor *cursor;
+    MDB_val name, value;
+
+    assert_int_equal(mdb_cursor_open(txn, dbi, &cursor), 0);
+    assert_int_equal(mdb_cursor_get(cursor, &name, &value, MDB_LAST), 0);
+    assert_int_equal(
+        mdb_cursor_put(cursor, &name, &(MDB_val){sizeof other - 1, other}, MDB_CURRENT), 0);
+    mdb_cursor_close(cursor);
+}
+
+static void long_keys_with_one_hash_stay_apart(void **state)
+{
+    char key[601] = "", expected[700];
+    struct store_info info;
+    struct store_env env;
+    struct seen seen;
+    MDB_txn *txn;
+    MDB_dbi dbi;
+
+    memset(key, 'k', sizeof key - 1);
+    const struct store_row rows[] = {row(key, "2"), row(key, "3"), row(key, NULL)};
+    struct store *s = fixture_open(*state, &info);
+    assert_int_equal(store_start(s), 0);
+    checkpoint(s, true, rows, 1, 7);
+    store_close(s);
+    assert_int_equal(store_env_open(*state, STORE_ENV_STATE, 1 << 24, &env), 0);
+    assert_int_equal(store_env_open_database(env.mdb, STORE_NAME_ROWS, 0, &dbi), 0);
+    assert_int_equal(mdb_txn_begin(env.mdb, NULL, 0, &txn), 0);
+    collide(txn, dbi);
+    assert_int_equal(store_env_end(&txn, 0), 0);
+    store_env_close(&env);
+    for (uint32_t i = 0; i < 3; i++) {
+        s = fixture_open(*state, &info);
+        assert_int_equal(store_start(s), 0);
+        checkpoint(s, false, &rows[i], 1, 8);
+        store_close(s);
+        (void)load(*state, &seen);
+        (void)snprintf(expected, i < 2 ? sizeof expected : sizeof "-ab=1 ", "%cab=1 %s=%u ", 0xff,
+                       key, i + 2);
+        assert_string_equal(seen.text, expected);
+    }
 }
 
 static void a_complete_checkpoint_replaces_all_rows(void **state)
@@ -292,6 +342,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rows_are_kept_changed_and_deleted, fixture_setup,
+                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(long_keys_with_one_hash_stay_apart, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(a_complete_checkpoint_replaces_all_rows, fixture_setup,
                                         fixture_teardown),

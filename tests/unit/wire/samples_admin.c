@@ -34,8 +34,8 @@ void sample_request(struct prng *p, struct admin_request *out)
     out->replaces = (uint32_t)prng_next(p);
     out->from = prng_chance(p, 500000) ? sample_blob(p, 1, STATE_KEY_MAX + 1) : NULL;
     out->linger_ms = prng_chance(p, 500000) ? 2250 : 0;
-    out->cgroup = prng_chance(p, 500000) ? sample_blob(p, 1, STATE_KEY_MAX + 1) : NULL;
-    out->lock = prng_chance(p, 500000) ? sample_blob(p, 1, STATE_KEY_MAX + 1) : NULL;
+    out->cgroup = prng_chance(p, 500000) ? sample_blob(p, 1, ADMIN_CGROUP_MAX + 1) : NULL;
+    out->lock = prng_chance(p, 500000) ? sample_blob(p, 1, STATE_SHORT_KEY_MAX + 1) : NULL;
     out->lease = sample_number(p);
     out->ttl_ms = sample_number(p);
     out->keys_only = prng_chance(p, 500000);

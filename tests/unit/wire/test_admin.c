@@ -152,7 +152,7 @@ static void test_request_limits_at_encode(void **arg)
     buf_done(&b);
 }
 
-static uint8_t some_bytes[600];
+static uint8_t some_bytes[STATE_KEY_MAX + 1];
 static Raftd__Admin__Request request;
 static size_t payload_size;
 
@@ -211,8 +211,9 @@ static void test_request_fields(void **arg)
     ACCEPTS("key at its limit", request.key.len = STATE_KEY_MAX);
     TOO_LARGE("key above its limit", request.key.len = STATE_KEY_MAX + 1);
     ACCEPTS("any bytes as key", request.key = field_view("\0\xff", 2));
-    ACCEPTS("lock at its limit", request.lock = field_view(some_bytes, STATE_KEY_MAX));
-    TOO_LARGE("lock above its limit", request.lock = field_view(some_bytes, STATE_KEY_MAX + 1));
+    ACCEPTS("lock at its limit", request.lock = field_view(some_bytes, STATE_SHORT_KEY_MAX));
+    TOO_LARGE("lock above its limit",
+              request.lock = field_view(some_bytes, STATE_SHORT_KEY_MAX + 1));
     ACCEPTS("command at its limit", request.command.len = 31);
     TOO_LARGE("command above its limit", request.command.len = 32);
     REFUSES("NUL in command", request.command = field_view("a\0", 2));

@@ -1,0 +1,106 @@
+#include "store/row.h"
+
+#include <endian.h>
+#include <string.h>
+
+#include "base/crc.h"
+
+enum { SHORT_MAX = 511, LONG_MARK = 0xff, HASH_END = 9, NAME_SIZE = 17, SIZE_BYTES = 2 };
+
+/* LMDB only reads the data of a put, but its types are not const. */
+static MDB_val val(const void *data, size_t size)
+{
+    union {
+        const void *read_only;
+        void *data;
+    } as = {.read_only = data};
+
+    return (MDB_val){size, as.data};
+}
+
+static bool is_long(const struct store_row *row)
+{
+    return row->key_size > SHORT_MAX || (row->key_size && *(const uint8_t *)row->key == LONG_MARK);
+}
+
+size_t store_row_size(const struct store_row *row)
+{
+    return row->key_size + row->value_size + (is_long(row) ? NAME_SIZE + SIZE_BYTES : 0);
+}
+
+/* A damaged one keeps its name, which the state refuses. */
+struct store_row store_row_read(MDB_val name, MDB_val value)
+{
+    const struct store_row plain = {name.mv_data, name.mv_size, value.mv_data, value.mv_size,
+                                    false};
+
+    if (!is_long(&plain)) {
+        return plain;
+    }
+    struct cursor c = cursor_over(value.mv_data, value.mv_size);
+    const size_t key_size = cursor_u16(&c);
+    const uint8_t *key = cursor_bytes(&c, key_size);
+    return c.bad ? plain : (struct store_row){key, key_size, c.data, c.left, false};
+}
+
+/* The name that the row has, or else a free one. Clients can choose keys with equal hashes. */
+static int find_name(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
+                     uint8_t name[NAME_SIZE])
+{
+    const uint64_t hash = htobe64(hash64(0, row->key, row->key_size));
+    MDB_val at = {HASH_END, name}, value;
+    MDB_cursor *cursor;
+    uint64_t number = 0;
+    int rc = mdb_cursor_open(txn, dbi, &cursor);
+
+    if (rc != 0) {
+        return rc;
+    }
+    name[0] = LONG_MARK;
+    memcpy(name + 1, &hash, sizeof hash);
+    rc = mdb_cursor_get(cursor, &at, &value, MDB_SET_RANGE);
+    while (rc == 0 && at.mv_size == NAME_SIZE && memcmp(at.mv_data, name, HASH_END) == 0) {
+        const struct store_row other = store_row_read(at, value);
+
+        memcpy(&number, (const uint8_t *)at.mv_data + HASH_END, sizeof number);
+        if (other.key_size == row->key_size && memcmp(other.key, row->key, row->key_size) == 0) {
+            break;
+        }
+        number = htobe64(be64toh(number) + 1);
+        rc = mdb_cursor_get(cursor, &at, &value, MDB_NEXT);
+    }
+    mdb_cursor_close(cursor);
+    memcpy(name + HASH_END, &number, sizeof number);
+    return rc == MDB_NOTFOUND ? 0 : rc;
+}
+
+static int write_plain(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
+{
+    MDB_val key = val(row->key, row->key_size), value = val(row->value, row->value_size);
+
+    if (!row->deleted) {
+        return mdb_put(txn, dbi, &key, &value, 0);
+    }
+    int rc = mdb_del(txn, dbi, &key, NULL);
+    return rc == MDB_NOTFOUND ? 0 : rc; /* it was added and deleted between two checkpoints */
+}
+
+int store_row_write(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row)
+{
+    uint8_t name[NAME_SIZE];
+    struct buf value = BUF_INIT;
+
+    if (!is_long(row)) {
+        return write_plain(txn, dbi, row);
+    }
+    buf_put_u16(&value, (uint16_t)row->key_size);
+    buf_put(&value, row->key, row->key_size);
+    buf_put(&value, row->value, row->deleted ? 0 : row->value_size);
+    int rc = find_name(txn, dbi, row, name);
+    if (rc == 0) {
+        rc = write_plain(
+            txn, dbi, &(struct store_row){name, NAME_SIZE, value.data, value.size, row->deleted});
+    }
+    buf_done(&value);
+    return rc;
+}
