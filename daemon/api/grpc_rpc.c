@@ -92,9 +92,8 @@ void rpc_set_lasting(struct rpc *r)
     s->grpc->lasting++;
     if (++s->lasting > s->streams_max / 2 && s->streams_max < s->grpc->streams_max) {
         s->streams_max = MIN(2 * s->streams_max, s->grpc->streams_max);
-        (void)nghttp2_submit_settings(
-            s->h2, NGHTTP2_FLAG_NONE,
-            &(nghttp2_settings_entry){NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, s->streams_max}, 1);
+        nghttp2_settings_entry more = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, s->streams_max};
+        (void)nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, &more, 1);
         session_wake(s);
     }
 }

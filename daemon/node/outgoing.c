@@ -208,10 +208,10 @@ static void prepare_history(const struct node *n, struct node_outgoing *o)
 static void add_history(struct node *n, struct node_outgoing *o)
 {
     size_t size = mono_earlier(o->history.size - o->history_sent, HISTORY_PIECE_BYTES);
+    const uint8_t key = STREAM_HISTORY;
 
     n->scratch.size = 0;
-    stream_put_row(&n->scratch, &(uint8_t){STREAM_HISTORY}, 1, o->history.data + o->history_sent,
-                   size);
+    stream_put_row(&n->scratch, &key, 1, o->history.data + o->history_sent, size);
     o->history_sent += size;
     add_piece(n, o, false);
 }

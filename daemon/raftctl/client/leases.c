@@ -83,7 +83,7 @@ static const char *id_of(const json_t *lease)
 void lease_note_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
     if (inv->set[OPT_TTL] && answer_number(answer, "ttl_ms", 0) > inv->number[OPT_TTL]) {
-        ctl_note(ctl, "the TTL is %s: whole seconds, at least 2s and four election timeouts",
+        ctl_note(ctl, "the TTL is %s: whole seconds, and at least four election timeouts",
                  duration_of(answer, "ttl_ms").text);
     }
 }

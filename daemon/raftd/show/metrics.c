@@ -324,7 +324,7 @@ static const struct metric metrics[] = {
     {"raftd_dns_queries_total", COUNTER, "Packets that the [dns] port has received.", NUMBER(dns.queries)},
     {"raftd_dns_failures_total", COUNTER, "DNS queries that got SERVFAIL, because this node was out of touch or too many waited.", NUMBER(dns.failed)},
     {"raftd_api_connections", GAUGE, "Open connections of the [api] port.", NUMBER(api.http.connections)},
-    {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests; the limit is [api] max_streams.", NUMBER(api.http.watchers)},
+    {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests. Streams and waiters each have room for [api] max_streams.", NUMBER(api.http.watchers)},
     {"raftd_api_limit_reached", GAUGE, "1 if this limit of the [api] port was reached in the last minute.", BY(put_limits)},
     {"raftd_api_requests_total", COUNTER, "Requests on the [api] port.", NUMBER(api.http.requests)},
     {"raftd_api_unavailable_total", COUNTER, "Calls that failed because no leader answered in time.", NUMBER(api.unavailable)},
