@@ -396,6 +396,15 @@ void watch_set_notify(struct watch_set *set)
     }
 }
 
+/* The changes from its next revision on that the watch has passed. Each history has the same ones. */
+static uint64_t count_passed(const struct watch *w)
+{
+    const struct history *h = w->set->history;
+    uint64_t first = history_seek(h, w->next);
+
+    return !is_idle(w) && w->next >= h->oldest && w->at > first ? w->at - first : 0;
+}
+
 void watch_set_move(struct watch_set *set, const struct state *state)
 {
     struct watch *w;
@@ -405,8 +414,13 @@ void watch_set_move(struct watch_set *set, const struct state *state)
         return;
     }
     TAILQ_FOREACH (w, &set->all, all_link) {
+        uint64_t passed = count_passed(w);
+
         w->group->quiet = state->history->end;
         start_at(w, state->history, watch_revision(w) + 1);
+        if (w->next >= state->history->oldest && w->at + passed < state->history->end) {
+            w->at += passed;
+        }
     }
     set->history = state->history;
 }
