@@ -63,8 +63,8 @@ struct session {
     bool is_broken; /* it ends without a further frame */
     bool is_timed;  /* the next sweep looks at it */
     LIST_HEAD(, rpc) rpcs;
-    uint32_t lasting,
-        streams_max; /* its rpcs that may stay open for ever, and all that it may have */
+    uint32_t lasting;     /* its rpcs that may stay open for ever */
+    uint32_t streams_max; /* all rpcs that it may have */
     size_t memory[FLOWS];
     enum farewell farewell;
     mono_ms farewell_at; /* when it takes no more, even without the answer to its ping */
@@ -76,7 +76,8 @@ struct grpc {
     struct heap heap;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *option;
-    uint32_t lasting, streams_max; /* as in a session; the second is the highest one of any */
+    uint32_t lasting;     /* the sum of all sessions */
+    uint32_t streams_max; /* the limit of a session grows up to this */
     LIST_HEAD(, session) sessions, timed;
     struct sessions unread[LANES];
     struct rpcs ready[LANES];

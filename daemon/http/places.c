@@ -46,7 +46,7 @@ struct http_conn *places_surplus(const struct http_server *h)
     return is_over ? TAILQ_FIRST(&h->guests.conns) : NULL;
 }
 
-/* A quarter of the places for guests stays for HTTP/1.1, and for those who have not spoken yet. */
+/* A quarter of the places for guests stays for HTTP/1.1, and for connections that are still silent. */
 bool places_find_for_session(struct http_conn *c, struct http_conn **instead_of)
 {
     struct http_server *h = c->http;

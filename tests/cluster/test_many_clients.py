@@ -1,4 +1,4 @@
-"""Many clients on the [api] port: what the defaults serve, and who still gets in at a limit."""
+"""Many clients on the [api] port: what the defaults serve, and which clients a full node still admits."""
 import contextlib
 import select
 import socket
