@@ -118,21 +118,22 @@ static void task_retry_soon(const struct node *n, struct node_task *t)
     task_retry(t, n->now + n->config.raft.heartbeat_ms / 4 + 1);
 }
 
-/* Another change is usually committed within milliseconds. A member that was just added is heard
- * as fast. */
+/* Another change is usually committed within milliseconds. A member that was just added or
+ * restarted is heard as fast. */
 static bool may_pass(const struct node *n, const struct node_task *t, int code)
 {
-    mono_ms timeout = n->config.raft.election_timeout_ms;
+    bool is_unheard = code == -RD_EWOULD_LOSE_QUORUM || code == -RD_EUNREACHABLE;
 
     return code == -RD_ENOT_READY || code == -RD_ETRANSFER ||
            (code == -RD_ECHANGE_PENDING && n->now < t->asked_at + PENDING_MS) ||
-           (code == -RD_EWOULD_LOSE_QUORUM && n->now < t->asked_at + timeout);
+           (is_unheard && n->now < t->asked_at + n->config.raft.election_timeout_ms);
 }
 
-/* A voter that has just come back is behind for a moment. */
+/* A voter that has just come back is unheard or behind for a moment. */
 static bool hand_over_may_begin(const struct node *n, const struct node_task *t, int code)
 {
-    bool is_unable = code == -RD_ENOT_CAUGHT_UP || code == -RD_EWOULD_LOSE_QUORUM;
+    bool is_unable =
+        code == -RD_ENOT_CAUGHT_UP || code == -RD_EWOULD_LOSE_QUORUM || code == -RD_EUNREACHABLE;
 
     return code == -RD_ENOT_READY ||
            (is_unable && n->now < t->asked_at + n->config.raft.election_timeout_ms);

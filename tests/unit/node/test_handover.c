@@ -408,6 +408,20 @@ static void a_successor_has_to_be_a_voter_that_answers(void **state)
     rig_done(&g);
 }
 
+static void a_voter_that_has_just_restarted_takes_over(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    settle(&g, 3, 3);
+    rig_kill(&g, 3);
+    rig_run(&g, 400);
+    rig_restart(&g, 3);
+    assert_code(hand_over(&g, 1, 3), 0);
+    assert_int_equal(rig_leader(&g), 3);
+    rig_done(&g);
+}
+
 static void one_hand_over_at_a_time(void **state)
 {
     (void)state;
@@ -718,6 +732,7 @@ int main(void)
         cmocka_unit_test(claims_that_are_passed_on_do_not_get_longer),
         cmocka_unit_test(a_claim_ends_with_the_lease_in_any_phase_of_the_clock),
         cmocka_unit_test(a_successor_has_to_be_a_voter_that_answers),
+        cmocka_unit_test(a_voter_that_has_just_restarted_takes_over),
         cmocka_unit_test(one_hand_over_at_a_time),
         cmocka_unit_test(a_membership_that_is_not_committed_comes_first),
         cmocka_unit_test(a_successor_that_never_stands_is_a_failure),
