@@ -66,7 +66,6 @@ static void add(struct batch *b, const struct watcher *w, struct watch_event *ev
     b->count++;
     b->size += size_of(&event->kv) + (event->previous.version ? size_of(&event->previous) : 0);
     b->last.revision = event->kv.mod_revision;
-    watch_skip(w->open, b->last.revision);
     b->last.is_fragment = watch_revision(w->open) < b->last.revision;
 }
 

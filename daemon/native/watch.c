@@ -53,7 +53,6 @@ static enum watch_found send_changes(struct call *call)
         last = kv->mod_revision;
     }
     if (last) {
-        watch_skip(w, last); /* else the last event might not show that its revision is complete */
         news.revision = watch_revision(w);
         native_of(call)->told = news.revision < last ? news.revision : last;
         call_send(call, &news);

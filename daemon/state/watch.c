@@ -26,6 +26,7 @@ struct watch {
     struct group *group;
     uint64_t token;
     bool no_puts, no_deletes;
+    bool is_lost;  /* in a move to another history */
     uint64_t next; /* it needs no revision before this one */
     uint64_t at;   /* unless it is idle: the number of the next change to examine */
 };
@@ -189,7 +190,8 @@ static bool is_wanted(const struct watch *w, const struct change *change)
            span_has(&w->group->span, item->key, size);
 }
 
-void watch_skip(struct watch *w, uint64_t revision)
+/* After an event: the watch shows at once whether it was the last one of its revision. */
+static void skip_rest(struct watch *w, uint64_t revision)
 {
     while (!is_idle(w) && w->next == revision &&
            !is_wanted(w, history_at(w->set->history, w->at))) {
@@ -306,6 +308,9 @@ enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_even
 {
     const struct history *h = w->set->history;
 
+    if (w->is_lost) {
+        return WATCH_CANCELLED;
+    }
     while (!is_idle(w)) {
         if (*budget == 0) {
             enqueue(w, &w->set->ready);
@@ -325,17 +330,21 @@ enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_even
         advance(w);
         if (is_event) {
             *event = event_of(change);
+            skip_rest(w, change->revision);
             return WATCH_EVENT;
         }
     }
     return WATCH_IDLE;
 }
 
+static uint64_t revision_in(const struct watch *w, const struct history *h)
+{
+    return is_idle(w) && w->next <= h->newest ? h->newest : w->next - 1;
+}
+
 uint64_t watch_revision(const struct watch *w)
 {
-    uint64_t newest = w->set->history->newest;
-
-    return is_idle(w) && w->next <= newest ? newest : w->next - 1;
+    return revision_in(w, w->set->history);
 }
 
 /* ---- The set ---- */
@@ -396,31 +405,44 @@ void watch_set_notify(struct watch_set *set)
     }
 }
 
-/* The changes from its next revision on that the watch has passed. Each history has the same ones. */
-static uint64_t count_passed(const struct watch *w)
+/* Reads again the events of a revision that the watch had begun in another history. False: their
+ * order differs here, as in a rebuilt revision, so the watch has no place to continue from. */
+static bool reread(struct watch *w, const struct history *old, uint64_t from, uint64_t to)
 {
-    const struct history *h = w->set->history;
-    uint64_t first = history_seek(h, w->next);
+    for (uint64_t at = from; at < to; at++) {
+        const struct watch_event read = event_of(history_at(old, at));
+        struct watch_event again;
 
-    return !is_idle(w) && w->next >= h->oldest && w->at > first ? w->at - first : 0;
+        if (is_wanted(w, history_at(old, at)) &&
+            (watch_read(w, &(uint64_t){UINT64_MAX}, &again) != WATCH_EVENT ||
+             again.deleted != read.deleted || again.kv.mod_revision != read.kv.mod_revision ||
+             span_order(again.kv.key, again.kv.key_size, read.kv.key, read.kv.key_size) != 0)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void watch_set_move(struct watch_set *set, const struct state *state)
 {
+    const struct history *old = set->history;
     struct watch *w;
 
     set->state = state;
-    if (set->history == state->history) {
+    set->history = state->history;
+    if (old == set->history) {
         return;
     }
     TAILQ_FOREACH (w, &set->all, all_link) {
-        uint64_t passed = count_passed(w);
+        const uint64_t reached = is_idle(w) || w->next < old->oldest ? 0 : w->at;
+        const uint64_t next = revision_in(w, old) + 1;
 
-        w->group->quiet = state->history->end;
-        start_at(w, state->history, watch_revision(w) + 1);
-        if (w->next >= state->history->oldest && w->at + passed < state->history->end) {
-            w->at += passed;
+        w->group->quiet = set->history->end;
+        start_at(w, set->history, next);
+        if (w->is_lost || !reread(w, old, history_seek(old, next), reached)) {
+            w->is_lost = true;
+            start_at(w, set->history, next);
+            enqueue(w, &set->ready);
         }
     }
-    set->history = state->history;
 }

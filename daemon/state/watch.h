@@ -52,10 +52,8 @@ enum watch_found {
     WATCH_CANCELLED, /* close it. A new one can start at state_history().oldest or later */
 };
 
-/* The next event. Each change that is examined takes 1 from the budget. */
+/* The next event. Each change that is examined before it takes 1 from the budget. */
 enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event);
-/* After an event of this revision: passes its further changes, up to the next event. */
-void watch_skip(struct watch *w, uint64_t revision);
 /* All events up to this revision were read. Some events of the next one may have been read, too. */
 uint64_t watch_revision(const struct watch *w);
 

@@ -390,6 +390,55 @@ static void an_open_watch_passes_a_snapshot(void **unused)
     assert_string_equal(read_all(future), "b=4<3 ");
 }
 
+static void expect_event(struct watch *w, char key)
+{
+    struct watch_event e;
+
+    assert_int_equal(watch_read(w, &(uint64_t){UINT64_MAX}, &e), WATCH_EVENT);
+    assert_int_equal(e.kv.key[0], key);
+}
+
+static void an_event_is_not_repeated_when_its_revision_is_dropped(void **unused)
+{
+    (void)unused;
+    struct watch *w = watch_from("a", change("a=1") + 1, false);
+    change("a=2 b=1");
+    change("a=3");
+    expect_event(w, 'a');
+    while (state_history(world.state).oldest < revision()) {
+        state_set_history_bytes(world.state, state_history(world.state).bytes - 1);
+    }
+    assert_string_equal(read_all(w), "a=3<2 ");
+}
+
+static void a_snapshot_keeps_the_place_inside_a_revision(void **unused)
+{
+    (void)unused;
+    struct watch *w = watch_from("", 0, false);
+    change("a=1 b=1 c=1");
+    expect_event(w, 'a');
+    struct state *old = world.state;
+    world.state = from_rows();
+    change("d=1");
+    state_succeed(world.state, old);
+    assert_string_equal(read_all(w), "b=1 c=1 d=1 ");
+}
+
+/* A revision that is rebuilt from the rows has its changes in the order of the keys. */
+static void a_snapshot_with_another_order_hides_no_event(void **unused)
+{
+    (void)unused;
+    struct watch *partial = watch_from("", 0, false), *unread = watch_from("a", 0, false);
+    change("c=1 a=1 b=1");
+    expect_event(partial, 'c');
+    struct state *old = world.state;
+    world.state = from_rows();
+    change("d=1");
+    state_succeed(world.state, old);
+    assert_string_equal(read_all(unread), "a=1 ");
+    assert_string_equal(read_all(partial), "compacted");
+}
+
 static void the_history_overflows_during_the_search(void **unused)
 {
     struct watch_event e;
@@ -593,6 +642,9 @@ int main(void)
         TEST(a_key_that_may_have_changed_is_compacted),
         TEST(without_puts_only_a_deletion_counts),
         TEST(an_open_watch_passes_a_snapshot),
+        TEST(an_event_is_not_repeated_when_its_revision_is_dropped),
+        TEST(a_snapshot_keeps_the_place_inside_a_revision),
+        TEST(a_snapshot_with_another_order_hides_no_event),
         TEST(the_history_overflows_during_the_search),
         TEST(a_quiet_range_needs_no_history),
         TEST(the_summary_joins_the_file_or_is_dropped),
