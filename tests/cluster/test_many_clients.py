@@ -125,7 +125,6 @@ def test_waiting_for_a_lock_has_room_of_its_own(make_cluster, stack, limit):
         assert all(fields(client.next(stream))[3] for _ in range(more))
     waiter = stack.enter_context(Connection(node.api))
     refusal = watch_on(waiter, b"other/1", revision)
-    assert refusal.code == 14 and f"too many {limit} are open" in refusal.text and reached(node) == [limit]
 
     stream = watch_on(waiter, b"job/1", revision)
     third = stack.enter_context(Client(node.api))
@@ -134,6 +133,7 @@ def test_waiting_for_a_lock_has_room_of_its_own(make_cluster, stack, limit):
     assert has_event(waiter, stream) and not select.select([third.connection.sock], [], [], 0)[0]
     node.ok("remove-lease", 2)
     assert third.receive().obj["key"] == b64("job/3")
+    assert refusal.code == 14 and f"too many {limit} are open" in refusal.text and reached(node) == [limit]
 
 
 def test_one_connection_does_not_take_all(make_cluster, stack):
