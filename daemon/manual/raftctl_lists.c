@@ -45,6 +45,8 @@ static void put_command(struct buf *out, const struct command *c)
     buf_printf(out, "\n%c", c->help[0] - 'a' + 'A');
     roff_put_text(out, c->help + 1);
     buf_put_str(out, ".Pp\n");
+    roff_put_display(out, c->examples);
+    buf_put_str(out, ".Pp\n");
     roff_put_text(out, c->details);
     if (c->needs == NEEDS_OPERATOR) {
         buf_put_str(out, ".Pp\n");
@@ -56,10 +58,6 @@ static void put_command(struct buf *out, const struct command *c)
             put_option(out, &ctl_options[*o], options_help(c, *o), command_requires(c, *o));
         }
         buf_put_str(out, ".El\n");
-    }
-    if (c->examples) {
-        buf_put_str(out, ".Pp\n");
-        roff_put_display(out, c->examples);
     }
 }
 

@@ -48,15 +48,167 @@ static int judge_is_leader(const json_t *answer, struct ctl_error *e)
 /* ---- The table ---- */
 
 const struct command command_table[] = {
+    {.name = "lock",
+     .heading = "Daily use",
+     .args = "NAME -- CMD...",
+     .names_lock = true,
+     .usage_status = SUPERVISOR_FAILED,
+     .options = {OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS, OPT_READY,
+                 OPT_FLOATING, OPT_INTERFACE, OPT_FORCE, OPT_UNIT, OPT_NOTIFY, OPT_PREFER,
+                 OPT_LOCK_FILE, OPT_DRY_RUN, OPT_CLEAN_UP},
+     .needs = NEEDS_OPERATOR,
+     .help = "run one copy of a program, service or address",
+     .details = lock_details,
+     .examples = "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
+                 "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
+                 "  raftctl lock gateway --address 10.0.0.100/24 --prefer gw1\n"
+                 "  raftctl lock db --config /etc/raftd/locks/db.conf --dry-run\n",
+     .run = lock_run},
+    {.name = "locks",
+     .no_batch = true,
+     .help = "the locks and their holders",
+     .details =
+         "HOLDER is the start of the holder's value, and MEMBER the member through which it "
+         "holds. NEXT has the members that wait, with a ! if one is not ready, and OUT those "
+         "outside the line. Lines below the table say why. A < in SINCE means: or earlier. "
+         "STATE is held, starting, stopping, evicted or free. Capitals mean trouble: NO "
+         "HOLDER, STUCK, FLAPPING, NO STANDBY or ALL OUT. A lock may have two states, as in "
+         "FLAPPING,stopping. The list is this "
+         "node's copy, which may be out of date. A note says if this node has no leader."
+         "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
+         "width. A pipe gets only locks with a holder, by name, with these columns: LOCK, "
+         "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
+     .examples = "  raftctl locks\n",
+     .call = locks_list,
+     .render = render_locks},
+    {.name = "history",
+     .options = {OPT_LOCK},
+     .help = "when and why the leader, or a lock's holder, changed",
+     .details = "The changes that this node has seen, oldest first, in local time. GAP is the "
+                "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
+                "--lock, each row is a new holder of that lock, or none. REASON says why the "
+                "previous holder left: released, died, expired, check failed, moved or evicted. "
+                "GAP is the time without a holder. With <= it is a limit that includes the TTL of "
+                "an expired lease, and a time without a leader.",
+     .examples = "  raftctl history --lock mail\n",
+     .fill = fill_history,
+     .render = render_history},
+    {.name = "step-down",
+     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = CHECK_LEADER,
+     .progress = true,
+     .help = "let the leader, or the holder of a lock, hand over",
+     .details =
+         "The leader hands over to the voter that can lead soonest: it answers, has most of the "
+         "log, and has a "
+         "fast disk. The command waits until the new leader has committed an entry, and prints "
+         "how long writes had to wait.\n\n"
+         "With --lock, the holder stops its program with its --grace, releases the lock and exits "
+         "with 75. The next holder is the first suitable contestant, on another member if "
+         "possible. A raftctl lock is suitable if it answers within 2s and can run its program. "
+         "The command waits until the next program runs and "
+         "has passed its --check, if it has one. "
+         "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
+         "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
+         "--lock.",
+     .examples = "  raftctl step-down\n"
+                 "  raftctl step-down --lock mail\n",
+     .fill = fill_step_down,
+     .call = moves_hand_over,
+     .render = render_move},
+    {.name = "drain",
+     .options = {OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .no_batch = true,
+     .help = "move all locks away from this member until undrain",
+     .details =
+         "Holders step down, contestants leave their lines, and once skips its jobs. That lasts "
+         "until undrain, also if this command is interrupted or the host reboots. Without --force, "
+         "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
+         "The command waits until the next holders run and running jobs have ended. It cannot move "
+         "the locks of other clients, or waiting contestants of 0.3.0. The exit status is 1 if it "
+         "refuses or a lock remains, and 5 if a move or a job outlasts --timeout.",
+     .examples = "  raftctl drain && systemctl stop raftd\n",
+     .call = drain_member,
+     .judge = judge_drain,
+     .render = render_drain},
+    {.name = "undrain",
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .no_batch = true,
+     .help = "let this member take locks and run jobs again",
+     .details = "Works without a quorum. A lock moves back only if it has --prefer.",
+     .examples = "  raftctl undrain\n",
+     .render = render_undrain},
     {.name = "status",
-     .heading = "State of the cluster",
      .help = "this node and the cluster as it sees them",
      .details =
          "Works without a leader. The first lines say whether the cluster is healthy, and why "
          "not. Below is a table of the members, with a * beside the node that answers. If a "
          "member is not connected to this node, the reason follows, if it is known.",
+     .examples = "  raftctl status\n",
      .render = render_status},
+    {.name = "init",
+     .options = {OPT_NAME, OPT_ADVERTISE, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG},
+     .required = {OPT_NAME, OPT_ADVERTISE},
+     .help = "prepare this host as the first of a new cluster",
+     .details = init_details,
+     .examples = init_examples,
+     .run = init_run},
+    {.name = "invite",
+     .args = "NAME [HOST[:PORT]]",
+     .options = {OPT_REPLACE, OPT_RENEW, OPT_LEARNER, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG,
+                 OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .help = "print the invitation with which a new host joins",
+     .details = invite_details,
+     .examples = invite_examples,
+     .run = invite_run},
+    {.name = "join",
+     .options = {OPT_CONFIG, OPT_FORCE},
+     .help = "prepare this host with an invitation",
+     .details = join_details,
+     .examples = join_examples,
+     .run = join_run},
+    {.name = "add-server",
+     .args = "ID HOST:PORT",
+     .options = {OPT_LEARNER, OPT_NO_WAIT},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "add a running node, as a voter once it has caught up",
+     .details =
+         "ID is the id of the new node, and HOST:PORT is the address that the other members "
+         "connect to. The node has to run, with empty data and without a member list. The leader "
+         "connects to it first, and changes nothing if the node does not fit. The node joins as "
+         "a learner and becomes a voter when it has caught up. This may take longer than the "
+         "usual --timeout; it continues after the command has ended. With TLS, invite and join "
+         "also prepare the host.",
+     .examples = "  raftctl add-server 4 10.0.0.4:7400\n",
+     .fill = fill_add_server,
+     .render = render_member,
+     .advise = advise_if_silent},
+    {.name = "remove-server",
+     .args = "ID",
+     .options = {OPT_FORCE},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "remove a member",
+     .details =
+         "If the member is the leader, it hands over first. The last voter cannot be removed. "
+         "The exit status is 6 if too few of the remaining voters would answer. A removed node "
+         "cannot return with its old data: stop it. First move the locks that are held through "
+         "the member, with step-down --lock. A note names those that were left.",
+     .examples = "  raftctl remove-server web4\n",
+     .fill = fill_member,
+     .render = render_removed,
+     .advise = advise_if_holding},
     {.name = "health",
+     .heading = "More about the cluster's state",
      .options = {OPT_TOLERATES},
      .help = "is the cluster healthy: one line, exit 0 or 1",
      .details =
@@ -82,37 +234,10 @@ const struct command command_table[] = {
          "or with --json, top prints one picture and ends.",
      .examples = "  ssh -t db1 raftctl top\n",
      .run = top_run},
-    {.name = "history",
-     .options = {OPT_LOCK},
-     .help = "the last changes of leader or holder, with their reasons",
-     .details = "The changes that this node has seen, oldest first, in local time. GAP is the "
-                "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
-                "--lock, each row is a new holder of that lock, or none. REASON says why the "
-                "previous holder left: released, died, expired, check failed, moved or evicted. "
-                "GAP is the time without a holder. With <= it is a limit that includes the TTL of "
-                "an expired lease, and a time without a leader.",
-     .examples = "  raftctl history --lock mail\n",
-     .fill = fill_history,
-     .render = render_history},
-    {.name = "locks",
-     .no_batch = true,
-     .help = "the locks and their holders",
-     .details =
-         "HOLDER is the start of the holder's value, and MEMBER the member through which it "
-         "holds. NEXT has the members that wait, with a ! if one is not ready, and OUT those "
-         "outside the line. Lines below the table say why. A < in SINCE means: or earlier. "
-         "STATE is held, starting, stopping, evicted or free. Capitals mean trouble: NO "
-         "HOLDER, STUCK, FLAPPING, NO STANDBY or ALL OUT. A lock may have two states, as in "
-         "FLAPPING,stopping. The list is this "
-         "node's copy, which may be out of date. A note says if this node has no leader."
-         "\n\nOn a terminal, locks in trouble come first, and the table is cut to its "
-         "width. A pipe gets only locks with a holder, by name, with these columns: LOCK, "
-         "HOLDER, FENCE, WAITING, TTL, LEASE, MEMBER, SINCE, NEXT and STATE.",
-     .call = locks_list,
-     .render = render_locks},
     {.name = "members",
      .help = "the committed membership",
      .details = "The members that the cluster has agreed on, and whether a change is pending.",
+     .examples = "  raftctl members\n",
      .render = render_members},
     {.name = "leader",
      .options = {OPT_LOCK},
@@ -120,6 +245,8 @@ const struct command command_table[] = {
      .details = "The exit status is 4 if no leader is known.\n\nWith --lock it prints the value of "
                 "the lock's holder, a tab, and its fence and member. The exit status is 7 if there "
                 "is no holder, and 4 if this node is out of touch.",
+     .examples = "  raftctl leader\n"
+                 "  raftctl leader --lock mail\n",
      .fill = fill_lock_state,
      .render = render_leader,
      .judge = judge_leader},
@@ -139,6 +266,7 @@ const struct command command_table[] = {
      .help = "the current state, then each change, until interrupted",
      .details = "One line for each state. ^C ends the command. With --lock, the states are those "
                 "of the lock.",
+     .examples = "  raftctl watch --lock mail\n",
      .run = watch_run},
     {.name = "wait",
      .options = {OPT_FOR, OPT_LOCK},
@@ -153,44 +281,8 @@ const struct command command_table[] = {
          "through this node.",
      .examples = "  raftctl wait --for has-leader --lock mail --timeout 1m\n",
      .run = wait_run},
-    {.name = "exec",
-     .heading = "Programs that depend on the leader",
-     .args = "-- CMD...",
-     .usage_status = SUPERVISOR_FAILED,
-     .options = {OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS},
-     .help = "run a command only while this node leads",
-     .details = exec_details,
-     .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n",
-     .run = exec_run},
-    {.name = "follow",
-     .options = {OPT_HOOK, OPT_HOOK_TIMEOUT, OPT_LOCK},
-     .required = {OPT_HOOK},
-     .awaits_stop = true,
-     .help = "run hooks now and whenever the leader changes, until a signal ends it",
-     .details = follow_details,
-     .examples = "  raftctl follow --hook /etc/raftd/hooks.d\n"
-                 "  raftctl follow --hook ./announce --hook-timeout 5s\n"
-                 "  raftctl follow --lock mail --hook ./point-relay\n",
-     .run = follow_run},
-    {.name = "lock",
-     .heading = "Locks and elections",
-     .args = "NAME -- CMD...",
-     .names_lock = true,
-     .usage_status = SUPERVISOR_FAILED,
-     .options = {OPT_VALUE, OPT_TTL, OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS, OPT_READY,
-                 OPT_FLOATING, OPT_INTERFACE, OPT_FORCE, OPT_UNIT, OPT_NOTIFY, OPT_PREFER,
-                 OPT_LOCK_FILE, OPT_DRY_RUN, OPT_CLEAN_UP},
-     .needs = NEEDS_OPERATOR,
-     .help = "run a command only while it holds a lock",
-     .details = lock_details,
-     .examples = "  raftctl lock mail -- /usr/local/bin/scheduler --queue mail\n"
-                 "  raftctl lock db --value 10.0.0.1:5432 -- ./primary\n"
-                 "  raftctl lock web --check 'curl -fsS http://localhost:8080/' -- ./server\n"
-                 "  raftctl lock gateway --address fd00::100 --address 10.0.0.1 --prefer gw1\n"
-                 "  raftctl lock db --config /etc/raftd/locks/db.conf --dry-run\n"
-                 "  raftctl lock web --address 10.0.0.100/24 --interface eth0 -- ./server\n",
-     .run = lock_run},
     {.name = "once",
+     .heading = "More about locks",
      .args = "[NAME] [-- CMD...]",
      .names_lock = true,
      .usage_status = SUPERVISOR_FAILED,
@@ -217,6 +309,26 @@ const struct command command_table[] = {
      .fill = fill_holder,
      .render = render_holder,
      .run_watch = holders_watch},
+    {.name = "transfer",
+     .args = "ID",
+     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
+     .needs = NEEDS_OPERATOR,
+     .unanswered = REPEAT_IT,
+     .progress = true,
+     .help = "move the leadership, or a lock, to this member",
+     .details =
+         "Waits until the new leader has committed an entry, and prints how long writes had to "
+         "wait. Nothing changes if the voter leads already.\n\n"
+         "With --lock, the holder stops its program, and the contestant on this member gets the "
+         "lock. "
+         "No other program starts in between: the contestants ahead of it go to the end of the "
+         "line. Only raftctl lock can do that, so another client ahead of it prevents the move. "
+         "Nothing changes if the lock is held there already. --fence needs --lock.",
+     .examples = "  raftctl transfer 2\n"
+                 "  raftctl transfer web2 --lock mail\n",
+     .fill = fill_member,
+     .call = moves_hand_over,
+     .render = render_move},
     {.name = "evict",
      .args = "NAME",
      .names_lock = true,
@@ -236,29 +348,25 @@ const struct command command_table[] = {
                  "  raftctl evict mail --fence 23 --no-wait\n",
      .call = moves_evict,
      .render = render_evict},
-    {.name = "drain",
-     .options = {OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .no_batch = true,
-     .help = "move all locks away from this member, and keep them away",
-     .details =
-         "Holders step down, contestants leave their lines, and once skips its jobs. That lasts "
-         "until undrain, also if this command is interrupted or the host reboots. Without --force, "
-         "nothing changes if a lock cannot move, or if there is no quorum.\n\n"
-         "The command waits until the next holders run and running jobs have ended. It cannot move "
-         "the locks of other clients, or waiting contestants of 0.3.0. The exit status is 1 if it "
-         "refuses or a lock remains, and 5 if a move or a job outlasts --timeout.",
-     .call = drain_member,
-     .judge = judge_drain,
-     .render = render_drain},
-    {.name = "undrain",
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .no_batch = true,
-     .help = "let this member take locks and run jobs again",
-     .details = "Works without a quorum. A lock moves back only if it has --prefer.",
-     .render = render_undrain},
+    {.name = "exec",
+     .heading = "Programs that depend on raftd's leader",
+     .args = "-- CMD...",
+     .usage_status = SUPERVISOR_FAILED,
+     .options = {OPT_WAIT_TIMEOUT, OPT_GRACE, CHECK_OPTIONS},
+     .help = "run a command only while this node leads",
+     .details = exec_details,
+     .examples = "  raftctl exec -- /usr/local/bin/scheduler --queue mail\n",
+     .run = exec_run},
+    {.name = "follow",
+     .options = {OPT_HOOK, OPT_HOOK_TIMEOUT, OPT_LOCK},
+     .required = {OPT_HOOK},
+     .awaits_stop = true,
+     .help = "run hooks now and whenever the leader changes, until a signal ends it",
+     .details = follow_details,
+     .examples = "  raftctl follow --hook /etc/raftd/hooks.d\n"
+                 "  raftctl follow --hook ./announce --hook-timeout 5s\n"
+                 "  raftctl follow --lock mail --hook ./point-relay\n",
+     .run = follow_run},
     {.name = "put",
      .heading = "Keys",
      .args = "KEY VALUE",
@@ -281,6 +389,7 @@ const struct command command_table[] = {
      .help = "print a value; exit 7 if the key is absent",
      .details = "Prints the bytes as they were stored. A terminal gets control characters as "
                 "\\xHH, and a newline at the end.",
+     .examples = "  raftctl get app/limit\n",
      .fill = fill_with_key,
      .render = render_get},
     {.name = "del",
@@ -306,6 +415,7 @@ const struct command command_table[] = {
          "One line for each key: the key, a tab, the value. Control characters, backslashes and "
          "bytes that are not UTF-8 are shown as \\n, \\t, \\\\ or \\xHH. If --limit leaves out "
          "keys, a note says how to continue (`more` and `next` with --json).",
+     .examples = "  raftctl list app/\n",
      .fill = fill_list,
      .render = render_list},
     {.name = "watch-key",
@@ -328,6 +438,7 @@ const struct command command_table[] = {
      .help = "leases, their remaining time and their keys",
      .details = "Shows the first three keys of each lease. With LEASE or --json, it shows up to "
                 "1000. The exit status is 7 if LEASE does not exist.",
+     .examples = "  raftctl leases\n",
      .call = leases_list,
      .render = render_leases},
     {.name = "add-lease",
@@ -352,6 +463,7 @@ const struct command command_table[] = {
      .details =
          "If the command succeeds, the lease does not expire within one TTL from the start of the "
          "command. Renew it after a third of the TTL. A renewal usually writes nothing to disk.",
+     .examples = "  raftctl renew-lease 1293cde9c43e1\n",
      .fill = fill_lease,
      .render = render_renew_lease},
     {.name = "remove-lease",
@@ -361,6 +473,7 @@ const struct command command_table[] = {
      .help = "end a lease now, and delete its keys",
      .details = "Up to 10000 keys are deleted in one revision, more in several. The exit status is "
                 "7 if the lease does not exist.",
+     .examples = "  raftctl remove-lease 1293cde9c43e1\n",
      .fill = fill_lease,
      .render = render_del,
      .advise = holders_advise},
@@ -382,7 +495,7 @@ const struct command command_table[] = {
      .options = {OPT_FORCE},
      .needs = NEEDS_OPERATOR,
      .unanswered = REPEAT_IT,
-     .help = "store the keys of such a text, or of etcdctl's or list's JSON",
+     .help = "store the keys of export's text, or of etcdctl's or list's JSON",
      .details = import_details,
      .examples = "  etcdctl get --prefix '' -w json >keys.json && raftctl import keys.json\n",
      .run = import_run},
@@ -397,101 +510,10 @@ const struct command command_table[] = {
          "An error does not end the batch. Writes that are already in the input are sent "
          "together. The exit status is 1 if a line failed, and 3 if the connection to raftd was "
          "lost.",
+     .examples = "  printf 'put a 1\\nget a\\n' | raftctl batch\n",
      .run = batch_run},
-    {.name = "step-down",
-     .heading = "Leadership",
-     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = CHECK_LEADER,
-     .progress = true,
-     .help = "let the leader, or the holder of a lock, hand over",
-     .details =
-         "The leader hands over to the voter that can lead soonest: it answers, has most of the "
-         "log, and has a "
-         "fast disk. The command waits until the new leader has committed an entry, and prints "
-         "how long writes had to wait.\n\n"
-         "With --lock, the holder stops its program with its --grace, releases the lock and exits "
-         "with 75. The next holder is the first suitable contestant, on another member if "
-         "possible. A raftctl lock is suitable if it answers within 2s and can run its program. "
-         "The command waits until the next program runs and "
-         "has passed its --check, if it has one. "
-         "Without --timeout, it waits for as long as that takes. Nothing changes if no suitable "
-         "contestant waits, or if the holder is not a raftctl lock: see evict. --fence needs "
-         "--lock.",
-     .examples = "  raftctl step-down\n"
-                 "  raftctl step-down --lock mail\n",
-     .fill = fill_step_down,
-     .call = moves_hand_over,
-     .render = render_move},
-    {.name = "transfer",
-     .args = "ID",
-     .options = {OPT_LOCK, OPT_FENCE, OPT_NO_WAIT},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "move the leadership, or a lock, to this member",
-     .details =
-         "Waits until the new leader has committed an entry, and prints how long writes had to "
-         "wait. Nothing changes if the voter leads already.\n\n"
-         "With --lock, it is a step-down after which the contestant on this member holds the lock. "
-         "No other program starts in between: the contestants ahead of it go to the end of the "
-         "line. Only raftctl lock can do that, so another client ahead of it prevents the move. "
-         "Nothing changes if the lock is held there already. --fence needs --lock.",
-     .examples = "  raftctl transfer 2\n"
-                 "  raftctl transfer web2 --lock mail\n",
-     .fill = fill_member,
-     .call = moves_hand_over,
-     .render = render_move},
-    {.name = "bootstrap",
-     .heading = "Members",
-     .needs = NEEDS_OPERATOR,
-     .unanswered = CHECK_FIRST,
-     .help = "form a cluster of this node alone",
-     .details = "Use this only on the first node of a new cluster, if its raftd.conf has no member "
-                "list. Add the other nodes with add-server; they must not be bootstrapped. For a "
-                "cluster with TLS, use init instead.",
-     .render = render_bootstrap},
-    {.name = "init",
-     .options = {OPT_NAME, OPT_ADVERTISE, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG},
-     .required = {OPT_NAME, OPT_ADVERTISE},
-     .help = "prepare this host as the first of a new cluster",
-     .details = init_details,
-     .examples = init_examples,
-     .run = init_run},
-    {.name = "invite",
-     .args = "NAME [HOST[:PORT]]",
-     .options = {OPT_REPLACE, OPT_RENEW, OPT_LEARNER, OPT_HOST, OPT_DAYS, OPT_CA_KEY, OPT_CONFIG,
-                 OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .help = "print the line with which a new host joins",
-     .details = invite_details,
-     .examples = invite_examples,
-     .run = invite_run},
-    {.name = "join",
-     .options = {OPT_CONFIG, OPT_FORCE},
-     .help = "prepare this host with the line of invite",
-     .details = join_details,
-     .examples = join_examples,
-     .run = join_run},
-    {.name = "add-server",
-     .args = "ID HOST:PORT",
-     .options = {OPT_LEARNER, OPT_NO_WAIT},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "add a node, and make it a voter when it has caught up",
-     .details =
-         "ID is the id of the new node, and HOST:PORT is the address that the other members "
-         "connect to. The node has to run, with empty data and without a member list. The leader "
-         "connects to it first, and changes nothing if the node does not fit. The node joins as "
-         "a learner and becomes a voter when it has caught up. This may take longer than the "
-         "usual --timeout; it continues after the command has ended. With TLS, invite and join "
-         "also prepare the host.",
-     .fill = fill_add_server,
-     .render = render_member,
-     .advise = advise_if_silent},
     {.name = "promote",
+     .heading = "More about members",
      .args = "ID",
      .options = {OPT_FORCE},
      .needs = NEEDS_OPERATOR,
@@ -501,6 +523,7 @@ const struct command command_table[] = {
      .details =
          "Refused while the learner has not caught up, because until then it would count for the "
          "majority without helping to reach it. The error says how far it is.",
+     .examples = "  raftctl promote web4\n",
      .fill = fill_member,
      .render = render_member},
     {.name = "demote",
@@ -514,23 +537,9 @@ const struct command command_table[] = {
          "The node keeps its data and still receives the log. It stays a learner until it is "
          "promoted. The last voter cannot be demoted. The exit status is 6 if too few of the "
          "remaining voters would answer.",
+     .examples = "  raftctl demote web4\n",
      .fill = fill_member,
      .render = render_member},
-    {.name = "remove-server",
-     .args = "ID",
-     .options = {OPT_FORCE},
-     .needs = NEEDS_OPERATOR,
-     .unanswered = REPEAT_IT,
-     .progress = true,
-     .help = "remove a member",
-     .details =
-         "If the member is the leader, it hands over first. The last voter cannot be removed. "
-         "The exit status is 6 if too few of the remaining voters would answer. A removed node "
-         "cannot return with its old data: stop it. First move the locks that are held through "
-         "the member, with step-down --lock. A note names those that were left.",
-     .fill = fill_member,
-     .render = render_removed,
-     .advise = advise_if_holding},
     {.name = "replace-server",
      .args = "OLD NEW HOST:PORT",
      .needs = NEEDS_OPERATOR,
@@ -538,9 +547,11 @@ const struct command command_table[] = {
      .progress = true,
      .help = "add node NEW, then remove member OLD",
      .details =
-         "OLD is an id or a name, NEW is an id. NEW is added as by add-server, and OLD is "
+         "OLD is an id or a name, NEW is an id. NEW has to run, with empty data and without a "
+         "member list. OLD is "
          "removed when NEW is a voter, so the cluster never has a voter less. Catching up may "
          "take longer than the usual --timeout; it continues after the command has ended.",
+     .examples = "  raftctl replace-server web2 5 10.0.0.5:7400\n",
      .fill = fill_replace_server,
      .render = render_replaced,
      .advise = advise_if_holding},
@@ -558,9 +569,19 @@ const struct command command_table[] = {
          "replaced by the one that the member itself reports. If it is the address of another "
          "member that is not reached there, the two exchange their addresses. If no majority can "
          "connect any more, see raftctl recover --members.",
+     .examples = "  raftctl set-address web2 10.0.1.2:7400\n",
      .fill = fill_set_address,
      .render = render_address,
      .advise = advise_if_silent},
+    {.name = "bootstrap",
+     .needs = NEEDS_OPERATOR,
+     .unanswered = CHECK_FIRST,
+     .help = "form a cluster of this node alone",
+     .details = "Use this only on the first node of a new cluster, if its raftd.conf has no member "
+                "list. Add the other nodes with add-server; they must not be bootstrapped. For a "
+                "cluster with TLS, use init instead.",
+     .examples = "  raftctl bootstrap\n",
+     .render = render_bootstrap},
     {.name = "backup",
      .heading = "Backups and recovery",
      .args = "FILE",
@@ -583,17 +604,20 @@ const struct command command_table[] = {
      .options = {OPT_CONFIG, OPT_DATA_DIR},
      .help = "verify a data directory, or a backup",
      .details = check_details,
+     .examples = "  raftctl check /var/backups/raftd.backup\n",
      .run = check_run},
     {.name = "recover",
      .options = {OPT_MEMBERS, OPT_CONFIG, OPT_DATA_DIR, OPT_FORCE, OPT_REVISION, OPT_TERM},
      .required = {OPT_MEMBERS},
      .help = "after a permanent loss of quorum: continue with this node's data",
      .details = recover_details,
+     .examples = "  raftctl recover --members 1,2\n",
      .run = recover_run},
     {.name = "reset",
      .options = {OPT_CONFIG, OPT_DATA_DIR, OPT_FORCE},
      .help = "delete all data of a node, keep its id",
      .details = reset_details,
+     .examples = "  systemctl stop raftd && raftctl reset --force\n",
      .run = reset_run},
     {.name = "log-level",
      .heading = "This node",
@@ -601,6 +625,7 @@ const struct command command_table[] = {
      .needs = NEEDS_OPERATOR,
      .help = "what this node logs, until it restarts",
      .details = "LEVEL is one of error, warning, notice, info, debug.",
+     .examples = "  raftctl log-level debug\n",
      .fill = fill_log_level,
      .render = render_log_level},
     {.name = "new-user",
@@ -620,6 +645,7 @@ const struct command command_table[] = {
          "Applies the keys that can change while raftd runs, and prints them and those that need "
          "a restart. If the file has errors, nothing changes. `systemctl reload raftd` and "
          "SIGHUP do the same; the result is then in the log.",
+     .examples = "  raftctl reload\n",
      .render = render_reload},
     {.name = "bench",
      .options = {OPT_CLIENTS, OPT_CONNECTIONS, OPT_SIZE, OPT_DURATION, OPT_OP, OPT_KEEP},
@@ -629,16 +655,19 @@ const struct command command_table[] = {
          "Each client sends its next request when the last one is answered. The load uses 1,000 "
          "keys under bench/, fewer if the values are large. They are deleted afterwards, unless "
          "--keep is given. ^C ends the run early.",
+     .examples = "  raftctl bench --clients 32 --duration 5s\n",
      .run = bench_run},
     {.name = "version",
      .help = "the version of raftctl, and of the raftd that runs",
      .details = "If raftd does not answer within 1s or --timeout, a note says why. The exit "
                 "status is still 0.",
+     .examples = "  raftctl version\n",
      .run = version_run},
     {.name = "help",
      .args = "[COMMAND]",
      .help = "help about raftctl, or about one command",
      .details = "The same as raftctl COMMAND --help.",
+     .examples = "  raftctl help lock\n",
      .run = help_run},
     {0},
 };

@@ -102,8 +102,8 @@ void help_all(const struct command *table, struct buf *out)
 {
     buf_put_str(out,
                 "Examples:\n"
-                "  raftctl status                       is the cluster healthy, which node leads\n"
-                "  raftctl put app/limit 20 --json      store a value, answer as JSON\n\n");
+                "  raftctl lock web -- ./server                   on each host: one copy runs\n"
+                "  raftctl init --name prod --advertise 10.0.0.1  begin a new cluster\n\n");
     help_usage_line(NULL, out);
     buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
                      "The ID of a member may be its name, except in recover.\n");
@@ -120,20 +120,18 @@ void help_all(const struct command *table, struct buf *out)
                 "\nExit status: 0 done, or yes; 1 refused, or no; 2 usage; 3 raftd not reachable;\n"
                 "4 no leader or no quorum; 5 timed out, outcome unknown;\n"
                 "6 unsafe without --force; 7 not found; 8 permission denied.\n"
-                "(exec and lock have their own: raftctl help exec.)\n"
+                "(lock, once and exec have their own: raftctl help lock.)\n"
                 "\nMore about a command: raftctl help COMMAND\n");
 }
 
 void help_command(const struct command *command, struct buf *out)
 {
+    buf_printf(out, "Examples:\n%s\n", command->examples);
     help_usage_line(command, out);
     buf_printf(out, "\n%c", command->help[0] - 'a' + 'A');
     put_wrapped(out, command->help + 1, 1);
     buf_put_u8(out, '\n');
     put_wrapped(out, command->details, 0);
-    if (command->examples) {
-        buf_printf(out, "\nExamples:\n%s", command->examples);
-    }
     if (command->needs == NEEDS_OPERATOR) {
         buf_put_str(out, "\nAllowed for root, raftd's own user, and the group in [admin] group.\n");
     }

@@ -62,7 +62,7 @@ struct command {
     int usage_status; /* exit status for a bad command line; 0: the usual 2 */
     const char *help; /* one line */
     const char *details;
-    const char *examples; /* whole lines; NULL: none */
+    const char *examples; /* whole lines */
     fill_fn *fill;        /* NULL: the request has no arguments */
     render_fn *render;
     call_fn *call;        /* NULL: it is one request */

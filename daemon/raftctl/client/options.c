@@ -169,11 +169,13 @@ static const struct {
     const char *help;
 } own_helps[] = {
     {"lock", OPT_FORCE, "take --address even if another host answers for it"},
+    {"lock", OPT_TTL, "how long a host that has failed keeps the lock (default 10s)"},
+    {"once", OPT_TTL, "how long a host that has failed keeps the job's lock (default 10s)"},
     {"drain", OPT_FORCE, "also stop the holders that have no standby"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
     {"join", OPT_FORCE,
-     "go on if this host lacks the line's address, if no member answers, or if a renewed "
+     "go on if this host lacks the invited address, if no member answers, or if a renewed "
      "certificate has fewer names"},
     {"once", OPT_VALUE, "the host that the last run shows (default: this host's name)"},
     {"once", OPT_WAIT_TIMEOUT,

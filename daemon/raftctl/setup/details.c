@@ -20,7 +20,8 @@ const char init_examples[] =
     "  raftctl init --name test --advertise 127.0.0.1:7401 -c n1/raftd.conf\n";
 
 const char invite_details[] =
-    "Adds NAME as a learner with a new id, and prints one line for join on that host. HOST is the "
+    "Adds NAME as a learner with a new id, and prints its invitation: one line for join on that "
+    "host. HOST is the "
     "address that the members connect to; the default port is 7400. The line is a secret, because "
     "it has the certificate and the key of the new node. Only one host can join with it. That node "
     "becomes a voter when it has caught up.\n\n"
@@ -38,9 +39,11 @@ const char invite_examples[] =
     "  raftctl invite web2 --renew | ssh web2 raftctl join\n";
 
 const char join_details[] =
-    "Run this on the invited host, while raftd is stopped. It reads the line from standard input, "
+    "Run this on the invited host, while raftd is stopped. It reads the line that invite has "
+    "printed from standard input, "
     "or from a terminal without showing it, and asks a member whether the invitation is open. Then "
-    "it writes the certificate and the settings as init does. When raftd starts, the leader "
+    "it writes the certificate and the missing settings of raftd.conf. When raftd starts, the "
+    "leader "
     "connects to it. The node gets the cluster's heartbeat_interval, election_timeout and "
     "state_max_bytes, unless you have set them.\n\n"
     "Nothing changes if the line is for another host, was used or withdrawn, or if this host has "
@@ -51,4 +54,4 @@ const char join_details[] =
     "a running raftd uses them at once. The file of the authorities stays as it is.";
 
 const char join_examples[] = "  raftctl join && systemctl start raftd\n"
-                             "  raftctl join -c n2/raftd.conf < line.txt\n";
+                             "  raftctl join -c n2/raftd.conf < invitation.txt\n";

@@ -1,26 +1,35 @@
 #include "raftctl/sidecar/details.h"
 
+#define ABOUT_SIGNALS                                                                              \
+    "The signals HUP, INT, QUIT, USR1, USR2, ALRM, TERM and WINCH are passed on to CMD. If ^Z "    \
+    "stops CMD, raftctl keeps the lease. Without a terminal, TSTP is passed on as STOP, and CONT " \
+    "as it is. This user has to be allowed to signal CMD, so sudo does not work. If raftctl is "   \
+    "killed, CMD is killed at once. Processes that CMD leaves behind are ended, too.\n\n"
+#define ABOUT_CHECKS                                                                               \
+    "If --check fails, CMD is stopped and the exit status is 75. By default a frozen CMD gets "    \
+    "SIGTERM within 8s, and SIGKILL after 2s of --grace. /bin/sh runs the check with the "         \
+    "environment of CMD and RAFTD_COMMAND_PID. Only the last line of its output is shown, if it "  \
+    "fails. Processes that it leaves behind are killed. Checks are more frequent until the first " \
+    "success, and end when raftctl passes SIGTERM on."
+#define OTHER_STATUSES                                                                             \
+    "if raftctl lacks a right, or if its command line is bad (2 could be the status of CMD); 126 " \
+    "if CMD cannot be run; 127 if it is not found."
+
 const char exec_details[] =
-    "Waits until this node may act as leader, then runs CMD without a shell, as flock(1) "
-    "does. Its environment has RAFTD_FENCE, RAFTD_TERM, RAFTD_NODE_ID and RAFTD_CLUSTER_ID. A "
-    "service that CMD writes to should refuse a fence that is lower than the highest it has "
-    "seen. Prefer `raftctl lock`, whose command continues when the leader changes.\n\nWhen "
-    "this node no longer leads, CMD and all processes that it has started get "
-    "SIGTERM, and SIGKILL after --grace, but never later than the end of the lease. The lease "
-    "ends 0.8 of the election timeout (400ms by default) after raftd last confirmed it. "
-    "Leadership also counts as lost if raftd does not answer, or if SIGSTOP keeps raftctl "
-    "from asking. If raftctl is killed, CMD is killed at once. Processes that CMD leaves "
-    "behind when it ends are ended in the same way.\n\nThe signals HUP, INT, QUIT, USR1, "
-    "USR2, ALRM, TERM and WINCH are passed on to CMD. If ^Z stops CMD, raftctl keeps the "
-    "lease. Without a terminal, TSTP is passed on as STOP, and CONT as it is. This user has "
-    "to be allowed to signal CMD, so sudo does not work. If CMD is missing at the start, "
-    "raftctl prints a warning and looks for it again when this node leads.\n\nThe exit status "
-    "is that of CMD, or 128+N if signal N ended it. It is 75 if leadership was lost, or a "
-    "passing trouble ended CMD; 124 if "
-    "--wait-timeout passed and another node leads; 125 if it passed and none is known to "
-    "lead, if raftctl lacks a right, or if its command line is bad (2 could be the status of CMD); "
-    "126 if CMD cannot be run; 127 if it is not found.\n\n--check works as with `raftctl lock`. "
-    "This node still leads after a failed check, so CMD does not move to another one.";
+    "Waits until this node may act as leader, then runs CMD without a shell, as flock(1) does. "
+    "Its environment has RAFTD_FENCE, RAFTD_TERM, RAFTD_NODE_ID and RAFTD_CLUSTER_ID. A service "
+    "that CMD writes to should refuse a fence that is lower than the highest it has seen. Prefer "
+    "`raftctl lock`, whose command continues when the leader changes.\n\n"
+    "When this node no longer leads, CMD and all processes that it has started get SIGTERM, and "
+    "SIGKILL after --grace, but never later than the end of the lease. The lease ends 0.8 of the "
+    "election timeout (400ms by default) after raftd last confirmed it. Leadership also counts "
+    "as lost if raftd does not answer, or if SIGSTOP keeps raftctl from asking. If CMD is "
+    "missing at the start, raftctl prints a warning and looks for it again when this node "
+    "leads.\n\n" ABOUT_SIGNALS ABOUT_CHECKS
+    " This node still leads afterwards, so CMD does not move to another one.\n\n"
+    "The exit status is that of CMD, or 128+N if signal N ended it. It is 75 if leadership was "
+    "lost, or a passing trouble ended CMD; 124 if --wait-timeout passed and another node leads; "
+    "125 if it passed and none is known to lead, " OTHER_STATUSES;
 
 const char follow_details[] =
     "A hook gets the state as JSON on standard input, and in the variables RAFTD_EVENT "
@@ -29,7 +38,8 @@ const char follow_details[] =
     "empty if its value is unknown. Hooks run again when one of these values differs. "
     "RAFTD_STATE is `unreachable` if raftd has stopped, or has not answered for 3s (or "
     "--timeout).\n\nWith --lock, hooks follow the holder of that lock. They get RAFTD_EVENT, "
-    "RAFTD_LOCK, RAFTD_IS_LEADER (as is-leader --lock), and the holder's RAFTD_VALUE, RAFTD_FENCE, "
+    "RAFTD_LOCK, RAFTD_IS_LEADER (1 if it is held through this node), and the holder's "
+    "RAFTD_VALUE, RAFTD_FENCE, "
     "RAFTD_MEMBER (its id) and RAFTD_MEMBER_NAME. RAFTD_STATE is held, starting, stopping, "
     "evicted, free, out_of_touch or unreachable.\n\nHooks run one at a time. If the state changes "
     "several times while they "
@@ -43,39 +53,38 @@ const char follow_details[] =
     "output of hooks goes to standard output, too.";
 
 const char lock_details[] =
-    "Waits for the lock NAME, then runs CMD as exec does, with the same signals and exit "
-    "statuses: 75 if the lock was lost, 124 if --wait-timeout passed and another client holds "
-    "it, 125 if raftd never said so. The environment of CMD also has RAFTD_LOCK and "
-    "RAFTD_LEASE. RAFTD_FENCE is higher for each new holder. An election is a lock with a "
-    "--value.\n\nraftctl renews a lease with --ttl (default 10s). CMD goes on while the "
-    "cluster elects a leader or raftd restarts, for at least 0.4 of the TTL. Without a "
-    "renewal, CMD is ended before the lease is. A TTL of 1s or 2s is renewed more often, and "
-    "outlasts 0.7 of it. 1s needs an election_timeout of 200ms, and with --address both need "
-    "CAP_BPF.\n\nThe next "
-    "holder starts as soon as no process of CMD is left, also if raftctl or its whole control "
-    "group was killed. With --address, the kill of the whole group costs about 3s. It waits for "
-    "the TTL if raftctl is frozen or cut off, or if the host "
-    "fails.\n\nAfter step-down --lock or transfer --lock, CMD gets SIGTERM, and SIGKILL after the "
-    "whole --grace, even if that is longer than the TTL. Then raftctl releases the lock and exits "
-    "with 75. Start it again to return to the line.\n\nThe same happens if --check fails: by "
-    "default at most 8s after CMD has frozen. /bin/sh runs the check with the environment of CMD "
-    "and RAFTD_COMMAND_PID. Only the last line of its output is shown, if it fails. Processes that "
-    "it leaves behind are killed. Until the first success, checks are more frequent, and step-down "
-    "waits for it. Checks end when raftctl passes SIGTERM on.\n\nWith --address, the host has that "
-    "IPv4 or IPv6 address from before the start of CMD until after its end. Without CMD, raftctl "
-    "holds the address until it gets a signal, and exits with 0. The kernel removes or silences "
-    "the address before the lease ends, even if all processes are killed or frozen. This needs "
-    "CAP_NET_ADMIN and CAP_NET_RAW. While the interface has no carrier, raftctl stays "
-    "out of the line. If another host answers for the address, raftctl releases the lock and waits "
-    "outside the line. Without CMD and --unit, the check also runs on the hosts that wait, and one "
-    "that passes goes first.\n\nFor systemd's units, write the options into a file, as in "
-    "`unit = nginx.service`, and enable raftd-lock@NAME.service. With --config and no CMD, raftctl "
-    "returns to the line instead of exiting with 75.\n\nraftctl(1) has more, under RUNNING UNDER "
-    "A LOCK and SERVICES UNDER A LOCK.";
+    "Run this on each host. One host holds the lock NAME and runs CMD, without a shell. The "
+    "others wait in line. CMD gets RAFTD_LOCK, RAFTD_LEASE, RAFTD_NODE_ID, RAFTD_CLUSTER_ID and "
+    "RAFTD_FENCE, a number that is higher for each new holder. An election is a lock with a "
+    "--value.\n\n"
+    "The holder renews a lease of --ttl. CMD goes on while the cluster elects a leader or raftd "
+    "restarts, for at least 0.4 of the TTL. Without a renewal, CMD gets SIGTERM and SIGKILL "
+    "before the lease ends. A TTL of 1s or 2s is renewed more often, and outlasts 0.7 of it. 1s "
+    "needs an election_timeout of 200ms, and with --address both need CAP_BPF.\n\n"
+    "The next holder starts as soon as no process of CMD is left, also if raftctl or its whole "
+    "control group was killed. With --address, the kill of the whole group costs about 3s. It "
+    "waits for the TTL if raftctl is frozen or cut off, or if the host fails.\n\n"
+    "After step-down --lock or transfer --lock, CMD gets SIGTERM, and SIGKILL after the whole "
+    "--grace, even if that is longer than the TTL. Then raftctl releases the lock and exits with "
+    "75. Start it again to return to the line.\n\n" ABOUT_CHECKS "\n\n"
+    "With --address, the host has that IPv4 or IPv6 address from before the start of CMD until "
+    "after its end. Without CMD, raftctl holds the address until it gets a signal, and exits "
+    "with 0. The kernel removes or silences the address before the lease ends, even if all "
+    "processes are killed or frozen. This needs CAP_NET_ADMIN and CAP_NET_RAW. raftctl waits "
+    "outside the line while the interface has no carrier, or another host answers for the "
+    "address. Without CMD and --unit, the check also runs on the hosts that wait, and one that "
+    "passes goes first.\n\n"
+    "For systemd's units, write the options into a file, as in `unit = nginx.service`, and "
+    "enable raftd-lock@NAME.service. With --config and no CMD, raftctl returns to the line "
+    "instead of exiting with 75.\n\n" ABOUT_SIGNALS
+    "The exit status is that of CMD, or 128+N if signal N ended it. It is 75 if the lock was "
+    "lost or moved, or a passing trouble ended CMD; 124 if --wait-timeout passed and another "
+    "client holds the lock; 125 if it passed and raftd never said so, " OTHER_STATUSES "\n\n"
+    "raftctl(1) has more, under RUNNING UNDER A LOCK and SERVICES UNDER A LOCK.";
 
 const char once_details[] =
     "Give cron or a timer the same command on each host. In each period of --every, the first "
-    "host runs CMD under the lock NAME, as lock does, and exits with its status. The others exit "
+    "host runs CMD while it holds the lock NAME, and exits with its status. The others exit "
     "with 0 at once, and print nothing. The start is recorded before CMD runs, so a run counts "
     "even if it fails or its host dies.\n\n"
     "With --retry, only a run with status 0 counts. The other hosts wait for its end, and after "

@@ -26,7 +26,8 @@ static void version_and_help(void **state)
     assert_memory_equal(buf_str(&r.out), "Examples:\n  raftctl ", 20);
     run_done(&r);
     ctl_run(&r, "put --help");
-    assert_memory_equal(buf_str(&r.out), "Usage: raftctl put KEY VALUE", 28);
+    assert_memory_equal(buf_str(&r.out), "Examples:\n  raftctl put ", 24);
+    assert_non_null(strstr(buf_str(&r.out), "\nUsage: raftctl put KEY VALUE"));
     struct run again;
     ctl_run(&again, "help put");
     assert_string_equal(buf_str(&again.out), buf_str(&r.out));

@@ -514,6 +514,7 @@ static void the_table_is_complete(void **state)
         assert_ptr_equal(command_find(command_table, c->name), c);
         assert_non_null(c->help);
         assert_non_null(c->details);
+        assert_non_null(strstr(c->examples, c->name));
         assert_non_null(memchr(c->args, 0, sizeof c->args));
         assert_true(command_args(c).max <= INVOCATION_ARGS_MAX);
         assert_int_equal(c->required[sizeof c->required / sizeof *c->required - 1], OPT_END);
@@ -543,6 +544,7 @@ static void help_names_every_command_and_fits_the_screen(void **state)
     help_all(command_table, &help);
     const char *text = buf_str(&help);
     assert_memory_equal(text, "Examples:\n", 10);
+    assert_non_null(strstr(text, "\n\nDaily use:\n  lock "));
     assert_non_null(strstr(text, "\n\nKeys:\n  put ")); /* by purpose */
     for (const struct command *c = command_table; c->name; c++) {
         char entry[40];
