@@ -48,7 +48,9 @@ endforeach
 install_subdir('examples', install_dir: docdir)
 install_data('prometheus/raftd.rules.yml', install_dir: docdir / 'prometheus')
 install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
-install_data('../docs/api.md', '../docs/containers.md',
+install_subdir('../docs/pictures', install_dir: docdir)
+install_data('../docs/api.md', '../docs/concepts.md', '../docs/containers.md', '../docs/migrating.md',
+  '../docs/symptoms.md', '../docs/tutorial.md',
   '../docs/etcd.md', '../docs/keys.md', '../docs/leader-discovery.md',
   '../docs/lock-discovery.md', '../docs/locks.md', '../docs/monitoring.md', '../docs/performance.md',
   '../docs/recovery.md', '../docs/reliability.md', '../docs/tls.md', '../docs/upgrading.md',

@@ -258,8 +258,8 @@ def test_lease_cgroup(make_cluster, start):
 # ---- The examples ----
 
 def test_keys_move_from_etcd(single):
-    """By the commands of docs/etcd.md."""
-    page = (ROOT / "docs/etcd.md").read_text()
+    """By the commands of docs/migrating.md."""
+    page = (ROOT / "docs/migrating.md").read_text()
     block, = re.findall(r"^```sh\n(etcdctl [^`]*raftctl import.*?)^```$", page, re.M | re.S)
     with etcd.Cluster(1) as old:
         api = old[1].start().api

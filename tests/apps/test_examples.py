@@ -96,11 +96,25 @@ def test_hook_of_the_target(calm, tmp_path):
             follow.terminate()
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/api.md", "docs/leader-discovery.md", "docs/lock-discovery.md",
-                                  "docs/locks.md"])
-def test_page_names_files_that_exist(page):
-    for path in re.findall(r"\b(?:conf|docs)/[\w./-]*\w", (ROOT / page).read_text()):
+MANUAL = sorted(set(ROOT.glob("docs/*.md")) - {ROOT / "docs/rules.md"})  # as it is installed
+PAGES = [*MANUAL, *sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/design/*.md")])]
+
+
+def anchors(page):
+    headings = re.findall(r"^#+ (.*)", page.read_text(), re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_page_names_what_exists(page):
+    """The links of the manual also work where it is installed."""
+    text = page.read_text()
+    for path in re.findall(r"(?<![\w./])(?:conf|docs)/[\w./-]*\w", text):
         assert (ROOT / path).exists(), path
+    for name, anchor in re.findall(r'(?:\]\(|src="|srcset=")(?!https?:)([^)"#]*)#?([^)"]*)', text):
+        target = (page.parent / name).resolve() if name else page
+        assert target.exists() and (not anchor or anchor in anchors(target)), f"{name}#{anchor}"
+        assert page not in MANUAL or target in MANUAL or target.parent.name == "pictures", name
 
 
 def test_readme_shows_what_status_prints(make_cluster, tmp_path):

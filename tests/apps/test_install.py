@@ -46,6 +46,7 @@ def test_all_files_are_installed(installed):
                  "share/man/man7/raftd-recovery.7", "share/bash-completion/completions/raftctl",
                  "share/zsh/site-functions/_raftctl", "share/fish/vendor_completions.d/raftctl.fish",
                  *(f"share/doc/raftd/{page.name}" for page in (ROOT / "docs").glob("*.md") if page.name != "rules.md"),
+                 *(f"share/doc/raftd/pictures/{picture.name}" for picture in ROOT.glob("docs/pictures/*")),
                  "share/doc/raftd/prometheus/raftd.rules.yml", "share/doc/raftd/grafana/raftd.json"):
         assert (prefix / path).is_file(), path
     for example in (x for x in (ROOT / "conf/examples").rglob("*") if x.is_file()):

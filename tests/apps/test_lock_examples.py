@@ -28,7 +28,7 @@ def example(name, page="docs/locks.md", language="sh"):
 
 LOCK = example("lock")
 ENABLE = example("enable")
-KEEPALIVED = example("keepalived", language="ini")
+KEEPALIVED = example("keepalived", "docs/migrating.md", "ini")
 HOLDER = example("holder")
 HEALTH = example("health")
 DIG = example("dig")
@@ -170,12 +170,12 @@ def test_a_file_in_place_of_keepalived(api_node, shell, tmp_path, row):
     """`row` replaces a line of the file by that of the table below it."""
     if not can_make_namespaces():
         pytest.skip("needs root, to make a network namespace")
-    text, path, log = KEEPALIVED, tmp_path / "db.conf", tmp_path / "log"
+    text, path, log = KEEPALIVED + "address = fd00::100/64%eth0\n", tmp_path / "db.conf", tmp_path / "log"
     if row:
-        text = re.sub("notify = .*", re.search(f"`({row}.*?)`", (ROOT / "docs/locks.md").read_text())[1], text)
+        text = re.sub("notify = .*", re.search(f"`({row}.*?)`", (ROOT / "docs/migrating.md").read_text())[1], text)
     path.touch(0o644)
     path.write_text(re.sub("/etc/(keepalived/)?", "./", text).replace("web1", "n1"))
-    for name in ("pidof", "curl", "notify.sh", "up.sh", "down.sh"):
+    for name in ("curl", "notify.sh", "up.sh", "down.sh"):
         (tmp_path / name).write_text(f'#!/bin/sh\necho {name} "$@" >> {log}\n')
         (tmp_path / name).chmod(0o755)
     with new_network():
@@ -183,7 +183,7 @@ def test_a_file_in_place_of_keepalived(api_node, shell, tmp_path, row):
         assert "is valid: 2 addresses" in output(shell(api_node, ENABLE, {"/etc/raftd/locks": str(tmp_path)}))
         assert not log.exists()
         holder = shell(api_node, f"exec raftctl lock db --config {path}")
-        wanted = {"up.sh" if row else "notify.sh INSTANCE db MASTER", "curl -fsS http://127.0.0.1:8080/"}
+        wanted = {"up.sh" if row else "notify.sh INSTANCE db MASTER", "curl -fsS http://127.0.0.1/"}
         wait_until(lambda: log.exists() and wanted <= set(log.read_text().splitlines()), 30, "it is the master")
         assert {"10.0.0.100/24", "fd00::100/64"} <= set(output(shell(api_node, "ip address")).split())
         holder.terminate()

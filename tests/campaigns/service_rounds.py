@@ -16,7 +16,7 @@ server, check and client. Each round has one event, which hits both. Checks, onl
   - a planned move starts one command, on the chosen host, and returns only after that start
   - the holder continues if only raftd's leader fails
   - after each event all clients are served again.
-Prints the table of docs/performance.md: the longest time between two answers in each round.
+Prints the figures of docs/performance.md: the longest time between two answers in each round.
 In the standby rounds (default: half as many), the web server runs on all hosts, as with keepalived. `raftctl lock
 --config` holds an IPv4 and an IPv6 address. The next in line is healthy or broken, or a preferred host returns. They
 print a second table, and also check that both addresses end on one host, and never reach a host known to be broken.

@@ -1,4 +1,4 @@
-"""The time from a SIGKILL until the work continues, on raftd and on etcd. docs/performance.md has the method.
+"""The time from a SIGKILL until the work continues, on raftd and on etcd. docs/design/benchmarks.md has the method.
 
 Most of a round is waiting, so rounds run side by side, each in a lane of its own. raftd's lanes take turns for all
 but the waiting, because another lane's work would show in a few milliseconds. It does not in etcd's seconds.

@@ -1,6 +1,6 @@
 /* lock_verdict.h - what the history of a lock (lock_history.h) says about it.
  *
- * docs/monitoring.md has these rules for users. Times are on the wall clock. Threads: any. */
+ * docs/design/views.md has these rules in a table. Times are on the wall clock. Threads: any. */
 #ifndef RAFTD_NODE_LOCKS_LOCK_VERDICT_H
 #define RAFTD_NODE_LOCKS_LOCK_VERDICT_H
 
