@@ -3,8 +3,8 @@
 #ifndef RAFTD_API_GRPC_CODEC_H
 #define RAFTD_API_GRPC_CODEC_H
 
-#include "api/heap.h"
 #include "api/json.h"
+#include "call/heap.h"
 #include "etcd/etcd.h"
 
 enum {

@@ -69,12 +69,12 @@ void mem_free(void *p)
     free(p);
 }
 
-/* A kept block begins with the address of the next one. */
 size_t mem_capacity(void *p)
 {
     return malloc_usable_size(p);
 }
 
+/* A kept block begins with the address of the next one. */
 void *mem_cache_take(struct mem_cache *c, size_t size)
 {
     void **block = c->first;

@@ -22,10 +22,7 @@ bool calls_lack_leader(const struct calls *calls, unsigned election_timeouts)
 
 struct uuid calls_cluster(const struct calls *calls)
 {
-    struct raft_view view;
-
-    raft_view_get(node_raft(calls->config.node), &view);
-    return view.cluster;
+    return raft_cluster(node_raft(calls->config.node));
 }
 
 /* ---- Queues ---- */
@@ -108,7 +105,7 @@ struct call *call_new(struct entrance *entrance, const struct method *method,
                       const struct sink *sink, void *client)
 {
     struct calls *calls = entrance->calls;
-    struct call *call = mem_cache_take(&calls->blocks, sizeof *call);
+    struct call *call = heap_alloc(&calls->heap, sizeof *call);
     uint32_t number = calls->first_free;
 
     if (number == calls->slots_count) {
@@ -180,8 +177,8 @@ static void call_free(struct call *call)
         LIST_REMOVE(call, checkpoint_link);
     }
     free_parts(call);
-    mem_free(call->own);
-    mem_cache_give(&calls->blocks, call);
+    heap_free(&calls->heap, call->own);
+    heap_free(&calls->heap, call);
 }
 
 static void finish(struct call *call)
@@ -255,7 +252,7 @@ void *call_own(struct call *call, size_t size, call_step *done)
 {
     rd_assert(!call->own);
     call->own_done = done;
-    return call->own = memset(mem_alloc(size), 0, size); /* calloc() is slower for small blocks */
+    return call->own = memset(heap_alloc(&call->calls->heap, size), 0, size);
 }
 
 const struct state *call_state(const struct call *call)

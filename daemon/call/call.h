@@ -11,6 +11,7 @@
 #include <sys/queue.h>
 
 #include "base/user_line.h"
+#include "call/heap.h"
 #include "call/pool.h"
 #include "call/seats.h"
 #include "call/ties.h"
@@ -221,7 +222,7 @@ struct calls {
     } *slots; /* by the numbers of the calls */
     uint32_t slots_count, slots_capacity;
     uint32_t first_free;     /* slots_count: none */
-    struct mem_cache blocks; /* of calls */
+    struct heap heap;        /* of calls, and of call_own() */
     struct mem_cache chunks; /* of pools. A transport frees its own ones before calls_done() */
     struct call *running;
     struct call_queue asking, blocked;

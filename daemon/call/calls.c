@@ -98,7 +98,7 @@ void calls_done(struct calls *calls)
     ties_done(&calls->ties);
     timers_clear(&calls->renewals);
     mem_free(calls->slots);
-    mem_cache_done(&calls->blocks);
+    heap_done(&calls->heap);
     pool_done(&calls->scratch);
     mem_cache_done(&calls->chunks);
     buf_done(&calls->text);

@@ -502,6 +502,11 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
     };
 }
 
+struct uuid raft_cluster(const struct raft *r)
+{
+    return r->cluster;
+}
+
 raft_term raft_term_at(const struct raft *r, raft_index index)
 {
     return index < r->log.base.index ? 0 : rlog_term(&r->log, index);

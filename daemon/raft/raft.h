@@ -312,6 +312,7 @@ struct raft_view {
     uint32_t takeover_ms; /* time that the target of the last hand-over may take to lead */
 };
 void raft_view_get(const struct raft *r, struct raft_view *out);
+struct uuid raft_cluster(const struct raft *r); /* that of the view; each request needs it */
 
 const struct raft_membership *raft_membership(const struct raft *r); /* in force; borrowed */
 const struct raft_membership *raft_membership_committed(const struct raft *r); /* borrowed */

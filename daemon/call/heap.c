@@ -1,4 +1,4 @@
-#include "api/heap.h"
+#include "call/heap.h"
 
 #include <string.h>
 

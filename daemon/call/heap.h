@@ -1,7 +1,7 @@
 /* heap.h - small blocks of any size that are used again, and a queue of bytes in such a block.
- * nghttp2 allocates a dozen blocks for each call. For this directory only. Threads: one. */
-#ifndef RAFTD_API_HEAP_H
-#define RAFTD_API_HEAP_H
+ * nghttp2 allocates a dozen blocks for each call. Threads: one. */
+#ifndef RAFTD_CALL_HEAP_H
+#define RAFTD_CALL_HEAP_H
 
 #include "base/mem.h"
 
