@@ -296,7 +296,7 @@ void api_set_tls(struct api *a, struct tls_context *tls)
 void api_drain(struct api *a)
 {
     calls_drain(a->shared.entrance);
-    grpc_drain(a->grpc);
+    grpc_review(a->grpc);
     http_server_drain(a->shared.server);
 }
 

@@ -115,7 +115,7 @@ static void sweep(struct session *s)
 }
 
 /* The notice goes out before the end of any stream, so that its client resumes on another member. */
-void grpc_drain(struct grpc *g)
+void grpc_review(struct grpc *g)
 {
     struct session *s;
 
@@ -129,7 +129,7 @@ void grpc_turn(struct grpc *g)
 {
     if (g->is_removed != node_is_removed(g->calls->config.node)) {
         g->is_removed = !g->is_removed;
-        grpc_drain(g);
+        grpc_review(g);
     }
     if (g->calls->now < g->sweep_at || LIST_EMPTY(&g->timed)) {
         return;

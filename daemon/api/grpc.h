@@ -35,7 +35,8 @@ void grpc_take(struct grpc *g); /* reads a turn's share of the bytes, and starts
 void grpc_turn(struct grpc *g);
 mono_ms grpc_due(const struct grpc *g); /* UINT64_MAX: no time is set */
 bool grpc_lacks_memory(const struct grpc *g);
-void grpc_drain(struct grpc *g); /* sends the clients to other members */
+/* The next turn visits each connection. If raftd stops or is removed, it sends the client away. */
+void grpc_review(struct grpc *g);
 
 struct http_conn *grpc_conn_of(const void *client); /* of a call; NULL: it is closed */
 

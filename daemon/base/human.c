@@ -24,11 +24,6 @@ struct human_text human_duration_text(uint64_t ms)
     return out;
 }
 
-void human_duration(struct buf *out, uint64_t ms)
-{
-    buf_put_str(out, human_duration_text(ms).text);
-}
-
 void human_size(struct buf *out, uint64_t bytes)
 {
     static const char *const units[] = {"KiB", "MiB", "GiB", "TiB"};

@@ -6,9 +6,7 @@
 
 #include "base/buf.h"
 
-/* "12ms", "3.4s", "2m05s", "3h12m", "4d03h" */
-void human_duration(struct buf *out, uint64_t ms);
-/* The same for printf(): .text is valid until the end of the expression. */
+/* "12ms", "3.4s", "2m05s", "3h12m", "4d03h". For printf(): .text is valid until the end of the expression. */
 struct human_text {
     char text[24];
 };

@@ -40,7 +40,6 @@ POLL_S = 0.02 * SLOWDOWN
 WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]  # before a command: it ends with the thread that started it
 
 EXIT_USAGE = 64
-EXIT_BUG = 70
 EXIT_CONFIG = 78
 EXIT_DATA = 79
 EXIT_DISK_FULL = 80

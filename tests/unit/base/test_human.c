@@ -17,8 +17,7 @@ static void durations_and_sizes(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof ms / sizeof ms[0]; i++) {
-        human_duration(&out, ms[i]);
-        buf_put_u8(&out, ' ');
+        buf_printf(&out, "%s ", human_duration_text(ms[i]).text);
     }
     assert_string_equal(buf_str(&out), "0ms 999ms 1.0s 59.9s 1m00s 59m59s 1h00m 23h59m 1d01h ");
     out.size = 0;
