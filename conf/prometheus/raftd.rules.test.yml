@@ -254,7 +254,7 @@ tests:
           - exp_labels: {severity: critical, lock: db}
             exp_annotations:
               summary: "The holder of the lock db is stuck"
-              description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME moves the lock without that proof."
+              description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME --force moves the lock although it goes on."
       - {eval_time: 7m, alertname: RaftdLockStuck}
 
   - name: a service without a standby and a stuck holder, whose names are hidden
@@ -280,7 +280,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: "The holder of a lock is stuck"
-              description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME moves the lock without that proof."
+              description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME --force moves the lock although it goes on."
 
   - name: locks that flap, a job in each minute, and a node that catches up
     interval: 30s

@@ -114,7 +114,7 @@ groups:
           severity: critical
         annotations:
           summary: "The holder of {{ with $labels.lock }}the lock {{ . }}{{ else }}a lock{{ end }} is stuck"
-          description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME moves the lock without that proof."
+          description: "It cannot stop its work, so it keeps the lock, and no other host starts. raftctl locks shows why. Stop the work on that host. raftctl evict NAME --force moves the lock although it goes on."
 
       # A lock that scripts take often on purpose needs an exception, as in raftd_lock_changes_total{lock!="queue"}.
       - alert: RaftdLockFlaps

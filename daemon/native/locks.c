@@ -398,6 +398,14 @@ static void evict_now(struct call *call)
     if (!native_find_holder(call, &holder)) {
         return;
     }
+    if (!r->force &&
+        lock_is_stuck(call_state(call), cursor_over(r->key->data, r->key->size), holder.lease)) {
+        call_fail(call, -RD_EWOULD_LOSE_QUORUM,
+                  "the holder cannot stop its work, which would go on beside the next holder. "
+                  "raftctl locks says what is left: end that. If nothing of it can do harm, use "
+                  "raftctl evict --force");
+        return;
+    }
     call->lease = holder.lease;
     call->time.ttl_s = state_lease(call_state(call), holder.lease)->ttl_s;
     r->fence = holder.create_revision;

@@ -123,12 +123,11 @@ static void removed_reason(const struct node *n, char *text, size_t size)
     const struct raft_tombstone *gone =
         membership_tombstone(raft_membership(n->raft), n->config.raft.id, &n->config.raft.store);
 
-    (void)snprintf(
-        text, size,
-        "removed from the cluster at index %" PRIu64
-        ": stop it; to bring it back, empty its data directory (raftctl reset), start it, and "
-        "add-server it on a member",
-        gone ? gone->index : n->refusals.removed_at);
+    (void)snprintf(text, size,
+                   "removed from the cluster at index %" PRIu64
+                   ": stop it; to bring it back, empty its data directory (raftctl reset), and use "
+                   "invite or add-server on a member",
+                   gone ? gone->index : n->refusals.removed_at);
 }
 
 static void leader_reason(const struct node *n, const struct raft_view *view, mono_ms now,

@@ -11,6 +11,7 @@ extern const struct command command_table[]; /* ends with a row without a name *
 call_fn drain_member;
 int judge_drain(const json_t *answer, struct ctl_error *e);
 render_fn render_drain, render_undrain;
+void undrain_await_contestants(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 run_fn once_run_or_show; /* once.c: the forms of `once` */
 

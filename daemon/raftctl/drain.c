@@ -11,7 +11,8 @@
 #include "raftctl/top/top.h"
 
 enum { LOOK_MS = 100, STUCK = 1, UNDER_WAY = 5 }; /* the last two are exit statuses */
-enum state { MOVED, LEFT, LOST, HELD, WAITING, STOPPING, STARTING, JOB };
+enum { NOTICE_MS = 3000 }; /* a contestant has learnt by then that its member has changed */
+enum state { MOVED, LEFT, LOST, HELD, LEAVING, WAITING, STOPPING, STARTING, JOB };
 
 static const struct {
     const char *name, *text;
@@ -21,6 +22,7 @@ static const struct {
     [LEFT] = {"left", "has left this member", 0},
     [LOST] = {"lost", "is free, although it had a standby: see raftctl history --lock", STUCK},
     [HELD] = {"held", "cannot move: ", STUCK},
+    [LEAVING] = {"waiting", "its contestant has not left the line yet", STUCK},
     [WAITING] = {"waiting",
                  "a contestant still waits here. Stop it if it is no raftctl lock of this version",
                  STUCK},
@@ -33,6 +35,7 @@ struct drain {
     struct ctl *ctl;
     const struct invocation *inv;
     uint64_t self;
+    mono_ms noticed_at;
     bool is_set;  /* the member is drained */
     json_t *seen; /* the rows of all looks, by the name of the lock as people see it */
     json_t *rows; /* those of the last look */
@@ -130,7 +133,8 @@ static void examine(struct drain *d, json_t *lock)
     json_t *row = json_object_get(d->seen, key);
     const bool was_held = json_object_get(row, "had_standby");
     const bool moves = holds && !(was_held && json_object_get(lock, "stopping"));
-    const enum state state = moves ? move(d, lock, &name, row, &e) : holds ? STOPPING : WAITING;
+    const enum state idle = mono_now_ms() < d->noticed_at ? LEAVING : WAITING;
+    const enum state state = moves ? move(d, lock, &name, row, &e) : holds ? STOPPING : idle;
     if (holds && json_object_get(lock, "stuck")) {
         (void)ctl_fail(&e, -RD_ECONFLICT, "its holder is stuck: %s", answer_or_dash(lock, "why"));
         report(d, key, HELD, e.message);
@@ -197,6 +201,7 @@ static int empty(struct drain *d, struct ctl_error *e)
         return code;
     }
     code = order(d, (struct admin_request){.command = "drain", .force = insists}, e);
+    d->noticed_at = mono_now_ms() + mono_earlier(NOTICE_MS, command_timeout(d->ctl, d->inv) / 2);
     d->is_set = d->is_set || code == 0;
     return code ? code : await_empty(d, e);
 }
@@ -247,5 +252,37 @@ void render_drain(const struct result *r, struct buf *out)
 void render_undrain(const struct result *r, struct buf *out)
 {
     (void)r;
-    buf_put_str(out, "this member is not drained: its contestants enter their lines again\n");
+    buf_put_str(out, "this member takes locks and runs jobs again\n");
+}
+
+static bool has_contestant_outside(struct drain *d)
+{
+    struct buf text = BUF_INIT;
+    bool found = false;
+
+    (void)locks_list(d->ctl, d->inv, &text, &(struct ctl_error){0});
+    json_t *all = answer_parse(&text);
+    ANSWER_FOREACH (lock, json_object_get(all, "locks")) {
+        ANSWER_FOREACH (host, json_object_get(lock, "unready")) {
+            found |=
+                answer_number(host, "member", 0) == d->self && !answer_number(host, "place", 0);
+        }
+    }
+    json_decref(all);
+    buf_done(&text);
+    return found;
+}
+
+/* So that a transfer to this member can follow at once. */
+void undrain_await_contestants(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    struct drain d = {.ctl = ctl, .inv = inv, .noticed_at = mono_now_ms() + NOTICE_MS};
+    json_t *status = ask(&d, (struct admin_request){.command = "status"}, &(struct ctl_error){0});
+
+    (void)answer;
+    d.self = answer_number(json_object_get(status, "node"), "id", 0);
+    json_decref(status);
+    while (mono_now_ms() < d.noticed_at && has_contestant_outside(&d)) {
+        (void)poll(NULL, 0, LOOK_MS);
+    }
 }

@@ -7,6 +7,7 @@ from exec_jobs import Exec
 from gateway import Client
 from harness import BUILD, CALM, RAFTCTL, as_nobody, wait_until
 from inject import Attached
+from test_api_v1 import send
 from test_backup import restored
 from test_http import metrics
 from test_lock import LONG, _node, _start, holding, waiting  # noqa: F401 (fixtures)
@@ -161,6 +162,27 @@ def test_it_does_not_wait_for_a_stuck_holder(pair, start):
     assert refused.returncode == 1 and not is_drained(a)
     assert refused.stdout.startswith("m: cannot move: its holder is stuck: data.mount is active\n")
     assert drain(a, "--force", timeout="1s") == (1, {"m": "held"}) and is_drained(a)
+
+
+def test_a_stuck_holder_is_evicted_only_by_force(api_node):
+    noted(api_node, "m", STUCK, "data.mount is active")
+    refused = api_node.ctl("evict", "m", "--no-wait")
+    assert refused.code == 6 and "would go on beside the next holder" in refused.message
+    assert send(Client(api_node.api), "POST evictions/m").receive().status == 409
+    assert "evicted" not in api_node.ok("holder", "m")
+    api_node.ok("evict", "m", "--no-wait", "--force")
+    assert api_node.ok("holder", "m")["evicted"]
+
+
+def test_a_transfer_can_follow_undrain_at_once(pair, start):
+    a, b = pair
+    holding(start(a))
+    waiting(start(b))
+    drained = b.run("drain", text=True)
+    assert drained.returncode == 0 and "Stop it" not in drained.stderr
+    wait_until(lambda: b.ok("locks")["locks"][0].get("unready"), 30, "the contestant is outside the line")
+    b.ok("undrain")
+    a.ok("transfer", b.id, "--lock", "m", timeout="30s")
 
 
 def test_a_timeout_says_what_remains(pair, start, tmp_path):

@@ -214,3 +214,16 @@ def test_a_unit_may_have_an_escape_in_its_name(hosts):
 def test_units_are_refused_outside_the_template(hosts):
     job = hosts[0].stack.enter_context(Exec(hosts[0].node, options=UNITS, lock="m"))
     assert job.wait() == FAILED and "enable --now raftd-lock@m" in job.err
+
+
+def test_a_unit_that_has_left_the_file_gets_a_warning(hosts):
+    host = hosts[0]
+    host.lock()
+    host.until_it_runs()
+    file = host.dir / "m.conf"
+    file.touch(0o644)
+    for units, warns in (("unit = data.mount\nunit = db\n", False), ("unit = data.mount\n", True)):
+        file.write_text(units)
+        done = subprocess.run([*host.inside, RAFTCTL, "lock", "m", "--config", file, "--dry-run"], text=True,
+                              env={**os.environ, **host.env}, capture_output=True, check=True)
+        assert ("db.service.d/zz-raftd-lock.conf" in done.stderr) == warns, done.stderr

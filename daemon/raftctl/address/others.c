@@ -35,9 +35,8 @@ static void report_taken(struct addresses *all, const struct address *a,
 {
     (void)ctl_fail(&all->probe.error, -RD_ENOT_READY,
                    "another host (MAC %s) has %s on the network of %s. "
-                   "Remove the address there, or choose an unused one. All hosts must use the same "
-                   "lock name for it. If that MAC is a proxy that answers for unused addresses, "
-                   "add --force",
+                   "Remove the address there, or give all hosts one lock name for it. If that MAC "
+                   "is an ARP proxy, add --force",
                    other->text, cidr_text(&a->cidr).text, a->link.name);
     struct trouble *trouble = resource_report_error(&all->probe, EVENT_FAILED);
     trouble->may_pass = true;

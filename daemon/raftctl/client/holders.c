@@ -25,6 +25,7 @@ int lock_name_read(const char *text, struct blob **out, struct ctl_error *e)
 
 int fill_holder(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
+    req->force = inv->set[OPT_FORCE];
     req->fence_set = inv->set[OPT_FENCE];
     req->fence = inv->number[OPT_FENCE];
     return lock_name_read(inv->args[0], &req->key, e);

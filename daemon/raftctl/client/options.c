@@ -172,6 +172,7 @@ static const struct {
     {"lock", OPT_TTL, "how long a host that has failed keeps the lock (default 10s)"},
     {"once", OPT_TTL, "how long a host that has failed keeps the job's lock (default 10s)"},
     {"drain", OPT_FORCE, "also stop the holders that have no standby"},
+    {"evict", OPT_FORCE, "also a stuck holder, whose units then run beside the next one"},
     {"import", OPT_FORCE, "import what can be stored, and say what cannot"},
     {"invite", OPT_FORCE, "with --replace: remove OLD even if too few voters would answer"},
     {"join", OPT_FORCE,

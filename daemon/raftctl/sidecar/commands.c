@@ -221,6 +221,20 @@ static void add_resources(struct holding *h, struct loop_plan *plan)
     }
 }
 
+/* Only their number is compared, because the file may name a unit by an alias. */
+static void warn_of_old_gates(const struct invocation *inv)
+{
+    struct buf paths = BUF_INIT;
+
+    if (inv->set[OPT_LOCK_FILE] && gate_list(inv->args[0], &paths) > inv->units.count) {
+        ctl_warn(inv->command->name,
+                 "a unit that is no longer in %s cannot start. Delete its drop-in, run systemctl "
+                 "daemon-reload, and start it. This lock has: %s",
+                 inv->text[OPT_LOCK_FILE], buf_str(&paths));
+    }
+    buf_done(&paths);
+}
+
 static int hold(struct holding *h, struct ctl_error *e)
 {
     const struct invocation *inv = &h->inv;
@@ -245,6 +259,7 @@ static int hold(struct holding *h, struct ctl_error *e)
         plan.left.revision = inv->number[OPT_FENCE];
     }
     warn_of_remote_control(inv);
+    warn_of_old_gates(inv);
     systemd_ready(&h->service.systemd);
     return supervise_lock(
         &plan, h->addresses.count ? cidr_text(&h->addresses.items[0].cidr).text : NULL, e);

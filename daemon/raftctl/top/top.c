@@ -271,7 +271,9 @@ void render_locks(const struct result *r, struct buf *out)
     if (is_cut) { /* below the table, where it stays in view */
         buf_printf(out, "(%s locks; raftctl holder NAME shows any lock)\n", buf_str(&count));
     } else if (out->size == 0) {
-        ctl_note(r->ctl, "no locks");
+        ctl_note(r->ctl, json_array_size(json_object_get(r->answer, "free_locks"))
+                             ? "no lock has a holder"
+                             : "no locks");
     }
     if (json_is_false(json_object_get(r->answer, "leader_known"))) {
         ctl_note(r->ctl, "this node knows no leader, so the list may be out of date");

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -84,7 +85,7 @@ static void put_text(const char *dir, bool is_service, struct buf *out)
         out,
         "# From raftctl: this unit starts only while this host holds the lock %s. To end\n"
         "# that, take the unit out of the lock's file, or disable raftd-lock@%s. Then delete\n"
-        "# this file, and run systemctl daemon-reload.\n"
+        "# this file, run systemctl daemon-reload, and start the unit.\n"
         "[Unit]\nConditionPathExists=%s/held\n",
         lock, lock, dir);
     if (is_service) {
@@ -112,6 +113,26 @@ int gate_write(const char *dir, const char *unit, bool is_service)
     buf_done(&old);
     buf_done(&text);
     return code;
+}
+
+uint32_t gate_list(const char *lock, struct buf *paths)
+{
+    struct gate_path held;
+    glob_t found = {0};
+    uint32_t count = 0;
+
+    (void)snprintf(held.text, sizeof held.text, GATE_RUNTIME "%s/held", lock);
+    (void)glob(GATES "/*.d", 0, NULL, &found); /* NOLINT(concurrency-mt-unsafe): one thread */
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct buf text = BUF_INIT;
+
+        if (gate_get(found.gl_pathv[i], GATE, &text) == 0 && strstr(buf_str(&text), held.text)) {
+            buf_printf(paths, "%s%s/" GATE, count++ ? ", " : "", found.gl_pathv[i]);
+        }
+        buf_done(&text);
+    }
+    globfree(&found);
+    return count;
 }
 
 /* ---- Opening and closing ---- */

@@ -20,6 +20,7 @@ struct gate_path {
 struct gate_path gate_path_of(const char *unit);
 /* Durably. 1: the file has changed. -EEXIST: it is the gate of another lock. */
 int gate_write(const char *dir, const char *unit, bool is_service);
+uint32_t gate_list(const char *lock, struct buf *paths); /* its gates on this host, for people */
 
 /* The files of the runtime directory. A file is replaced as a whole. */
 int gate_put(const char *dir, const char *name, const struct buf *content);

@@ -21,7 +21,7 @@ static void a_follower_is_removed(void **state)
     assert_int_equal(p.state, NODE_REMOVED);
     assert_non_null(strstr(p.reason, "removed from the cluster at index "));
     assert_non_null(
-        strstr(p.reason, "empty its data directory (raftctl reset), start it, and add-server it"));
+        strstr(p.reason, "empty its data directory (raftctl reset), and use invite or add-server"));
     assert_int_equal(g.targets_count[3], 0);
     node_begin(g.nodes[3], g.now, 0);
     node_bootstrap(g.nodes[3], 99, g.now + 1000);
