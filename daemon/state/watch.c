@@ -411,7 +411,7 @@ static bool reread(struct watch *w, const struct history *old, uint64_t from, ui
 {
     for (uint64_t at = from; at < to; at++) {
         const struct watch_event read = event_of(history_at(old, at));
-        struct watch_event again;
+        struct watch_event again = {0};
 
         if (is_wanted(w, history_at(old, at)) &&
             (watch_read(w, &(uint64_t){UINT64_MAX}, &again) != WATCH_EVENT ||
