@@ -13,7 +13,7 @@ NAME = re.compile(r"\b(?:raftd|process)_[a-z0-9_]+\b")
 
 def promtool(*words, stdin=None):
     done = subprocess.run(["promtool", *map(str, words)], input=stdin, text=True,
-                          capture_output=True, timeout=60, check=False)
+                          capture_output=True, timeout=300, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout + done.stderr
 

@@ -328,10 +328,14 @@ def say_nonsense(node):
 
 
 def stalled_reader(node):
-    """A client that asks for more data than all buffers hold, and reads nothing."""
-    s = shaken(node)
-    s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    """A client that asks for more data than all buffers hold, and reads only the first byte."""
+    host, port = node.http.rsplit(":", 1)
+    s = trusting(node).wrap_socket(socket.socket(), server_hostname=host)
+    s.settimeout(10 * SLOWDOWN)
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)  # later, the kernel would drop what it has agreed to take
+    s.connect((host, int(port)))
     s.sendall(b"GET /metrics HTTP/1.1\r\n\r\n" * 300)
+    assert s.recv(1) == b"H"
     return s
 
 
@@ -346,11 +350,11 @@ def test_slow_clients_cost_little(secure):
     with Load(lambda: [leader], 1) as load:
         crowd = [shaken(leader, context) for _ in range(IDLE)]
         each = (anonymous_bytes(leader) - memory) // IDLE
+        stalled = stalled_reader(leader)
         began = time.monotonic()
         silent = [leader.connect_http() for _ in range(SILENT)]
         for s in silent[::2]:
             s.sendall(half)
-        stalled = stalled_reader(leader)
 
         def answered():
             asked = time.monotonic()
@@ -371,8 +375,8 @@ def test_slow_clients_cost_little(secure):
                    SHAKE_S + 10, "all slow handshakes are refused")
         assert time.monotonic() - began >= SHAKE_S - 0.1, "too early"
         say_nonsense(leader)
-        wait_until(lambda: counted("raftd_http_slow_readers_total") == 1, REQUEST_S + 10,
-                   "a client that reads nothing is disconnected")
+        assert wait_until(lambda: counted("raftd_http_slow_readers_total"), REQUEST_S + 10,
+                          "a client that reads nothing is disconnected") == 1
         wait_until(lambda: metrics(leader)["raftd_http_connections"] == 1, REQUEST_S + 10,
                    "a client that asks nothing is disconnected")
     load.check([leader])
