@@ -118,25 +118,21 @@ static void task_retry_soon(const struct node *n, struct node_task *t)
     task_retry(t, n->now + n->config.raft.heartbeat_ms / 4 + 1);
 }
 
-/* Another change is usually committed within milliseconds. A member that was just added or
- * restarted is heard as fast. */
-static bool may_pass(const struct node *n, const struct node_task *t, int code)
-{
-    bool is_unheard = code == -RD_EWOULD_LOSE_QUORUM || code == -RD_EUNREACHABLE;
-
-    return code == -RD_ENOT_READY || code == -RD_ETRANSFER ||
-           (code == -RD_ECHANGE_PENDING && n->now < t->asked_at + PENDING_MS) ||
-           (is_unheard && n->now < t->asked_at + n->config.raft.election_timeout_ms);
-}
-
-/* A voter that has just come back is unheard or behind for a moment. */
-static bool hand_over_may_begin(const struct node *n, const struct node_task *t, int code)
+/* A member that was just added or has just come back is unheard or behind for a moment. */
+static bool may_be_early(const struct node *n, const struct node_task *t, int code)
 {
     bool is_unable =
         code == -RD_ENOT_CAUGHT_UP || code == -RD_EWOULD_LOSE_QUORUM || code == -RD_EUNREACHABLE;
 
     return code == -RD_ENOT_READY ||
            (is_unable && n->now < t->asked_at + n->config.raft.election_timeout_ms);
+}
+
+/* Another change is usually committed within milliseconds. */
+static bool may_pass(const struct node *n, const struct node_task *t, int code)
+{
+    return may_be_early(n, t, code) || code == -RD_ETRANSFER ||
+           (code == -RD_ECHANGE_PENDING && n->now < t->asked_at + PENDING_MS);
 }
 
 static bool refused_by_core(struct node *n, struct node_task *t)
@@ -163,7 +159,7 @@ static bool hand_over_first(struct node *n, struct node_task *t)
     raft_id target = 0;
     int code = handover_begin(n, &target, why, sizeof why);
 
-    if (hand_over_may_begin(n, t, code)) {
+    if (may_be_early(n, t, code)) {
         task_retry_soon(n, t);
         return true;
     }
@@ -550,7 +546,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     }
     raft_id target = t->change.id;
     int code = handover_begin(n, &target, why, sizeof why);
-    if (hand_over_may_begin(n, t, code)) {
+    if (may_be_early(n, t, code)) {
         task_retry_soon(n, t);
         return true;
     }

@@ -376,6 +376,24 @@ static void a_hello_from_before_the_removal_does_not_count(void **state)
 
 /* ---- Refused because of the other members ---- */
 
+static void a_learner_that_has_just_restarted_is_promoted(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 3, 2);
+    assert_code(add_learner(&g, 1, 3), 0);
+    for (mono_ms away = 100; away <= 1300; away += 300) {
+        rig_run(&g, 300);
+        rig_kill(&g, 3);
+        rig_run(&g, away);
+        rig_restart(&g, 3);
+        assert_code(promote(&g, 1, 3, false), 0);
+        assert_code(demote(&g, 1, 3), 0);
+    }
+    rig_done(&g);
+}
+
 static void a_learner_that_lags_is_promoted_only_by_force(void **state)
 {
     (void)state;
@@ -644,6 +662,7 @@ int main(void)
         cmocka_unit_test(a_member_of_another_cluster_is_not_added),
         cmocka_unit_test(a_removed_members_data_are_not_added),
         cmocka_unit_test(a_hello_from_before_the_removal_does_not_count),
+        cmocka_unit_test(a_learner_that_has_just_restarted_is_promoted),
         cmocka_unit_test(a_learner_that_lags_is_promoted_only_by_force),
         cmocka_unit_test(a_leader_that_was_replaced_early_does_not_answer),
         cmocka_unit_test(a_change_does_not_wait_for_a_heartbeat),
