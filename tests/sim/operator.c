@@ -312,7 +312,7 @@ static bool takes_up(struct sim *s, const struct sim_host *by, const struct sim_
 }
 
 /* Remove a member whose data directory is lost. Set the address of a member that moved, if the
- * only node that knew the new address has left. */
+ * only node that knew the new address has left. Repeat an addition where a member asks for it. */
 static bool want_repair(struct sim *s, const struct sim_host *by, struct peer_change *want)
 {
     const struct sim_members *now = members_now(s);
@@ -322,6 +322,11 @@ static bool want_repair(struct sim *s, const struct sim_host *by, struct peer_ch
         if (members_has(now, h) && host_is_up(h) && now->of[i].place != h->place &&
             recovery_is_out_of_sight(s, h)) {
             *want = (struct peer_change){.kind = PEER_CHANGE_ADDRESS, .id = h->id};
+            address_of(s, want, h->id);
+            return true;
+        }
+        if (members_has(now, h) && recovery_asks_to_add(s, by, h->id)) {
+            *want = (struct peer_change){.kind = PEER_CHANGE_ADD, .id = h->id};
             address_of(s, want, h->id);
             return true;
         }

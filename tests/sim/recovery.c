@@ -1,6 +1,9 @@
 /* After the faults, the cluster of that moment has to work again. */
 #include "sim.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/err.h"
 #include "raft/membership.h"
 
@@ -141,16 +144,35 @@ bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h)
     return !is_alone;
 }
 
-/* Has the member moved, while its log lists no member that still has its data? Then neither side
- * has stored an address of the other. */
-static bool is_stranded(struct sim *s, const struct sim_members *now, const struct sim_host *h)
+/* Does its log list another member that still has its data? */
+static bool knows_a_member(const struct sim *s, const struct sim_host *h)
 {
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
-        if (i != h->id - 1 && h->force.of[i].role && members_has(now, &s->hosts[i])) {
-            return false;
+        if (i != h->id - 1 && h->force.of[i].role && members_has(members_now(s), &s->hosts[i])) {
+            return true;
         }
     }
-    return now->of[h->id - 1].place != h->place && recovery_is_out_of_sight(s, h);
+    return false;
+}
+
+/* If it has moved and knows no member, neither side has stored an address of the other. */
+static bool is_stranded(struct sim *s, const struct sim_members *now, const struct sim_host *h)
+{
+    return !knows_a_member(s, h) && now->of[h->id - 1].place != h->place &&
+           recovery_is_out_of_sight(s, h);
+}
+
+bool recovery_asks_to_add(struct sim *s, const struct sim_host *h, raft_id id)
+{
+    struct node_public p;
+    char advice[64];
+
+    if (knows_a_member(s, h)) {
+        return false;
+    }
+    node_public_get(h->node, host_clock(s, h), &p);
+    (void)snprintf(advice, sizeof advice, "node %u was removed and is ignored", id);
+    return strstr(p.reason, advice) != NULL;
 }
 
 bool recovery_moves_back(struct sim *s)
