@@ -16,6 +16,7 @@
     "charset=utf-8\r\nConnection: close\r\n\r\n" PLAIN_TEXT
 
 enum { BACKLOG = 4096 }; /* the clients of a member that has died come all at once */
+enum { SILENCE_MS = HTTP_STALL_MS + 2000 }; /* the kernel's limit: after the sweep, which counts */
 
 _Static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
                "a listener has space for all addresses, and for the inherited sockets");
@@ -51,7 +52,7 @@ static int listen_on(struct http_server *h, const char *address, uint32_t positi
         count = code == 0;
     } else {
         rd_assert(units_parse_host_port(address, &where) == 0); /* the configuration was checked */
-        count = listener_bind(&where, local.option, HTTP_STALL_MS, fds);
+        count = listener_bind(&where, local.option, SILENCE_MS, fds);
         code = count < 0 ? count : 0;
     }
     for (int i = 0; i < count; i++) {
@@ -71,7 +72,7 @@ static int listen_on_all(struct http_server *h, const struct http_listen *listen
     h->own_sockets = h->listener->count;
     for (uint32_t i = 0; i < listen->fds_count && code == 0; i++) {
         (void)evutil_make_socket_nonblocking(listen->fds[i]);
-        (void)socket_tune(listen->fds[i], HTTP_STALL_MS); /* fails for a Unix socket */
+        (void)socket_tune(listen->fds[i], SILENCE_MS); /* fails for a Unix socket */
         code = take_socket(h, "inherited socket", listen->fds[i]);
     }
     return code;

@@ -1,6 +1,7 @@
 #include "fixture.h"
 
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -89,6 +90,27 @@ static void test_a_client_that_resets(void **state)
     client_close(&c);
     fixture_settle(f);
     assert_int_equal(fixture_stats(f).watchers, 0);
+}
+
+/* The kernel's limit for unsent bytes begins a sweep earlier, and its cut would not be counted. */
+static void test_the_kernel_leaves_a_slow_reader_to_the_server(void **state)
+{
+    struct fixture *f = *state;
+    struct sockaddr_in address = free_port(), bound = {0};
+    char text[32];
+    int fd = -1, limit_ms = 0;
+
+    fixture_close(f);
+    (void)snprintf(text, sizeof text, "127.0.0.1:%u", ntohs(address.sin_port));
+    f->config.listen[0] = text;
+    fixture_open(f);
+    while (bound.sin_family != AF_INET || bound.sin_port != address.sin_port) {
+        assert_true(++fd < 1024);
+        (void)getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof bound});
+    }
+    assert_int_equal(
+        getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, &(socklen_t){sizeof limit_ms}), 0);
+    assert_in_range(limit_ms, HTTP_STALL_MS + 1000, 2 * HTTP_STALL_MS);
 }
 
 /* An abstract name that is longer than libevent's buffer. */
@@ -201,6 +223,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_without_listeners, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_an_address_in_use, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_client_that_resets, fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_the_kernel_leaves_a_slow_reader_to_the_server,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_client_with_a_long_name, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_a_turn_accepts_a_limited_number, fixture_setup,
