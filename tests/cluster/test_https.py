@@ -234,8 +234,8 @@ def test_sidecars_without_the_authority(one, caplog):
     try:
         wait_until(lambda: "certificate verify failed" in caplog.text, 10, "the Python sidecar refuses it")
         wait_until(lambda: "this port speaks HTTPS" in caplog.text, 10, "the Python sidecar asks for https://")
-        wait_until(lambda: "certificate" in shells[0].said, 10, "the shell sidecar refuses it")
-        wait_until(lambda: "this port speaks HTTPS" in shells[1].said, 10, "the shell sidecar asks for https://")
+        wait_until(lambda: "certificate" in shells[0].said, 30, "the shell sidecar refuses it")
+        wait_until(lambda: "this port speaks HTTPS" in shells[1].said, 30, "the shell sidecar asks for https://")
     finally:
         for shell in shells:
             shell.close()

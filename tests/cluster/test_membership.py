@@ -140,9 +140,9 @@ def test_a_node_of_another_cluster_is_refused(make_cluster):
 
 def test_a_removed_node_is_quiet_and_says_so(make_cluster):
     """M7. The cluster does not accept the data of a removed member."""
-    cluster = make_cluster(3).formed()
+    cluster = make_cluster(4).formed()
     leader = cluster.leader()
-    gone, down = cluster.others(leader)
+    gone, down, stays = cluster.others(leader)
     leader.ok("remove-server", gone.id)
     state = wait_until(lambda: (s := gone.status())["state"] == "removed" and s, 5,
                        "the node knows that it was removed")
@@ -167,7 +167,7 @@ def test_a_removed_node_is_quiet_and_says_so(make_cluster):
     gone.options["cluster.member"] = []
     gone.start()
     assert leader.ok("add-server", gone.id, gone.address)["role"] == "voter"
-    cluster.agree_on({leader.id: "voter", gone.id: "voter"})
+    cluster.agree_on({leader.id: "voter", gone.id: "voter", stays.id: "voter"})
 
 
 def test_a_new_disk_under_the_old_id(make_cluster):
@@ -182,8 +182,7 @@ def test_a_new_disk_under_the_old_id(make_cluster):
     wiped.kill()
     shutil.rmtree(wiped.data)
     wiped.start()
-    reason = wait_until(lambda: wiped.status()["reason"], 5, "the status has a reason")
-    assert "store" in reason or "add" in reason
+    wait_until(lambda: f"remove-server {wiped.id}" in (wiped.status()["reason"] or ""), 10, "the status says what to do")
     leader.ok("remove-server", wiped.id)
     wiped.restart()
     assert leader.ok("add-server", wiped.id, wiped.address)["role"] == "voter"

@@ -443,12 +443,13 @@ class Conversation:
         os.set_blocking(self.process.stdout.fileno(), False)
         self.selector = selectors.DefaultSelector()
         self.selector.register(self.process.stdout, selectors.EVENT_READ)
-        self.pending = b""
+        self.pending = bytearray()
 
     def line(self, seconds):
         """The next line as an object. None if no line arrives in time, or if the stream has ended."""
         end = time.monotonic() + seconds * SLOWDOWN
-        while b"\n" not in self.pending:
+        piece = self.pending
+        while b"\n" not in piece:  # a line may have megabytes, in pieces of 4 KiB
             left = end - time.monotonic()
             if left <= 0 or not self.selector.select(left):
                 return None
