@@ -142,6 +142,10 @@ def test_the_same_requests_get_the_same_answers_and_metrics(make_cluster):
     requests = [(command, fields) for command, fields, _ in REQUESTS]
     on_socket, on_port = (play(make_cluster(1, api=True, options=options).formed()[1], entrance, requests)
                           for entrance in (ThroughSocket, ThroughPort))
+    for seen in (on_socket, on_port):  # at its start, the port may raise the level once more
+        first = seen[0][0]["index"]
+        for answer in (answer for answer, _ in seen if "index" in answer):
+            answer["index"] -= first
     for (command, fields, expected), socket, port in zip(REQUESTS, on_socket, on_port, strict=True):
         assert socket == port, (command, outcome(socket), outcome(port), list(fields))
         assert outcome(socket) == expected, (command, list(fields))

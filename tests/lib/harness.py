@@ -633,7 +633,7 @@ class Cluster:
         """Start all nodes, and wait until all know the leader and have applied what it committed."""
         self.start()
         wait_until(lambda: all(node.status()["applied_index"] for node in self), 30, "the first entries are applied")
-        self.settled()
+        wait_until(lambda: all(s["applied_index"] == s["last_index"] for s in self.settled()), 30, "no entry is open")
         return self
 
     def others(self, *nodes):
