@@ -355,6 +355,7 @@ struct sim_watcher {
     bool is_slow;
     bool is_taken;   /* watch_take_ready() has returned it */
     bool was_idle;   /* and has had no event and no snapshot since */
+    bool lost_place; /* a snapshot lacked the revision that it was reading, or had rebuilt it */
     uint64_t resume; /* the revision at which its next watch starts; 0: the next one */
     uint32_t at;     /* it needs no edit before this one, */
     uint64_t start;  /* and none before this revision */

@@ -199,7 +199,7 @@ static void check_event(struct sim *s, struct sim_watcher *w, const struct watch
                    model_keys[e->key], (ull)revision);
     }
     w->resume = revision;
-    w->was_idle = false;
+    w->was_idle = w->lost_place = false;
     s->stats.watched++;
 }
 
@@ -243,7 +243,7 @@ static void cancelled(struct sim *s, struct sim_watcher *w)
     uint64_t oldest = state_history(node_state(w->host->node)).oldest;
     uint64_t needed = w->was_idle ? next_wanted(s, w) : w->resume;
 
-    if (needed >= oldest || could_pass(s, w, needed, oldest) ||
+    if ((needed >= oldest && !w->lost_place) || could_pass(s, w, needed, oldest) ||
         was_quiet(s, w, watch_revision(w->watch) + 1, oldest)) {
         sim_breaks(s, w->host, 22,
                    "the watch of \"%s\" is cancelled, and needs no revision before %llu", w->prefix,
@@ -324,7 +324,7 @@ static void open_on(struct sim *s, struct sim_watcher *w, struct sim_host *h)
     w->watch = watch_open(state_watches(node_state(h->node)), &wish);
     w->start = w->resume = w->resume ? w->resume : h->history.revision + 1;
     w->at = edit_from(s, w->start);
-    w->is_taken = false;
+    w->is_taken = w->lost_place = false;
     sim_trace(s, h, "watches \"%s\" from revision %llu", w->prefix, (ull)w->start);
     take_ready(s, h);
     w->was_idle = !w->is_taken;
@@ -362,6 +362,12 @@ void watcher_act(struct sim *s, uint64_t number)
     }
 }
 
+/* Has it read only a part of a revision? */
+static bool is_within(const struct sim *s, const struct sim_watcher *w)
+{
+    return w->at > 0 && s->edits[w->at - 1].revision == w->resume;
+}
+
 void watchers_turn(struct sim *s, struct sim_host *h)
 {
     if (s->outage) {
@@ -391,6 +397,7 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     for (struct sim_watcher *w = s->watchers; w < s->watchers + SIM_WATCHERS; w++) {
         if (w->host == h) {
             w->was_idle = w->was_idle && !jumped;
+            w->lost_place |= jumped && is_within(s, w) && w->resume <= state_history(state).oldest;
             if (!w->is_slow) {
                 read_some(s, w, UINT64_MAX);
             }
