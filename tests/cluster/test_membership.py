@@ -182,7 +182,7 @@ def test_a_new_disk_under_the_old_id(make_cluster):
     wiped.kill()
     shutil.rmtree(wiped.data)
     wiped.start()
-    wait_until(lambda: f"remove-server {wiped.id}" in (wiped.status()["reason"] or ""), 10, "the status says what to do")
+    wait_until(lambda: f"remove-server {wiped.id}" in (wiped.status()["reason"] or ""), 10, "it says what to do")
     leader.ok("remove-server", wiped.id)
     wiped.restart()
     assert leader.ok("add-server", wiped.id, wiped.address)["role"] == "voter"

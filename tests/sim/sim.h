@@ -706,8 +706,6 @@ bool recovery_is_out_of_sight(struct sim *s, const struct sim_host *h);
 /* set-address needs a leader. Without one, the operator gives such a host its old address again
  * (docs/recovery.md). false: there is a leader, or no such host. */
 bool recovery_moves_back(struct sim *s);
-/* Does the member ask for `add-server` of an id that was added again while it was away? It may only
- * if it knows no other member (docs/design/membership.md). */
 bool recovery_asks_to_add(struct sim *s, const struct sim_host *h, raft_id id);
 /* The remaining work, as the number of entries that still have to be sent. */
 uint64_t recovery_left(const struct sim *s);
