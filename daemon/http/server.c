@@ -16,7 +16,7 @@
     "charset=utf-8\r\nConnection: close\r\n\r\n" PLAIN_TEXT
 
 enum { BACKLOG = 4096 }; /* the clients of a member that has died come all at once */
-enum { SILENCE_MS = HTTP_STALL_MS + 2000 }; /* the kernel's limit: after the sweep, which counts */
+enum { SILENCE_MS = HTTP_STALL_MS + 2000 }; /* the kernel waits longer than the sweep does */
 
 _Static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
                "a listener has space for all addresses, and for the inherited sockets");

@@ -1,6 +1,6 @@
 /* A preloaded library for scripts/test --only stalled. Each thread of raftd and raftctl stands still
- * at moments of its own, as on a busy machine. That shows a race which otherwise fails a test once in
- * a thousand runs. The stalls are too short to cause an election. */
+ * at moments of its own, as on a busy machine. That makes rare races frequent. A stall is much shorter
+ * than the default election timeout. */
 #include <errno.h>
 #include <poll.h>
 #include <stdint.h>

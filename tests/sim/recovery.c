@@ -162,8 +162,8 @@ static bool is_stranded(struct sim *s, const struct sim_members *now, const stru
            recovery_is_out_of_sight(s, h);
 }
 
-/* Does the member ask for `add-server` of an id that was added again while it was away? It may only
- * if it knows no other member (docs/design/membership.md). */
+/* Does the member ask for `add-server` of an id that was added again while it was away? That is
+ * allowed only if it knows no other member (docs/design/membership.md). */
 bool recovery_asks_to_add(struct sim *s, const struct sim_host *h, raft_id id)
 {
     struct node_public p;

@@ -92,7 +92,7 @@ static void test_a_client_that_resets(void **state)
     assert_int_equal(fixture_stats(f).watchers, 0);
 }
 
-/* The kernel's limit for unsent bytes begins a sweep earlier, and its cut would not be counted. */
+/* The kernel's timer starts first. A client that the kernel disconnects is not counted. */
 static void test_the_kernel_leaves_a_slow_reader_to_the_server(void **state)
 {
     struct fixture *f = *state;
