@@ -4,13 +4,14 @@ import os
 import pathlib
 import signal
 import subprocess
+import uuid
 from collections.abc import Callable, Iterator
 
 import pytest
 
 import lock_rounds
 from copies import Copies
-from exec_jobs import Exec
+from exec_jobs import MARK, Exec, Scanner
 from harness import Cluster, wait_until
 
 
@@ -78,3 +79,16 @@ def test_lock_rounds_finds_a_copy_under_another_lock(make_cluster: Callable[[int
             application.check()
     finally:
         application.end()
+
+
+def test_the_scanner_finds_a_command_while_bash_imports_its_mark() -> None:
+    """The test writes the zero that bash leaves there only for a moment."""
+    mark = uuid.uuid4().hex
+    with subprocess.Popen(["/bin/cat"], env={MARK: mark, "RAFTD_FENCE": "7", "RAFTD_NODE_ID": "1"},
+                          stdin=subprocess.PIPE) as process:
+        found = wait_until(lambda: Scanner({mark}).scan()[0], 10, "the command runs")
+        environment_start = int(pathlib.Path(f"/proc/{process.pid}/stat").read_text().split()[49])
+        with open(f"/proc/{process.pid}/mem", "wb", buffering=0) as memory:
+            os.pwrite(memory.fileno(), b"\0", environment_start + len(MARK))
+        assert pathlib.Path(f"/proc/{process.pid}/environ").read_text().startswith(f"{MARK}\0{mark}")
+        assert Scanner({mark}).scan()[0] == found

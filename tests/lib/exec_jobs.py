@@ -1,6 +1,7 @@
 """`raftctl exec` in the tests: start it, and find its processes by a mark in their environment."""
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import time
@@ -11,6 +12,7 @@ import harness
 from harness import SLOWDOWN, wait_until
 
 MARK = "RAFTD_TEST_MARK"
+TORN_NAME = re.compile(rb"(?<![^\0])(RAFTD_\w+)\0")  # while bash imports a variable, a zero replaces its "="
 LOOK_S = 0.03  # one scan takes less, unless the machine is busy
 
 LOST, WAITED, FAILED, NOT_RUNNABLE, NOT_FOUND = 75, 124, 125, 126, 127
@@ -45,7 +47,7 @@ class Scanner:
         """{} if the process has ended or is a kernel thread."""
         try:
             with open(f"/proc/{pid}/environ", "rb") as file:
-                words = file.read().split(b"\0")
+                words = TORN_NAME.sub(rb"\1=", file.read()).split(b"\0")
         except OSError:
             return {}
         return dict(word.decode(errors="replace").split("=", 1) for word in words if b"=" in word)
