@@ -114,7 +114,7 @@ void progress_done(struct progress *p);
 /* It answered in this term, and since the link last went down. */
 bool progress_answers(const struct progress *p);
 bool progress_heard_within(const struct progress *p, mono_ms ms, mono_ms now); /* and within `ms` */
-void progress_probe(struct progress *p); /* send again from match + 1, one message at a time */
+void progress_probe(struct progress *p); /* send again what may be lost, one message at a time */
 void progress_probe_from(struct progress *p, raft_index next);
 void progress_needs_snapshot(struct progress *p);
 void progress_sent(struct progress *p, raft_index last, uint32_t bytes, uint32_t capacity,

@@ -52,12 +52,13 @@ void progress_probe_from(struct progress *p, raft_index next)
 
 void progress_probe(struct progress *p)
 {
-    progress_probe_from(p, p->match + 1);
+    /* During a probe, `match` may be 0 only because the follower has not answered this leader. */
+    progress_probe_from(p, (p->state == PROGRESS_PROBE ? p->probed : p->match) + 1);
 }
 
 void progress_needs_snapshot(struct progress *p)
 {
-    progress_probe(p);
+    progress_probe_from(p, p->match + 1);
     p->state = PROGRESS_SNAPSHOT;
 }
 

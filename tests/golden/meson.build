@@ -15,6 +15,7 @@ foreach script : [
   'rule-a-leader-that-commits-nothing-gives-way',
   'rule-a-longer-log-lets-an-early-candidate-win',
   'rule-a-lost-request-for-a-vote',
+  'rule-a-lost-link-keeps-the-probe',
   'rule-a-low-disk-is-no-reserve',
   'rule-a-pause-is-no-slowness',
   'rule-a-piece-that-comes-too-early',
