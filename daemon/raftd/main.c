@@ -1,6 +1,7 @@
 /* The command line, the configuration, and the exit status. */
 #include <errno.h>
 #include <getopt.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -172,6 +173,18 @@ static void raise_descriptor_limit(void)
     }
 }
 
+/* Once glibc has freed a large block, it takes blocks of that size from its heap, and keeps them.
+ * Two snapshots then cost 27 MiB for good. Fixed limits end that. */
+static void return_large_blocks(void)
+{
+#ifdef M_MMAP_THRESHOLD
+    enum { LARGE_BYTES = 4 << 20 }; /* above the buffers for the largest value */
+
+    (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
+#endif
+}
+
 static int serve(struct config *config, const struct config_source *source, struct buf *warnings)
 {
     struct systemd systemd;
@@ -181,6 +194,7 @@ static int serve(struct config *config, const struct config_source *source, stru
     evlog_init();
     raftd_config_warn(warnings);
     raise_descriptor_limit();
+    return_large_blocks();
     systemd_init(&systemd);
     int code = raftd_open(config, source, &systemd, &server);
     code = code ? code : raftd_run(server);

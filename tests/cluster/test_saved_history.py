@@ -4,6 +4,7 @@ import signal
 import stat
 
 import pytest
+from cost import MIB, anonymous_bytes
 from gateway import Client, b64, watching
 from harness import CALM, wait_until
 from inject import Injected, kill_traced
@@ -105,6 +106,23 @@ def test_watches_outlast_a_snapshot(make_cluster, history):
     assert "installed a snapshot" in node.log_text()
     assert resumes(node, "svc/", start, "svc0") == last and resumes(node, "election/1", start) == proclaimed
     assert resumes(node, "lost/", start, "lost0") == (missed if history == "8M" else None)
+
+
+@pytest.mark.no_sanitizer("it measures memory, which a sanitizer keeps")
+def test_the_sender_of_a_snapshot_returns_the_memory_of_the_history(make_cluster):
+    """It makes two copies of 14 MiB. By default, glibc keeps such blocks once it has freed one."""
+    cluster = make_cluster(3, options={**CALM, "storage.log_keep_entries": 1}).formed()
+    leader = cluster.leader()
+    node = cluster.others(leader)[0]
+    put_all(leader, "k" * 40, bytes(500_000))
+    before = anonymous_bytes(leader)
+    for count in range(1, 4):
+        node.stop()
+        missed = leader.status()["last_index"] + 1
+        wait_until(lambda: put_all(leader, "y") and leader.status()["first_index"] > missed, 60, "the log is cut")
+        node.start()
+        wait_until(lambda: node.log_text().count("installed a snapshot") >= count, 60, "it has a snapshot")
+    wait_until(lambda: anonymous_bytes(leader) < before + 8 * MIB, 10, "the memory is returned")
 
 
 def test_a_crash_and_a_stale_file(single):
