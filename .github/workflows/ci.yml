@@ -38,7 +38,7 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
-      - run: scripts/test
+      - run: scripts/test --only unit --only sim --only docs --only cluster
 
   archives:
     if: github.ref_type == 'tag'
