@@ -180,8 +180,10 @@ static void return_large_blocks(void)
 #ifdef M_MMAP_THRESHOLD
     enum { LARGE_BYTES = 4 << 20 }; /* above the buffers for the largest value */
 
+    /* NOLINTBEGIN(concurrency-mt-unsafe): before there is a second thread */
     (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
+    /* NOLINTEND(concurrency-mt-unsafe) */
 #endif
 }
 
