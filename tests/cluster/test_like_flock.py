@@ -159,6 +159,7 @@ def test_dialogues(place, turns):
 def test_a_hang_up_ends_the_command(place, tool, line):
     with place.terminal(*SHELLS["bash"], tool=tool) as terminal:
         talk(terminal, f"{line}\n", "ready")
+        wait_until(lambda: process_state(terminal.process.pid) == "S", 10, "the shell has noted its job")
         os.kill(terminal.process.pid, signal.SIGHUP)
         terminal.hang_up()
         wait_until(lambda: place.processes() == ([], []), 10, "all processes have ended")
