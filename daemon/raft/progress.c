@@ -52,7 +52,7 @@ void progress_probe_from(struct progress *p, raft_index next)
 
 void progress_probe(struct progress *p)
 {
-    /* During a probe, `match` may be 0 only because the follower has not answered this leader. */
+    /* A probe goes on where it was: `match` is 0 until the follower has answered this leader. */
     progress_probe_from(p, (p->state == PROGRESS_PROBE ? p->probed : p->match) + 1);
 }
 
