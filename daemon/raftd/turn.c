@@ -80,11 +80,19 @@ static void drain_if_wanted(struct server *s)
     }
 }
 
+/* A member gets unsaved entries again after its restart. A removed node does not, and `raftctl
+ * reset` looks for the removal on its disk. */
+static bool is_saving_its_removal(const struct server *s)
+{
+    return s->batch_in_flight && node_is_removed(s->node);
+}
+
 static bool is_drained(struct server *s)
 {
     return s->draining &&
-           (s->now >= s->drain_until || (node_is_retired(s->node) && admin_is_drained(s->admin) &&
-                                         api_is_drained(s->api) && !calls_have_work(s)));
+           (s->now >= s->drain_until ||
+            (node_is_retired(s->node) && admin_is_drained(s->admin) && api_is_drained(s->api) &&
+             !calls_have_work(s) && !is_saving_its_removal(s)));
 }
 
 static void reload_if_wanted(struct server *s)

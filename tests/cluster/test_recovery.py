@@ -6,7 +6,8 @@ import subprocess
 
 import pytest
 
-from harness import EXIT_CONFIG, EXIT_DATA, RAFTCTL, wait_until
+from harness import CALM, EXIT_CONFIG, EXIT_DATA, RAFTCTL, wait_until
+from journal_file import JOURNAL, at_syncs
 from key_watches import KeyWatch
 from test_backup import assert_from_the_clock, data_of, leads, numbers_now
 from test_disk import strace_works
@@ -332,6 +333,7 @@ def test_reset_needs_force_unless_removed(trio):
     assert snapshot(gone.data) == before
     store = check(gone)["store_id"]
     gone.start()
+    trio.settled()  # a node without a link learns of its removal from a refusal, and does not store that
     leader.ok("remove-server", gone.id)
     wait_until(lambda: gone.status()["state"] == "removed", 15, "the node knows that it was removed")
     gone.stop()
@@ -352,6 +354,21 @@ def test_reset_needs_force_unless_removed(trio):
     nothing = leader.ctl("reset", "--data-dir", gone.dir, "--force")
     assert nothing.code == 1 and "there is no raftd store here" in nothing.message
     assert gone.conf.exists()
+
+
+@needs_strace
+def test_a_removed_node_with_a_slow_disk_stores_its_removal_before_it_stops(make_cluster):
+    """Its status advises `reset`, which reads the disk. The removal waits behind the sync of the put."""
+    cluster = make_cluster(3, options={**CALM, "raft.shutdown_transfer_timeout": "5s"}).formed()
+    leader = cluster.leader()
+    gone = cluster.others(leader)[0]
+    with at_syncs(gone, "delay_enter=1000000", JOURNAL):
+        leader.ok("put", "k", "v")
+        leader.ok("remove-server", gone.id)
+        wait_until(lambda: gone.status()["state"] == "removed", 15, "the node knows that it was removed")
+        gone.stop()
+    assert check(gone)["removed"] is True
+    assert reset(gone).code == 0
 
 
 def forgotten_by_force(node):
