@@ -208,6 +208,7 @@ def test_s3_bombs(api_node):
         assert client.call("watch", b"{}" * 1025).status == 400
 
 
+@pytest.mark.long
 def test_s4_slow_clients_are_closed_and_idle_ones_stay(api_node):
     idle = Client(api_node.api)
     idle.ok("kv/put", named("k", value=LARGEST))

@@ -152,6 +152,7 @@ def writers(nodes):
 BAD_LENGTHS = (0, 3, 1 << 31, (1 << 32) - 1)
 
 
+@pytest.mark.long
 def test_s1_lengths_on_the_peer_port(impostor):
     leader = impostor.leader
     with Cost([leader]):
@@ -259,6 +260,7 @@ def test_s2_a_changed_value_is_never_stored(stand):
 NOTICED_S = {"proxied-plain": 10, "proxied-tls": 15}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", NOTICED_S)
 def test_s2_changed_bytes(stand, kind):
     cluster, proxies = stand(kind).cluster, stand(kind).proxies
@@ -280,6 +282,7 @@ def test_s2_changed_bytes(stand, kind):
 
 # ---- S3: small messages with very many empty submessages ----
 
+@pytest.mark.long
 def test_s3_submessage_bombs(impostor):
     leader = impostor.leader
     rows = b"\x08\x01" + b"\x22\x00" * 32600  # field of a Progress

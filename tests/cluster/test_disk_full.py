@@ -85,6 +85,7 @@ def test_all_disks_full(small_disks, make_cluster):
         assert not [x for x in node.exits if x.status], "no node ended because of it"
 
 
+@pytest.mark.long
 def test_one_disk_full(small_disks, make_cluster):
     """A leader without space hands over. Afterwards its full disk does not affect the others."""
     disk = small_disks(1)[0]
@@ -121,6 +122,7 @@ def test_one_disk_full(small_disks, make_cluster):
         assert not [x for x in node.exits if x.status], "no node ended because of it"
 
 
+@pytest.mark.long
 def test_the_leader_stays_if_all_disks_are_low(small_disks, make_cluster):
     """No other voter has more space, so a hand-over would not help."""
     disks = small_disks(3)

@@ -68,6 +68,7 @@ def test_to_a_paused_target(trio):
     trio.settled()
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
 @pytest.mark.no_sanitizer("writing 50,000 entries takes too long")
 def test_to_a_target_that_lags_by_50000_entries(make_cluster):
@@ -168,6 +169,7 @@ def test_two_are_never_entitled_at_once(trio):
                 f"node {node} says yes with fence {fence} while node {other}'s {other_fence} holds"
 
 
+@pytest.mark.long
 def test_sigterm_hands_over(trio):
     leader = trio.leader()
     with Load(lambda: trio.others(leader), 4) as load:

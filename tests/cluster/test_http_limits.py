@@ -125,6 +125,7 @@ def reset(s):
 
 # ---- Attacks ----
 
+@pytest.mark.long
 def test_slow_loris(leader):
     crowd = [leader.connect_http() for _ in range(300)]
     began, open_ones = time.monotonic(), list(crowd)
@@ -328,6 +329,7 @@ def slow_reader(node):
     return s
 
 
+@pytest.mark.long
 def test_a_thousand_streams(make_cluster):
     cluster = make_cluster(3, options={"http.max_watchers": WATCHERS, "raft.election_timeout": "3s",
                                        "raft.heartbeat_interval": "500ms"}).formed()
@@ -360,6 +362,7 @@ def test_a_thousand_streams(make_cluster):
     assert most < WATCHERS * 32 * 1024 + KEPT_BY_SANITIZER
 
 
+@pytest.mark.long
 def test_a_slow_reader_is_disconnected(make_cluster):
     cluster = make_cluster(1, options={"http.max_watchers": 20, "raft.heartbeat_interval": "20ms",
                                        "raft.election_timeout": "60ms"}).formed()

@@ -172,6 +172,7 @@ def test_other_clients_are_refused(one):
     assert curl(one, "/livez")[:2] == (0, 200)
 
 
+@pytest.mark.long
 def test_waiting_for_another_leader(secure):
     leader = secure.leader()
     stream = Stream(leader)
@@ -339,6 +340,7 @@ def stalled_reader(node):
     return s
 
 
+@pytest.mark.long
 def test_slow_clients_cost_little(secure):
     """300 clients send nothing after their handshake, 100 send nothing or half a hello, one reads
     nothing, and some send nonsense. One client writes and another one asks. The leader still leads,

@@ -192,6 +192,7 @@ def test_nothing_is_removed_if_the_new_voter_would_be_the_tenth(first):
     works(first, "invite", "new", node.address, "--replace", node.name, "--learner")
 
 
+@pytest.mark.long
 def test_a_dead_member_is_replaced(first):
     second, third = grow(first), grow(first)
     key = ("--ca-key", first.tls / "ca.key")
@@ -270,6 +271,7 @@ def test_own_authorities(first):
     assert "members would refuse" in refused(first, *renew, first.tls / "mid.key")
 
 
+@pytest.mark.long
 @pytest.mark.no_sanitizer("the other tests run the same code")
 def test_the_documented_steps_replace_a_lost_key(first):
     nodes = [first, grow(first), grow(first)]

@@ -219,6 +219,7 @@ def test_a_hung_journal_acknowledges_nothing(single):
     assert data_of(node.start()) == {**done, "k": "v"}
 
 
+@pytest.mark.long
 def test_if_only_lmdb_hangs_the_journal_fills_and_the_leader_hands_over(calm):
     node = calm.leader()
     other = calm.others(node)[0]

@@ -120,6 +120,7 @@ CASES: dict[str, tuple[list[Server | None], str, dict[str, str]]] = {  # the ser
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", CASES)
 def test_members_find_each_other(make_cluster, case):
     servers, of_glibc, settings = CASES[case]

@@ -62,6 +62,7 @@ class Execs:
             process.wait(20)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("how", ["step-down", "stop"])
 def test_exec_hands_over_at_once(slow, how):
     with Execs(slow):

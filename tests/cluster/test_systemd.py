@@ -140,6 +140,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
 """
 
 
+@pytest.mark.long
 def test_a_long_log_asks_for_more_time(single, manager, tmp_path):
     """Each reading moves the clock of the process by 20 ms, so 2,000 entries take 40 s on any machine."""
     (tmp_path / "fast.c").write_text(FAST_CLOCK)

@@ -135,6 +135,7 @@ DIALLERS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", DIALLERS)
 def test_a_dialler_is_refused(secure, certs, tmp_path, name):
     make, words = DIALLERS[name]
@@ -362,6 +363,7 @@ def broken(certs, what):
     return "tls.cert", "is not signed by an authority"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("what", ["no_file", "no_pem", "directory", "other_key", "readable", "other_name", "other_ca"])
 def test_invalid_files(make_cluster, certs, what):
     """raftd exits with 78 and names file and line. A reload keeps the old certificates."""
