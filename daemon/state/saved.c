@@ -183,7 +183,7 @@ static void take_change(struct reader *r)
 static void take_summary(struct reader *r)
 {
     r->summary = summary_decode(&r->in);
-    if (!is_sealed(r)) {
+    if (!is_sealed(r) || r->summary.since == 0) {
         summary_done(&r->summary);
     }
 }

@@ -1,5 +1,6 @@
-/* A saved history, and a state that is at one of its revisions. The input chooses the state, and then
- * has steps that change the bytes. Usually the checksums are corrected afterwards. Asserted:
+/* A saved history, and a state that was loaded at one of its revisions. The input chooses the
+ * state, and then has steps that change the bytes. Usually the checksums are corrected afterwards.
+ * Asserted:
  *   - a refusal leaves the history as it was
  *   - a loaded history ends at the state's revision, takes memory in proportion to the bytes, and
  *     can be watched, saved and loaded again
@@ -14,13 +15,13 @@
 #include "target.h"
 
 enum { ENTRIES = 12, HEAD_SIZE = 57, VERSION_SIZE = 32, KEEP_SUMS = 0x80, COST_FACTOR = 8 };
-enum { OVERFLOWS = 0x40, SHORT_HISTORY = 1000, PART_REVISION_SIZE = 8 };
+enum { OVERFLOWS = 0x40, HAS_SUMMARY = 0x20, SHORT_HISTORY = 1000, PART_REVISION_SIZE = 8 };
 enum { SET, INSERT, REMOVE, CUT, STEP_KINDS, STEP_SIZE = 4 };
 
 static const struct saved_owner owner = {.cluster.bytes = {1}, .store.bytes = {2}};
 
 /* Puts and deletes of four keys, of which two are contestants. */
-static struct state *state_after(uint64_t entries)
+static struct state *state_after(uint64_t entries, struct state_rows *rows)
 {
     static const char *const keys[] = {"a", "b", "l/1", "m/1"};
     struct state *s = state_new();
@@ -49,12 +50,35 @@ static struct state *state_after(uint64_t entries)
         state_command_encode(
             &(struct state_command){.quota = UINT64_MAX, .txn = bytes.data, .txn_size = bytes.size},
             &entry);
-        state_apply(s, index, 1, entry.data, entry.size, &result, NULL, NULL);
+        state_apply(s, index, 1, entry.data, entry.size, &result, rows, NULL);
         rd_assert(result.code == 0);
         buf_done(&bytes);
         buf_done(&entry);
     }
     mem_free(txn);
+    return s;
+}
+
+/* What a node has before it loads its history: the rows of a checkpoint, and perhaps its summary. */
+static struct state *restarted(const struct state *old, struct state_rows *rows, bool has_summary)
+{
+    struct state *s = state_new();
+    struct buf summary = BUF_INIT;
+
+    state_set_history_bytes(s, UINT64_MAX);
+    state_rows_compact(rows);
+    for (const struct state_row *row = rows->rows; row < rows->rows + rows->count; row++) {
+        rd_assert(row->deleted ||
+                  state_load_row(s, rows->bytes.data + row->key_at, row->key_size,
+                                 rows->bytes.data + row->value_at, row->value_size) == 0);
+    }
+    rd_assert(state_load_done(s, state_index(old), 1, state_revision(old), state_digest(old)) == 0);
+    if (has_summary) {
+        saved_put_summary(old, &summary);
+        struct cursor in = cursor_over(summary.data, summary.size);
+        saved_take_summary(s, &in, false);
+    }
+    buf_done(&summary);
     return s;
 }
 
@@ -189,8 +213,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cursor c = cursor_over(data, size);
     uint8_t first = cursor_u8(&c);
-    struct state *writer = state_after(ENTRIES);
-    struct state *s = state_after(1 + first % (ENTRIES + 2U)), *twin = state_after(state_index(s));
+    struct state_rows rows = {0};
+    struct state *writer = state_after(ENTRIES, NULL);
+    struct state *twin = state_after(1 + first % (ENTRIES + 2U), &rows);
+    struct state *s = restarted(twin, &rows, first & HAS_SUMMARY);
+    const uint64_t oldest = state_history(s).oldest, events = events_from(s, oldest);
     struct buf file = BUF_INIT;
 
     state_set_history_bytes(writer, first & OVERFLOWS ? SHORT_HISTORY : UINT64_MAX);
@@ -203,12 +230,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     uint8_t *exact = mem_dup(file.data, file.size + !file.size); /* for AddressSanitizer */
     if (saved_load(s, &owner, exact, file.size)) {
-        rd_assert(events_from(s, 1) == events_from(twin, 1));
+        rd_assert(state_history(s).oldest == oldest && events_from(s, oldest) == events);
+        check_gaps(s, twin, true);
     } else {
         check_loaded(s, twin, &file, first & KEEP_SUMS);
     }
     mem_free(exact);
     buf_done(&file);
+    state_rows_done(&rows);
     state_free(writer);
     state_free(s);
     state_free(twin);
