@@ -130,7 +130,7 @@ static int take_row(void *arg, const void *key, size_t key_size, const void *val
 
 static void same_bytes(struct buf *b, const uint8_t *data, size_t size)
 {
-    rd_assert(b->size == size && memcmp(b->data, data, size) == 0);
+    rd_assert(b->size == size && (size == 0 || memcmp(b->data, data, size) == 0));
     buf_done(b);
 }
 
@@ -236,7 +236,7 @@ static bool is_documented(int code, unsigned level)
 {
     if (code == -RD_ENO_LEASE || code == -RD_ELEASE_EXISTS || code == -RD_ENOT_FOUND ||
         code == -RD_ETOO_LARGE || code == -RD_ECOMPACTED || code == -RD_EFUTURE) {
-        return level == 2;
+        return level >= 2;
     }
     return code == 0 || code == -RD_ECONFLICT || code == -RD_ESTALE_FENCE ||
            code == -RD_ENO_SPACE || code == -RD_EINVALID || code == -RD_EUNKNOWN_OUTCOME;
@@ -272,7 +272,8 @@ static void apply(struct world *w, const void *data, size_t size)
     answer_free(answer);
     state_apply(w->twin, w->index, w->term, data, size, &other, NULL, NULL);
     same_result(&r, &other);
-    check_result(w, &r, revision + state_level(w->state) - level); /* level 2 takes a revision */
+    /* The end of level 1 takes a revision. */
+    check_result(w, &r, revision + (level == 1 && state_level(w->state) > 1));
     rd_assert((r.code == 0 && !r.repeated) || bytes == state_bytes(w->state));
     rd_assert(state_digest(w->state) == state_digest(w->twin));
     if (state_command_decode(data, size, &c) == 0 && state_recall(w->state, &c.request, &other)) {
