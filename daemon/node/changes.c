@@ -104,22 +104,24 @@ static void begin_second_half(struct node *n, struct node_change_slot *s)
 }
 
 /* The leader's answer can overtake the entry, and the client's next command should see the change
- * here. A node that stays behind answers all the same, and a removed one gets no more entries. */
-static void finish_when_known(struct node *n, struct node_change_slot *s)
+ * here. A node that stays behind answers all the same, and a removed one gets no more entries.
+ * True: the second half of a replacement has begun. */
+static bool finish_when_known(struct node *n, struct node_change_slot *s)
 {
     bool removes_self = s->change.kind == PEER_CHANGE_REMOVE && s->change.id == n->config.raft.id;
 
     if (raft_membership_committed(n->raft)->index < s->told.index && !removes_self &&
         n->now < s->retry_at && n->now < s->deadline) {
-        return;
+        return false;
     }
     names_note_change(n, &s->change);
     if (s->change.replaces) {
         begin_second_half(n, s);
-        return;
+        return true;
     }
     (void)answer(n, s, &s->told);
     slot_close(n, s);
+    return false;
 }
 
 static void on_done(struct node *n, struct node_change_slot *s,
@@ -128,7 +130,7 @@ static void on_done(struct node *n, struct node_change_slot *s,
     s->told = *reply;
     s->asked = 0;
     s->retry_at = n->now + n->config.raft.election_timeout_ms;
-    finish_when_known(n, s);
+    (void)finish_when_known(n, s);
 }
 
 static void on_refused(struct node *n, struct node_change_slot *s,
@@ -374,8 +376,7 @@ static void refuse_invitation(struct node *n, struct node_change_slot *s)
 
 static void turn_slot(struct node *n, struct node_change_slot *s, const struct raft_view *view)
 {
-    if (s->told.step == PEER_CHANGE_DONE) {
-        finish_when_known(n, s);
+    if (s->told.step == PEER_CHANGE_DONE && !finish_when_known(n, s)) {
         return;
     }
     if (removed_itself(n, s) || handed_over(n, s, view)) {

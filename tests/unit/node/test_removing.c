@@ -493,6 +493,31 @@ static void a_failed_replacement_reports_what_was_done(void **state)
     rig_done(&g);
 }
 
+/* Node 2 hears that node 4 is a voter, and waits for that entry until the deadline. */
+static void a_replacement_is_answered_at_a_deadline_between_its_halves(void **state)
+{
+    (void)state;
+    struct rig g;
+    struct peer_change c = rig_add(4);
+
+    rig_grow(&g, 4, 3);
+    rig_run(&g, 300);
+    starved = 2;
+    g.drop = drop_appends;
+    assert_code(rig_do(&g, 1, &c), 0);
+    c.replaces = 3;
+    rig_change(&g, 2, 1, &c, 50);
+    rig_run(&g, 40);
+    assert_null(rig_answer(&g, 1));
+    node_begin(g.nodes[2], g.now + 10, 0);
+    const struct node_out *out = node_end(g.nodes[2]);
+    assert_int_equal(out->answers_count, 1);
+    assert_code(&out->answers[0], -RD_EUNKNOWN_OUTCOME);
+    assert_says(&out->answers[0], "node 4 was added; the removal of node 3: ");
+    node_out_clear(g.nodes[2]);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -514,6 +539,7 @@ int main(void)
         cmocka_unit_test(a_leader_is_replaced_too),
         cmocka_unit_test(a_node_may_be_asked_to_replace_itself),
         cmocka_unit_test(a_failed_replacement_reports_what_was_done),
+        cmocka_unit_test(a_replacement_is_answered_at_a_deadline_between_its_halves),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
