@@ -162,14 +162,30 @@ static bool is_stranded(struct sim *s, const struct sim_members *now, const stru
            recovery_is_out_of_sight(s, h);
 }
 
+/* Does its log list a member whose own log has the store that this id has now? */
+static bool knows_a_witness(const struct sim *s, const struct sim_host *h, raft_id id)
+{
+    const struct sim_members *now = members_now(s);
+
+    for (uint32_t i = 0; i < s->knobs.hosts; i++) {
+        const struct sim_host *other = &s->hosts[i];
+
+        if (h->force.of[i].role && members_has(now, other) &&
+            members_has(&other->force, &s->hosts[id - 1])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Does the member ask for `add-server` of an id that was added again while it was away? That is
- * allowed only if it knows no other member (docs/design/membership.md). */
+ * allowed only if it knows no witness (docs/design/membership.md). */
 bool recovery_asks_to_add(struct sim *s, const struct sim_host *h, raft_id id)
 {
     struct node_public p;
     char advice[64];
 
-    if (knows_a_member(s, h)) {
+    if (knows_a_witness(s, h, id)) {
         return false;
     }
     node_public_get(h->node, host_clock(s, h), &p);
