@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/crc.h"
+#include "load_rows.h"
 #include "state/saved.h"
 #include "state/watch.h"
 #include "target.h"
@@ -67,11 +68,7 @@ static struct state *restarted(const struct state *old, struct state_rows *rows,
 
     state_set_history_bytes(s, UINT64_MAX);
     state_rows_compact(rows);
-    for (const struct state_row *row = rows->rows; row < rows->rows + rows->count; row++) {
-        rd_assert(row->deleted ||
-                  state_load_row(s, rows->bytes.data + row->key_at, row->key_size,
-                                 rows->bytes.data + row->value_at, row->value_size) == 0);
-    }
+    rd_assert(load_rows(s, rows) == 0);
     rd_assert(state_load_done(s, state_index(old), 1, state_revision(old), state_digest(old)) == 0);
     if (has_summary) {
         saved_put_summary(old, &summary);

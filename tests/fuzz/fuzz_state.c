@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
+#include "load_rows.h"
 #include "state/answer.h"
 #include "state/rows.h"
 #include "state/state.h"
@@ -73,14 +74,9 @@ static void check_sums(const struct state *s)
 
 static struct state *rebuild(const struct world *w)
 {
-    const struct state_rows *rows = &w->rows;
     struct state *s = state_new();
 
-    for (uint32_t i = 0; i < rows->count; i++) {
-        const struct state_row *row = &rows->rows[i];
-        rd_assert(state_load_row(s, rows->bytes.data + row->key_at, row->key_size,
-                                 rows->bytes.data + row->value_at, row->value_size) == 0);
-    }
+    rd_assert(load_rows(s, &w->rows) == 0);
     rd_assert(state_load_done(s, w->index, w->term, state_revision(w->state),
                               state_digest(w->state)) == 0);
     return s;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "../lib/load_rows.h"
 #include "base/check.h"
 #include "state/state.h"
 #include "state/watch.h"
@@ -151,10 +152,7 @@ static void measure_load(struct bench *b)
 
     state_data_rows(b->state, &rows);
     start(b);
-    for (const struct state_row *row = rows.rows; row < rows.rows + rows.count; row++) {
-        rd_assert(state_load_row(s, rows.bytes.data + row->key_at, row->key_size,
-                                 rows.bytes.data + row->value_at, row->value_size) == 0);
-    }
+    rd_assert(load_rows(s, &rows) == 0);
     rd_assert(state_load_done(s, state_index(b->state), 1, state_revision(b->state),
                               state_digest(b->state)) == 0);
     report(b, "load a row", rows.count, true);

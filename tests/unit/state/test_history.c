@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/load_rows.h"
 #include "build.h"
 #include "state/own.h"
 #include "state/saved.h"
@@ -80,11 +81,7 @@ static struct state *from_rows(void)
 
     state_rows_clear(&world.rows);
     state_data_rows(world.state, &world.rows);
-    for (const struct state_row *r = world.rows.rows; r < world.rows.rows + world.rows.count; r++) {
-        assert_int_equal(state_load_row(s, world.rows.bytes.data + r->key_at, r->key_size,
-                                        world.rows.bytes.data + r->value_at, r->value_size),
-                         0);
-    }
+    assert_int_equal(load_rows(s, &world.rows), 0);
     assert_int_equal(state_load_done(s, world.index, 1, revision(), state_digest(world.state)), 0);
     state_set_history_bytes(s, 1 << 20);
     return s;

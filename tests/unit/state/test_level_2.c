@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/load_rows.h"
 #include "build.h"
 #include "state/answer.h"
 #include "state/walk.h"
@@ -135,13 +136,8 @@ static void fill(unsigned count)
 
 static int load(struct state *s, const struct state_rows *rows)
 {
-    int err = 0;
+    const int err = load_rows(s, rows);
 
-    for (uint32_t i = 0; i < rows->count && err == 0; i++) {
-        const struct state_row *row = &rows->rows[i];
-        err = state_load_row(s, rows->bytes.data + row->key_at, row->key_size,
-                             rows->bytes.data + row->value_at, row->value_size);
-    }
     return err ? err
                : state_load_done(s, world.index, world.term, state_revision(world.state),
                                  state_digest(world.state));

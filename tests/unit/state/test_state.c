@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "../../lib/load_rows.h"
 #include "build.h"
 
 struct fixture {
@@ -747,12 +748,7 @@ static void a_state_continues_in_another_cluster(void **state)
     assert_false(state_recall(f->w.state, &id, &r));
     state_data_rows(f->w.state, &rows);
     assert_int_equal(rows.count, 2);
-    for (uint32_t i = 0; i < rows.count; i++) {
-        const struct state_row *row = &rows.rows[i];
-        assert_int_equal(state_load_row(loaded, rows.bytes.data + row->key_at, row->key_size,
-                                        rows.bytes.data + row->value_at, row->value_size),
-                         0);
-    }
+    assert_int_equal(load_rows(loaded, &rows), 0);
     assert_int_equal(state_load_done(loaded, 2, 1, 1002, state_digest(f->w.state)), 0);
     assert_key(&f->w, "key", "value", 1, 1, 1);
     assert_int_equal(world_put(&f->w, "key", "x").revision, 1003);
