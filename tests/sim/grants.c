@@ -32,7 +32,8 @@ bool grants_have_ended(struct sim *s)
 
 /* The promise holds on the clock of the leader that ends the lease. But if an earlier leader has
  * logged a time for it by a clock that is more than 5/4 as fast, it holds on that clock. Bounded
- * clocks never differ so much. */
+ * clocks never differ so much. An entry that clears the stopwatch takes that time back only for
+ * later leaders: its own may just have told the time that is left. expiry.c checks its renewals. */
 static sim_us promised_by(const struct sim *s, const struct sim_lease *lease, raft_id by)
 {
     sim_us until = lease->promised[by - 1];
@@ -43,7 +44,7 @@ static sim_us promised_by(const struct sim *s, const struct sim_lease *lease, ra
         const struct sim_commit *c = &s->commits[i];
         raft_id reader = c->noop.idle[lease->id] ? s->leader_of[c->term] : 0;
 
-        if (c->noop.clears >> lease->id & 1U) {
+        if (c->noop.clears >> lease->id & 1U && c->term != lease->expired_in) {
             until = lease->promised[by - 1];
         } else if (reader && 4 * s->hosts[reader - 1].rate > 5 * s->hosts[by - 1].rate) {
             until = mono_earlier(until, lease->promised[reader - 1]);
@@ -54,7 +55,7 @@ static sim_us promised_by(const struct sim *s, const struct sim_lease *lease, ra
 
 static void check_promise(struct sim *s, const struct sim_lease *lease)
 {
-    raft_id by = lease->expired_by;
+    raft_id by = lease->expired_in ? s->leader_of[lease->expired_in] : 0;
 
     if (by && lease->expired_at < promised_by(s, lease, by)) {
         sim_breaks(
@@ -103,9 +104,9 @@ void grants_on_noop(struct sim *s, raft_index index)
     }
 }
 
-void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t wall_ms)
+void grants_expired(struct sim *s, struct sim_lease *lease, raft_term term, uint64_t wall_ms)
 {
-    lease->expired_by = by;
+    lease->expired_in = term;
     lease->expired_at = (wall_ms - SIM_EPOCH_MS + 1) * 1000;
     check_promise(s, lease);
     s->stats.expiries++;

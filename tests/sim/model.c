@@ -229,7 +229,7 @@ static void apply_command(struct sim *s, const struct sim_host *h, const struct 
         struct sim_lease *lease = grants_at(s, txn->ops[0].lease, e->index);
 
         if (run(s, e, txn, 0) == 0) {
-            grants_expired(s, lease, s->leader_of[e->term], c->time_ms);
+            grants_expired(s, lease, e->term, c->time_ms);
         }
         return;
     }

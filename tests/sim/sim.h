@@ -342,7 +342,7 @@ struct sim_lease { /* one grant */
     uint64_t id, ttl_s;
     raft_index granted, ended;      /* ended 0: not yet */
     raft_index inherited, logged;   /* its last announcement, and the last entry that cleared it */
-    raft_id expired_by;             /* the leader that revoked it; 0: none did */
+    raft_term expired_in;           /* the term whose leader revoked it; 0: none did */
     sim_us expired_at;              /* when it proposed that, rounded up */
     sim_us promised[SIM_HOSTS_MAX]; /* to clients; for the clock rate of each host */
 };
@@ -756,7 +756,7 @@ struct sim_lease *grants_at(const struct sim *s, uint64_t id, raft_index index);
 bool grants_have_ended(struct sim *s);
 void grants_add(struct sim *s, const struct state_op *grant, raft_index index, sim_us sent_at);
 void grants_on_noop(struct sim *s, raft_index index);
-void grants_expired(struct sim *s, struct sim_lease *lease, raft_id by, uint64_t wall_ms);
+void grants_expired(struct sim *s, struct sim_lease *lease, raft_term term, uint64_t wall_ms);
 void grants_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
                    const struct peer_leases *answer);
 void grants_check_state(struct sim *s, struct sim_host *h);
