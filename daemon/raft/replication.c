@@ -123,7 +123,9 @@ void replication_beat(struct raft *r)
 /* The last entry that this member may get. A voter that the pending change demotes or removes
  * gets the change only when it is committed. Until then its vote may be needed to elect a
  * leader. With the change in its log it would refuse candidates that have a shorter log, and
- * would not stand itself, although thesis 4.2.2 allows it. */
+ * would not stand itself, although thesis 4.2.2 allows it. For the same reason a learner gets
+ * nothing of a new term before a majority has: an earlier leader may have promoted it in the log
+ * of one voter (rule 109). */
 static raft_index sendable(const struct raft *r, const struct progress *p)
 {
     const struct raft_membership *m = raft_in_force(r);
@@ -132,7 +134,7 @@ static raft_index sendable(const struct raft *r, const struct progress *p)
     if (pending && membership_is_voter(m - 1, p->id) && !membership_is_voter(m, p->id)) {
         return m->index - 1;
     }
-    return r->log.last;
+    return r->commit < r->term_start && !membership_is_voter(m, p->id) ? r->commit : r->log.last;
 }
 
 static bool may_send(const struct raft *r, const struct progress *p)

@@ -13,6 +13,7 @@ foreach script : [
   'rule-a-hint-elects-early',
   'rule-a-late-hint-disturbs-no-election',
   'rule-a-leader-that-commits-nothing-gives-way',
+  'rule-a-learner-waits-for-the-first-commit',
   'rule-a-longer-log-lets-an-early-candidate-win',
   'rule-a-lost-request-for-a-vote',
   'rule-a-lost-link-keeps-the-probe',
