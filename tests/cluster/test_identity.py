@@ -145,9 +145,13 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
     shutil.rmtree(victim.data)
     mark = leader.log_mark()
     victim.start()
-    wait_until(lambda: "data directory was replaced" in leader.logged_since(mark), 10,
-               "the leader names the replaced directory")
-    line = next(x for x in leader.logged_since(mark).splitlines() if "was replaced" in x)
+
+    def refusals():
+        """The node that dials first is refused first, and the leader logs only those words."""
+        return [x for x in leader.logged_since(mark).splitlines()
+                if re.search(" net: .*(data directory was replaced|lacks its data)", x)]
+
+    line = wait_until(refusals, 10, "the leader names the replaced directory")[0]
     new = victim.status()["node"]["store_id"]
     assert f"node {victim.id}" in line and old in line and new in line
     assert advice(victim) in line, "the message says what to do"
@@ -176,8 +180,7 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
     assert leader.ctl("put", "k2", "v", timeout="1500ms").code in (4, 5)
     other.start()
     trio.settled(among=[leader, other])
-    lines = [x for x in leader.logged_since(mark).splitlines() if "was replaced" in x]
-    assert len(lines) <= 3, "at most one line a minute for each direction"
+    assert len(refusals()) <= 3, "at most one line a minute for each direction"
 
 
 def write_beyond_its_state(node, value):
