@@ -123,9 +123,9 @@ void replication_beat(struct raft *r)
 /* The last entry that this member may get. A voter that the pending change demotes or removes
  * gets the change only when it is committed. Until then its vote may be needed to elect a
  * leader. With the change in its log it would refuse candidates that have a shorter log, and
- * would not stand itself, although thesis 4.2.2 allows it. For the same reason a learner gets
- * nothing of a new term before a majority has: an earlier leader may have promoted it in the log
- * of one voter (rule 109). */
+ * would not stand itself, although thesis 4.2.2 allows it. A learner's vote may be needed, too, if
+ * one voter holds its promotion. So it gets only committed entries until this term has a commit
+ * (rule 109). */
 static raft_index sendable(const struct raft *r, const struct progress *p)
 {
     const struct raft_membership *m = raft_in_force(r);

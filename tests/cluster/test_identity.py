@@ -147,7 +147,7 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
     victim.start()
 
     def refusals():
-        """The node that dials first is refused first, and the leader logs only those words."""
+        """The leader logs only the first refusal, whose wording depends on which node dials first."""
         return [x for x in leader.logged_since(mark).splitlines()
                 if re.search(" net: .*(data directory was replaced|lacks its data)", x)]
 

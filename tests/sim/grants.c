@@ -32,8 +32,8 @@ bool grants_have_ended(struct sim *s)
 
 /* The promise holds on the clock of the leader that ends the lease. But if an earlier leader has
  * logged a time for it by a clock that is more than 5/4 as fast, it holds on that clock. Bounded
- * clocks never differ so much. An entry that clears the stopwatch takes that time back only for
- * later leaders: its own may just have told the time that is left. expiry.c checks its renewals. */
+ * clocks never differ so much. A leader also clears a stopwatch when it only tells the time that
+ * is left, so that entry counts only for later leaders. expiry.c checks renewals within a term. */
 static sim_us promised_by(const struct sim *s, const struct sim_lease *lease, raft_id by)
 {
     sim_us until = lease->promised[by - 1];
