@@ -311,8 +311,21 @@ static bool takes_up(struct sim *s, const struct sim_host *by, const struct sim_
            network_host_at(s, m->address) == h && !has_to_be_emptied(by, h);
 }
 
+/* Repeat an addition where a member asks for it. Until then there may be no leader for a repair. */
+static bool want_repeat(struct sim *s, const struct sim_host *by, struct peer_change *want)
+{
+    for (raft_id id = 1; id <= s->knobs.hosts; id++) {
+        if (members_has(members_now(s), &s->hosts[id - 1]) && recovery_asks_to_add(s, by, id)) {
+            *want = (struct peer_change){.kind = PEER_CHANGE_ADD, .id = id};
+            address_of(s, want, id);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Remove a member whose data directory is lost. Set the address of a member that moved, if the
- * only node that knew the new address has left. Repeat an addition where a member asks for it. */
+ * only node that knew the new address has left. */
 static bool want_repair(struct sim *s, const struct sim_host *by, struct peer_change *want)
 {
     const struct sim_members *now = members_now(s);
@@ -322,11 +335,6 @@ static bool want_repair(struct sim *s, const struct sim_host *by, struct peer_ch
         if (members_has(now, h) && host_is_up(h) && now->of[i].place != h->place &&
             recovery_is_out_of_sight(s, h)) {
             *want = (struct peer_change){.kind = PEER_CHANGE_ADDRESS, .id = h->id};
-            address_of(s, want, h->id);
-            return true;
-        }
-        if (members_has(now, h) && recovery_asks_to_add(s, by, h->id)) {
-            *want = (struct peer_change){.kind = PEER_CHANGE_ADD, .id = h->id};
             address_of(s, want, h->id);
             return true;
         }
@@ -390,7 +398,7 @@ void operator_recover(struct sim *s)
     if (s->final_open || !h) {
         return;
     }
-    bool repairs = want_repair(s, h, &want);
+    bool repairs = want_repeat(s, h, &want) || want_repair(s, h, &want);
     if (!repairs) {
         if (s->final_steps == 0) {
             return;
