@@ -1,4 +1,5 @@
-"""scripts/tidy, scripts/rules and the linters that they run find mistakes in a small repository."""
+"""scripts/tidy, scripts/rules and the linters that they run find mistakes in a small repository.
+scripts/fuzz checks its list of sources."""
 import json
 import os
 import shutil
@@ -144,3 +145,12 @@ def test_clang_tidy_leaves_out_only_what_has_passed(tree, tmp_path_factory, monk
     (tree / "daemon/b.c").write_text("int bad;\n")
     for _ in range(2):
         assert checked(tree, findings=["daemon/b.c:1: bad"]) == both
+
+
+def test_fuzz_names_only_sources_that_exist(tmp_path):
+    subprocess.run([ROOT / "scripts/fuzz", "--help"], check=True, capture_output=True, timeout=60)
+    shutil.copytree(ROOT / "scripts", tmp_path / "scripts")
+    shutil.copytree(ROOT / "daemon", tmp_path / "daemon", ignore=shutil.ignore_patterns("heap.c"))
+    done = subprocess.run([tmp_path / "scripts/fuzz", "--help"], check=False, capture_output=True, text=True,
+                          timeout=60)
+    assert done.returncode == 1 and "daemon/call/heap.c does not exist" in done.stderr
