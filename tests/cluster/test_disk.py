@@ -2,7 +2,7 @@
 import pytest
 
 from harness import EXIT_DISK_FULL, EXIT_IO, wait_until
-from inject import Attached, Injected, strace_works
+from inject import Attached, Injected, kill_traced, strace_works
 from journal_file import JOURNAL, LOG, at_syncs, wait_until_stored
 
 pytestmark = pytest.mark.skipif(not strace_works(), reason="strace cannot trace here (ptrace)")
@@ -159,7 +159,9 @@ def test_slow_disk_of_a_follower_slows_no_other_node(calm):
             for i in range(100):
                 assert "revision" in batch.ask(f"put k{i} v", seconds=5)
         assert calm.leader(among=calm.others(victim)) is leader
-        calm.settled(seconds=60)
+        committed = calm.settled(seconds=60)[0]["commit_index"]
+        kill_traced(node)
+    assert node.ok("check", "--data-dir", node.data)["last_index"] >= committed, "a settled node has stored all"
 
 
 def test_leader_whose_disk_hangs_hands_over(make_cluster):

@@ -81,8 +81,6 @@ def test_an_older_copy_of_a_follower_is_refused(trio):
     trio.settled()
     fill(trio[1], "late", 20)
     last = trio.settled()[0]["last_index"]
-    wait_until(lambda: all(m["match_index"] == last for m in trio.leader().status()["members"]), 10,
-               "all have confirmed their entries")
     victim.kill()
     put_back(victim, copy)
     fill(trio.leader(among=trio.others(victim)), "without", 5)

@@ -656,15 +656,21 @@ class Cluster:
 
     def settled(self, among=None, seconds=15):
         """Wait until all nodes agree on leader, term and membership, and have applied the same
-        entries with the same result. Returns their states."""
+        entries with the same result. If the leader is among them, each has also stored these entries: a node
+        applies what the others have committed, even if its own disk is behind. Returns their states."""
         nodes = among or self.running()
+        ids = {n.id for n in nodes}
+
+        def stored(leader):
+            return all((m["match_index"] or 0) >= leader["commit_index"] for m in leader["members"] if m["id"] in ids)
 
         def same():
             states = [n.status() for n in nodes]
             facts = {(s["leader"]["id"] if s["leader"] else None, s["term"], s["applied_index"],
                       s["commit_index"], s["digest"]["index"], s["digest"]["value"])
                      for s in states}
-            return states if len(facts) == 1 and states[0]["leader"] else None
+            agree = len(facts) == 1 and states[0]["leader"]
+            return states if agree and all(stored(s) for s in states if s["is_leader"]) else None
         states = wait_until(same, seconds, f"{len(nodes)} nodes agree on everything")
         self.has_led = True
         return states
