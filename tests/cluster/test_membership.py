@@ -341,7 +341,7 @@ def test_progress_is_shown(make_cluster):
     node.pause()
     wait_until(lambda: first.ok("members")["members"][1]["contact_ms"] > 1000 * ELECTION_TIMEOUT_S, 5,
                "the leader notices its silence")
-    shown = first.run("--timeout", "1s", "promote", 2, text=True)
+    shown = first.run("promote", 2, text=True)  # it waits for one election timeout, and then refuses
     node.resume()
     assert shown.returncode == 1 and ("not_caught_up" in shown.stderr or "unreachable" in shown.stderr)
     first.ok("remove-server", 2)
