@@ -80,7 +80,7 @@ def test_an_older_copy_of_a_follower_is_refused(trio):
     victim.start()
     trio.settled()
     fill(trio[1], "late", 20)
-    last = trio.settled()[0]["last_index"]
+    last = trio.settled()[0]["commit_index"]
     victim.kill()
     put_back(victim, copy)
     fill(trio.leader(among=trio.others(victim)), "without", 5)
