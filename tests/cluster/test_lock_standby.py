@@ -71,6 +71,8 @@ def test_a_last_resort_holds_until_another_host_passes(site):
     site.set_broken(2)
     first = checked(site, 1)
     checked(site, 2).said(LAST_RESORT)
+    wait_until(lambda: "no web server" in site.node.ok("locks")["locks"][0]["unready"][0].get("why", ""), 30,
+               "raftd has stored the reason, which it does after its answer")
     site.is_quiet(0.5)
     assert site.owners() == ([1], 1)
     site.set_broken(2, False)

@@ -114,6 +114,6 @@ class Site(contextlib.ExitStack):
         wait_until(lambda: self.line() == list(numbers), 30, f"the line is {numbers}")
 
     def is_quiet(self, seconds):
-        """Nothing is written for this time, so nothing moves."""
-        revision = self.node.status()["revision"]
+        """Nothing new is written for this time, so nothing moves. The put waits for writes that are under way."""
+        revision = self.node.ok("put", "quiet", "")["revision"]
         stays_true(lambda: self.node.status()["revision"] == revision, seconds, "nothing is written")
