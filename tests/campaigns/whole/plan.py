@@ -48,10 +48,10 @@ def draw(seed: int, may_mix: bool, names: tuple[str, ...] = tuple(FAULTS)) -> Pl
     nodes = voters = chance.choice([3, 3, 5])
     is_mixed = chance.random() < MIXED_SHARE and may_mix
     old_nodes = tuple(chance.sample(range(1, nodes + 1), chance.randrange(1, nodes))) if is_mixed else ()
-    impossible = "hung change" if is_mixed else "other version"  # a leader of 0.3.0 does not refuse it
+    usable = [name for name in names if is_mixed or name != "other version"]
     rounds = []
     for number in range(ROUNDS):
-        possible = [name for name in names if name != impossible and voters + CHANGES.get(name, 0) in VOTERS]
+        possible = [name for name in usable if voters + CHANGES.get(name, 0) in VOTERS]
         first = "other version" if is_mixed and number == 1 else chance.choice(possible)
         second = chance.choice([name for name in possible if name not in CHANGES or first not in CHANGES])
         voters += CHANGES.get(first, 0) + CHANGES.get(second, 0)
