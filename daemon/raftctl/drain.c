@@ -6,8 +6,8 @@
 
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
-#include "raftctl/client/holders.h"
 #include "raftctl/client/output.h"
+#include "raftctl/cluster/holders.h"
 #include "raftctl/top/top.h"
 
 enum { LOOK_MS = 100, STUCK = 1, UNDER_WAY = 5 }; /* the last two are exit statuses */

@@ -1,21 +1,22 @@
 # Everything but main(), so that the tests can link it.
 raftctl_sources = files(
   'commands.c', 'drain.c', 'help.c',
-  # what commands share, and the commands that ask raftd
-  'client/answer.c', 'client/batch.c', 'client/call.c', 'client/changes.c', 'client/client.c', 'client/command.c',
-  'client/error.c', 'client/key_text.c', 'client/keys.c', 'client/many_keys.c', 'client/options.c', 'client/output.c',
-  'client/pipeline.c', 'client/progress_line.c', 'client/settings.c', 'client/status.c', 'client/terminal.c',
-  'client/new_user.c', 'client/verdict.c', 'client/leases.c', 'client/watch.c', 'client/watch_key.c', 'client/words.c',
-  'client/holders.c', 'client/import.c', 'client/lock_state.c', 'client/moves.c', 'client/resumed.c',
-  'client/key_json.c', 'client/key_list.c', 'client/version.c',
-  'client/node_config.c',
+  # what commands share
+  'client/answer.c', 'client/call.c', 'client/client.c', 'client/command.c', 'client/error.c', 'client/lock_file.c',
+  'client/lock_name.c', 'client/node_config.c', 'client/options.c', 'client/output.c', 'client/progress_line.c',
+  'client/resumed.c', 'client/terminal.c',
+  # keys and leases
+  'keys/batch.c', 'keys/import.c', 'keys/key_json.c', 'keys/key_list.c', 'keys/key_text.c', 'keys/keys.c',
+  'keys/leases.c', 'keys/many_keys.c', 'keys/pipeline.c', 'keys/watch_key.c', 'keys/words.c',
+  # status, changes, moves and holders
+  'cluster/changes.c', 'cluster/holders.c', 'cluster/lock_state.c', 'cluster/moves.c', 'cluster/settings.c',
+  'cluster/status.c', 'cluster/verdict.c', 'cluster/version.c', 'cluster/watch.c',
   # the processes of a program
   'process/aide.c', 'process/checker.c', 'process/family.c', 'process/guard.c', 'process/job.c', 'process/relay.c', 'process/spawn.c',
   # follow
   'follow/follow.c', 'follow/hook.c', 'follow/hook_list.c', 'follow/round.c', 'follow/stream.c',
   # exec and lock: the supervisor's loop and its resources
   'sidecar/check.c', 'sidecar/commands.c', 'sidecar/details.c', 'sidecar/uplink.c', 'sidecar/loop.c', 'sidecar/program.c',
-  'client/lock_file.c',
   'sidecar/notifier.c', 'sidecar/service.c',
   # the units of a lock
   'units/gate.c', 'units/steward.c', 'units/systemctl.c', 'units/units.c',
@@ -34,7 +35,7 @@ raftctl_sources = files(
   'setup/authority.c', 'setup/certificate.c', 'setup/inquiry.c', 'setup/invitation.c', 'setup/pem.c', 'setup/secret.c',
   'setup/endpoint.c', 'setup/invite.c', 'setup/roster.c',
   'setup/conf_text.c', 'setup/details.c', 'setup/init.c', 'setup/join.c', 'setup/line_input.c', 'setup/next_step.c',
-  'setup/node_data.c', 'setup/renewal.c', 'setup/settings_plan.c', 'setup/site.c',
+  'setup/new_user.c', 'setup/node_data.c', 'setup/renewal.c', 'setup/settings_plan.c', 'setup/site.c',
   'data/owner.c', 'data/place.c',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c')
 raftctl_lib = static_library('raftctl_parts', raftctl_sources,

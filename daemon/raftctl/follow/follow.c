@@ -12,8 +12,8 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
-#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
+#include "raftctl/cluster/lock_state.h"
 #include "raftctl/follow/round.h"
 #include "raftctl/follow/stream.h"
 

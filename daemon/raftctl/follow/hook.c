@@ -12,8 +12,8 @@
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/ctl.h"
-#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
+#include "raftctl/cluster/lock_state.h"
 
 /* ---- What it is told ---- */
 

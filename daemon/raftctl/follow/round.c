@@ -7,8 +7,8 @@
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/error.h"
-#include "raftctl/client/lock_state.h"
 #include "raftctl/client/output.h"
+#include "raftctl/cluster/lock_state.h"
 
 enum { AGAIN_MIN_MS = 1000, AGAIN_MAX_MS = 30000 };
 

@@ -6,7 +6,7 @@
 #include "raftctl/client/client.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
-#include "raftctl/client/lock_state.h"
+#include "raftctl/cluster/lock_state.h"
 
 enum { RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, PROBE_EVERY_MS = 1000 };
 

@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "base/typed.h"
-#include "raftctl/client/changes.h"
 #include "raftctl/client/output.h"
+#include "raftctl/cluster/changes.h"
 #include "raftctl/data/place.h"
 #include "raftctl/setup/authority.h"
 #include "raftctl/setup/certificate.h"

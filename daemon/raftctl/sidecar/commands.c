@@ -6,8 +6,8 @@
 
 #include "base/crc.h"
 #include "base/units.h"
-#include "raftctl/client/holders.h"
 #include "raftctl/client/lock_file.h"
+#include "raftctl/client/lock_name.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/check.h"
 #include "raftctl/sidecar/loop.h"

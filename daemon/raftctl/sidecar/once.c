@@ -11,7 +11,7 @@
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
-#include "raftctl/client/holders.h"
+#include "raftctl/client/lock_name.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/commands.h"
 #include "raftctl/sidecar/record.h"

@@ -8,11 +8,11 @@
 #include "node/locks/lock_end.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
-#include "raftctl/client/changes.h"
 #include "raftctl/client/client.h"
-#include "raftctl/client/leases.h"
 #include "raftctl/client/output.h"
-#include "raftctl/client/status.h"
+#include "raftctl/cluster/changes.h"
+#include "raftctl/cluster/status.h"
+#include "raftctl/keys/leases.h"
 #include "state/notes.h"
 
 /* raftd may also have too many clients, or not be in a cluster yet. */

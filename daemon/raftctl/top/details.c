@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "raftctl/client/answer.h"
-#include "raftctl/client/status.h"
+#include "raftctl/cluster/status.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/lists.h"
 #include "raftctl/top/locks.h"

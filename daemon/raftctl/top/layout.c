@@ -5,8 +5,8 @@
 
 #include "base/human.h"
 #include "raftctl/client/answer.h"
-#include "raftctl/client/status.h"
-#include "raftctl/client/verdict.h"
+#include "raftctl/cluster/status.h"
+#include "raftctl/cluster/verdict.h"
 #include "raftctl/top/details.h"
 #include "raftctl/top/lists.h"
 #include "raftctl/top/locks.h"

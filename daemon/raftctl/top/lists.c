@@ -7,7 +7,7 @@
 #include "base/human.h"
 #include "base/mem.h"
 #include "raftctl/client/answer.h"
-#include "raftctl/client/status.h"
+#include "raftctl/cluster/status.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/locks.h"
 

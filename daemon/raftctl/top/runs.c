@@ -7,7 +7,7 @@
 
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
-#include "raftctl/client/holders.h"
+#include "raftctl/client/lock_name.h"
 #include "raftctl/client/output.h"
 #include "raftctl/top/cells.h"
 

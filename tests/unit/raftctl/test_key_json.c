@@ -7,8 +7,8 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "raftctl/client/key_json.h"
 #include "raftctl/client/terminal.h"
+#include "raftctl/keys/key_json.h"
 
 /* In these texts, ' stands for a quote. */
 #define ETCD "{'header':{'cluster_id':18446744073709551615,'revision':5}"

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "raftctl/client/key_text.h"
+#include "raftctl/keys/key_text.h"
 
 static struct buf key, value, line;
 

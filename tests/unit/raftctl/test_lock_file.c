@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "raftctl/client/lock_file.h"
-#include "raftctl/client/words.h"
 #include "raftctl/commands.h"
+#include "raftctl/keys/words.h"
 
 static char dir[] = "/tmp/raftd-lock-file-XXXXXX";
 static struct words words;

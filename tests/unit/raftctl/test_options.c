@@ -10,9 +10,9 @@
 #include <cmocka.h>
 
 #include "raftctl/client/error.h"
-#include "raftctl/client/words.h"
 #include "raftctl/commands.h"
 #include "raftctl/help.h"
+#include "raftctl/keys/words.h"
 
 static struct words words;
 static struct invocation inv;

@@ -9,12 +9,12 @@
 #include <cmocka.h>
 
 #include "raftctl/client/answer.h"
-#include "raftctl/client/changes.h"
 #include "raftctl/client/ctl.h"
-#include "raftctl/client/keys.h"
-#include "raftctl/client/status.h"
 #include "raftctl/client/terminal.h"
-#include "raftctl/client/watch.h"
+#include "raftctl/cluster/changes.h"
+#include "raftctl/cluster/status.h"
+#include "raftctl/cluster/watch.h"
+#include "raftctl/keys/keys.h"
 
 static const struct ctl quiet = {.quiet = true};
 static const struct invocation none;

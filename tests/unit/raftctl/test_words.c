@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "raftctl/client/words.h"
+#include "raftctl/keys/words.h"
 
 /* The words of a line, each in brackets. */
 static void expect(const char *line, const char *expected)

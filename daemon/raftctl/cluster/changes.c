@@ -1,0 +1,289 @@
+#include "raftctl/cluster/changes.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <string.h>
+
+#include "base/human.h"
+#include "base/units.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/client/output.h"
+#include "raftctl/client/terminal.h"
+
+_Static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
+               "what was checked fits");
+
+/* ---- Requests ---- */
+
+static int fill_id(const char *name, const char *text, uint32_t *id, struct ctl_error *e)
+{
+    uint64_t number;
+
+    if (units_parse_number(text, 1, UINT32_MAX, &number)) {
+        return ctl_fail(e, -RD_EUSAGE, "%s: '%s' is not the id of a node, 1 to 4294967295", name,
+                        text);
+    }
+    *id = (uint32_t)number;
+    return 0;
+}
+
+int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
+{
+    struct host_port address;
+
+    if (units_parse_host_port(text, &address) || strlen(text) >= UNITS_ADDRESS_SIZE) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "'%s' is not HOST:PORT, as in 10.0.0.4:7400, n4.example:7400 or "
+                        "[fd00::4]:7400",
+                        text);
+    }
+    if (units_is_wildcard(&address)) {
+        return ctl_fail(
+            e, -RD_EUSAGE,
+            "'%s' is an address to listen on; give the one that the other members connect to",
+            text);
+    }
+    memmove(out, text, strlen(text) + 1);
+    return 0;
+}
+
+static void fill_options(const struct invocation *inv, struct admin_request *req)
+{
+    req->learner = inv->set[OPT_LEARNER];
+    req->no_wait = inv->set[OPT_NO_WAIT];
+    req->force = inv->set[OPT_FORCE];
+}
+
+int fill_add_server(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    int code = fill_id("ID", inv->args[0], &req->member_id, e);
+
+    fill_options(inv, req);
+    return code ? code : changes_take_address(inv->args[1], req->address, e);
+}
+
+int fill_set_address(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    int code = fill_member(inv, req, e);
+
+    return code ? code : changes_take_address(inv->args[1], req->address, e);
+}
+
+/* Also one that is no id, such as -1 or 1.5. */
+static bool is_number(const char *text)
+{
+    static const char digits[] = "0123456789";
+
+    text += text[0] == '-' || text[0] == '+';
+    text += strspn(text, digits);
+    text += text[0] == '.';
+    return text[strspn(text, digits)] == 0;
+}
+
+int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
+                    struct ctl_error *e)
+{
+    if (!is_number(text) && strlen(text) < sizeof req->text) {
+        memcpy(req->text, text, strlen(text) + 1);
+        return 0;
+    }
+    return fill_id(what, text, id, e);
+}
+
+int fill_member(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    fill_options(inv, req);
+    return fill_id_or_name("ID", inv->args[0], &req->member_id, req, e);
+}
+
+int fill_replace_server(const struct invocation *inv, struct admin_request *req,
+                        struct ctl_error *e)
+{
+    int code = fill_id_or_name("OLD", inv->args[0], &req->replaces, req, e);
+
+    code = code ? code : fill_id("NEW", inv->args[1], &req->member_id, e);
+    if (code == 0 && req->replaces == req->member_id) {
+        code = ctl_fail(e, -RD_EUSAGE,
+                        "node %" PRIu32 " cannot replace itself: give the new node another id, or "
+                        "reset node %" PRIu32 " (remove-server, reset --force, add-server)",
+                        req->member_id, req->member_id);
+    }
+    return code ? code : changes_take_address(inv->args[2], req->address, e);
+}
+
+int fill_step_down(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    (void)e;
+    fill_options(inv, req);
+    return 0;
+}
+
+/* ---- Answers ---- */
+
+#define NONE UINT64_MAX
+
+static void end_change(const json_t *answer, const char *more, struct buf *out)
+{
+    uint64_t index = answer_number(answer, "index", NONE);
+
+    if (index != NONE) {
+        buf_printf(out, " (index %" PRIu64 ")", index);
+    }
+    buf_printf(out, "%s\n", more);
+}
+
+void render_bootstrap(const struct result *r, struct buf *out)
+{
+    terminal_printf(out, "cluster %s begins with this node as its only voter\n",
+                    answer_or_dash(r->answer, "cluster_id"));
+}
+
+void render_member(const struct result *r, struct buf *out)
+{
+    const char *role = answer_text(r->answer, "role");
+    const bool joins = r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] &&
+                       answer_is(r->answer, "role", "learner");
+
+    terminal_printf(out, "node %s is a %s", answer_digits(r->answer, "id").text,
+                    role ? role : "member");
+    end_change(r->answer, joins ? ", a voter once it has caught up" : "", out);
+}
+
+void render_address(const struct result *r, struct buf *out)
+{
+    terminal_printf(out, "node %s has the address %s", answer_digits(r->answer, "id").text,
+                    answer_or_dash(r->answer, "address"));
+    end_change(r->answer, "", out);
+}
+
+void render_removed(const struct result *r, struct buf *out)
+{
+    buf_printf(out, "node %s removed", answer_digits(r->answer, "id").text);
+    end_change(r->answer, "", out);
+}
+
+void render_replaced(const struct result *r, struct buf *out)
+{
+    buf_printf(out, "node %s replaces node %s", answer_digits(r->answer, "added").text,
+               answer_digits(r->answer, "removed").text);
+    end_change(r->answer, "", out);
+}
+
+void render_hand_over(const struct result *r, struct buf *out)
+{
+    uint64_t to = answer_number(r->answer, "to", NONE);
+    uint64_t term = answer_number(r->answer, "term", NONE);
+    uint64_t gap_ms = answer_number(r->answer, "gap_ms", NONE);
+    bool begun = term == NONE; /* the answer came before the hand-over was done */
+
+    if (to != NONE && to == answer_number(r->answer, "from", NONE)) {
+        buf_printf(out, "node %" PRIu64 " leads already\n", to);
+        return;
+    }
+    buf_printf(out, "node %s %s", answer_digits(r->answer, "from").text,
+               begun ? "is handing over" : "handed over");
+    if (to != NONE) {
+        buf_printf(out, " to node %" PRIu64, to);
+    }
+    if (!begun) {
+        buf_printf(out, ", term %" PRIu64, term);
+    }
+    if (gap_ms != NONE) {
+        buf_printf(out, ", writes waited %s", human_duration_text(gap_ms).text);
+    }
+    buf_put_u8(out, '\n');
+}
+
+/* ---- Members that do not answer ---- */
+
+/* A member that was just added or moved needs a moment for its first answer. */
+enum { SILENT_RETRIES = 5, SILENT_PAUSE_MS = 100, SILENT_ASK_MS = 500 };
+
+/* False also if raftd does not say. */
+static bool is_silent(struct ctl *ctl, uint64_t id)
+{
+    struct ctl_error ignored = {0};
+    bool silent = false;
+    json_t *json = command_query(ctl, "members",
+                                 (struct admin_request){.timeout_ms = SILENT_ASK_MS}, &ignored);
+
+    ANSWER_FOREACH (m, json_object_get(json, "members")) {
+        if (answer_number(m, "id", 0) == id) {
+            silent = json_is_false(json_object_get(m, "answers"));
+        }
+    }
+    json_decref(json);
+    return silent;
+}
+
+void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    uint64_t id = answer_number(answer, "id", NONE);
+    bool silent = !inv->set[OPT_NO_WAIT] && is_silent(ctl, id);
+
+    for (int i = 0; i < SILENT_RETRIES && silent; i++) {
+        (void)poll(NULL, 0, SILENT_PAUSE_MS);
+        silent = is_silent(ctl, id);
+    }
+    if (silent) {
+        ctl_note(ctl,
+                 "node %" PRIu64 " does not answer at %s: start raftd there, or correct the "
+                 "address with raftctl set-address; raftctl status shows the cause",
+                 id, inv->args[1]);
+    }
+}
+
+/* ---- Locks of a removed member ---- */
+
+enum { LOCKS_NAMED = 10, LOCKS_ASK_MS = 1000 };
+
+/* NULL: raftd does not say. */
+static json_t *ask_for_locks(struct ctl *ctl)
+{
+    const struct invocation inv = {.command = command_find(ctl->commands, "locks"),
+                                   .set[OPT_TIMEOUT] = true,
+                                   .number[OPT_TIMEOUT] = LOCKS_ASK_MS};
+    struct ctl_error ignored = {0};
+    struct buf text = BUF_INIT;
+    json_t *json = command_call(ctl, &inv, &text, &ignored) == 0 ? answer_parse(&text) : NULL;
+
+    buf_done(&text);
+    return json;
+}
+
+/* Returns their number. */
+static size_t put_locks_of(const json_t *locks, uint64_t member, struct buf *out)
+{
+    size_t count = 0;
+
+    ANSWER_FOREACH (lock, locks) {
+        if (answer_number(lock, "member", 0) == member && count++ < LOCKS_NAMED) {
+            terminal_printf(out, "%s%s", count > 1 ? ", " : "", answer_or_dash(lock, "name"));
+        }
+    }
+    if (count > LOCKS_NAMED) {
+        buf_printf(out, " and %zu more", count - LOCKS_NAMED);
+    }
+    return count;
+}
+
+void advise_if_holding(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    json_t *all = ask_for_locks(ctl);
+    uint64_t id = answer_number(answer, "removed", answer_number(answer, "id", NONE));
+    struct buf names = BUF_INIT;
+
+    (void)inv;
+    if (put_locks_of(json_object_get(all, "locks"), id, &names)) {
+        ctl_note(ctl,
+                 "these locks are held through node %" PRIu64 ": %s. No member answers for them "
+                 "until their holders stop or expire. Before you remove a member, first move its "
+                 "locks with raftctl step-down --lock NAME",
+                 id, buf_str(&names));
+    }
+    buf_done(&names);
+    json_decref(all);
+}

@@ -1,0 +1,30 @@
+/* changes.h - the commands that change the membership or the leader: their requests, and their
+ * answers as text. Threads: any. */
+#ifndef RAFTD_RAFTCTL_CLUSTER_CHANGES_H
+#define RAFTD_RAFTCTL_CLUSTER_CHANGES_H
+
+#include "base/units.h"
+#include "raftctl/client/command.h"
+
+fill_fn fill_add_server, fill_replace_server, fill_set_address;
+fill_fn fill_member;    /* argument ID: promote, demote, remove-server, transfer */
+fill_fn fill_step_down; /* only options */
+
+render_fn render_bootstrap;
+render_fn render_member; /* add-server, promote, demote: the role that the node has now */
+render_fn render_address, render_removed, render_replaced, render_hand_over;
+
+/* add-server, set-address: the change also succeeds for a member that is down. Say so. */
+void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+/* remove-server, replace-server: name the locks that are held through the removed member. */
+void advise_if_holding(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+
+/* Can other members connect to this address? 0 and a copy in `out`, which may be `text`; or
+ * -RD_EUSAGE and the reason. */
+int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
+
+/* A number is the id of a member. Any other word is its name, which raftd looks up. */
+int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
+                    struct ctl_error *e);
+
+#endif

@@ -1,0 +1,17 @@
+/* commands.h - the commands for the cluster that share nothing with other files. Threads: one. */
+#ifndef RAFTD_RAFTCTL_CLUSTER_COMMANDS_H
+#define RAFTD_RAFTCTL_CLUSTER_COMMANDS_H
+
+#include "raftctl/client/command.h"
+
+run_fn version_run;
+
+/* moves.c: evict, and step-down and transfer, which move the leadership without --lock. */
+call_fn moves_evict, moves_hand_over;
+render_fn render_evict, render_move;
+
+/* settings.c: log-level and reload. */
+fill_fn fill_log_level;
+render_fn render_log_level, render_reload;
+
+#endif

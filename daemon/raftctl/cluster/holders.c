@@ -1,0 +1,122 @@
+#include "raftctl/cluster/holders.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/human.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/lock_name.h"
+#include "raftctl/client/output.h"
+#include "raftctl/client/resumed.h"
+#include "raftctl/client/terminal.h"
+
+int fill_holder(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    req->force = inv->set[OPT_FORCE];
+    req->fence_set = inv->set[OPT_FENCE];
+    req->fence = inv->number[OPT_FENCE];
+    return lock_name_read(inv->args[0], &req->key, e);
+}
+
+bool holder_put_member(const json_t *holder, struct buf *out)
+{
+    const char *name = answer_text(holder, "member_name");
+    uint64_t id = answer_number(holder, "member", 0);
+
+    if (name) {
+        terminal_safe(out, name);
+    } else if (id) {
+        buf_printf(out, "node %" PRIu64, id);
+    }
+    return id != 0;
+}
+
+/* A column of its own, so that `cut -f2` ends with the lease. */
+static void put_details(const json_t *holder, struct buf *out)
+{
+    static const char *const states[] = {"starting", "stopping", "stuck", "evicted"};
+    uint64_t since_ms = answer_number(holder, "since_ms", 0);
+
+    if (!json_object_get(holder, "member")) { /* an earlier raftd */
+        return;
+    }
+    buf_put_str(out, "\ton ");
+    if (!holder_put_member(holder, out)) {
+        buf_put_str(out, "an unknown member");
+    }
+    if (since_ms) {
+        buf_printf(out, " since %s%s", human_time_text(since_ms, 0).text,
+                   json_object_get(holder, "since_bound") ? " or earlier" : "");
+    }
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        if (json_object_get(holder, states[i])) {
+            buf_printf(out, ", %s", states[i]);
+        }
+    }
+}
+
+/* The value is the first column, so `cut -f1` gives an empty line while there is no holder. */
+void render_holder(const struct result *r, struct buf *out)
+{
+    const char *lease = answer_text(r->answer, "lease");
+
+    if (!lease) {
+        buf_put_str(out, "\tno holder\n");
+        return;
+    }
+    (void)answer_escaped(r->answer, "value", out);
+    buf_printf(out, "\tfence %" PRIu64 ", lease %s", answer_number(r->answer, "fence", 0), lease);
+    put_details(r->answer, out);
+    buf_put_u8(out, '\n');
+}
+
+/* A stream that is resumed begins with the holder, which may be the same. */
+static int print_if_new(struct resumed *stream, const json_t *holder, struct ctl_error *e)
+{
+    struct buf *last = stream->user, line = BUF_INIT;
+
+    if (stream->is_away) {
+        ctl_note(stream->ctl, "watching again");
+    }
+    if (stream->ctl->json) {
+        ctl_put_json(holder, &line);
+        buf_put_u8(&line, '\n');
+    } else {
+        render_holder(&(struct result){.answer = holder}, &line);
+    }
+    int code = strcmp(buf_str(&line), buf_str(last)) != 0 ? ctl_write(&line, e) : 0;
+    buf_done(last);
+    *last = line;
+    return code;
+}
+
+int holders_watch(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct buf last = BUF_INIT;
+    struct resumed stream = {
+        .ctl = ctl,
+        .command = inv->command,
+        .request = {.command = "watch-holder", .timeout_ms = command_timeout(ctl, inv)},
+        .take = print_if_new,
+        .user = &last};
+    int code = fill_holder(inv, &stream.request, e);
+
+    code = code ? code : resumed_run(&stream, e);
+    buf_done(&last);
+    return code;
+}
+
+void holders_advise(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+{
+    struct buf shown = BUF_INIT;
+
+    (void)inv;
+    if (answer_escaped(answer, "released", &shown)) {
+        ctl_note(ctl,
+                 "this removed the holder of the lock %s. If it still runs, the next holder runs "
+                 "beside it. To move a lock safely, use raftctl step-down --lock %s",
+                 buf_str(&shown), buf_str(&shown));
+    }
+    buf_done(&shown);
+}

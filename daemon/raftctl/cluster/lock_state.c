@@ -1,0 +1,81 @@
+#include "raftctl/cluster/lock_state.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/client.h"
+#include "raftctl/client/lock_name.h"
+
+int fill_lock_state(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    if (!inv->set[OPT_LOCK]) {
+        return 0;
+    }
+    memcpy(req->command, "lock-state", sizeof "lock-state");
+    return lock_name_read(inv->text[OPT_LOCK], &req->key, e);
+}
+
+int lock_state_check(const struct invocation *inv, struct ctl_error *e)
+{
+    struct admin_request req = {.id = 0};
+    int code = fill_lock_state(inv, &req, e);
+
+    admin_request_done(&req);
+    return code;
+}
+
+int lock_state_watch(struct ctl *ctl, const char *lock, uint64_t *id, struct ctl_error *e)
+{
+    uint64_t deadline = ctl_deadline(ctl->timeout_ms);
+
+    if (!lock) {
+        return client_send_name(ctl->client, "watch", ctl->timeout_ms, deadline, id, e);
+    }
+    struct admin_request req = {.command = "watch-lock-state",
+                                .key = blob_copy(lock, strlen(lock))};
+    int code = client_send(ctl->client, &req, deadline, e);
+    *id = req.id;
+    admin_request_done(&req);
+    return code;
+}
+
+bool lock_state_is(const json_t *answer)
+{
+    return json_object_get(answer, "lock") || json_object_get(answer, "lock_base64");
+}
+
+bool lock_state_is_held(const json_t *answer)
+{
+    return answer_is(answer, "state", "held") || answer_is(answer, "state", "starting");
+}
+
+void lock_state_put(const json_t *answer, struct buf *out)
+{
+    const char *name = answer_text(answer, "member_name");
+
+    if (!answer_number(answer, "fence", 0)) {
+        terminal_safe(out, answer_or_dash(answer, "reason"));
+        return;
+    }
+    (void)answer_escaped(answer, "value", out);
+    buf_printf(out, "\tfence %" PRIu64, answer_number(answer, "fence", 0));
+    if (answer_number(answer, "member", 0)) {
+        buf_printf(out, ", through node %" PRIu64, answer_number(answer, "member", 0));
+    }
+    if (name) {
+        terminal_printf(out, " (%s)", name);
+    }
+    if (!answer_is(answer, "state", "held")) {
+        terminal_printf(out, ", %s", answer_or_dash(answer, "state"));
+    }
+}
+
+int lock_state_judge(const json_t *answer, struct ctl_error *e)
+{
+    if (answer_number(answer, "fence", 0)) {
+        return 0;
+    }
+    return ctl_fail(e, answer_is(answer, "state", "free") ? -RD_ENOT_FOUND : -RD_ENO_LEADER, "%s",
+                    answer_or_dash(answer, "reason"));
+}

@@ -1,0 +1,307 @@
+#include "raftctl/cluster/commands.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/human.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/lock_name.h"
+#include "raftctl/client/output.h"
+#include "raftctl/client/terminal.h"
+#include "raftctl/cluster/changes.h"
+#include "raftctl/cluster/holders.h"
+
+enum { LOOK_MS_MAX = 50 }; /* between two looks at the holder; the first ones come sooner */
+
+/* ---- Holders, as raftd reports them. NULL: there is none ---- */
+
+static bool is_same(const json_t *a, const json_t *b)
+{
+    return json_equal(json_object_get(a, "fence"), json_object_get(b, "fence")) &&
+           json_equal(json_object_get(a, "lease"), json_object_get(b, "lease"));
+}
+
+static void put_holder(const json_t *holder, struct buf *out)
+{
+    const size_t before = out->size;
+
+    (void)answer_escaped(holder, "value", out);
+    buf_printf(out, "%s (fence %" PRIu64 ")", out->size > before ? "" : "a client",
+               answer_number(holder, "fence", 0));
+}
+
+/* By its member, which is how a move names it. */
+static const char *place_of(const json_t *holder, struct buf *out)
+{
+    if (!holder_put_member(holder, out)) {
+        put_holder(holder, out);
+    }
+    return buf_str(out);
+}
+
+/* ---- Waiting for the next holder ---- */
+
+struct wait {
+    struct ctl *ctl;
+    struct blob *name;
+    const json_t *previous;
+    const json_t *chosen; /* NULL: any will do, and it need not run */
+    json_t *now;          /* owned */
+    uint64_t began, limit_ms;
+    bool is_patient; /* the limit counts from raftd's last answer */
+};
+
+static bool has_left(const struct wait *w)
+{
+    return !is_same(w->now, w->previous) || is_same(w->previous, w->chosen);
+}
+
+static bool is_starting(const struct wait *w)
+{
+    return is_same(w->now, w->chosen) && json_object_get(w->now, "starting");
+}
+
+static int look(struct wait *w, struct ctl_error *e)
+{
+    json_t *now = command_query(w->ctl, "holder", (struct admin_request){.key = w->name}, e);
+
+    if (!now && e->code != -RD_ENOT_FOUND) {
+        return e->code;
+    }
+    json_decref(w->now);
+    w->now = now;
+    return 0;
+}
+
+static const char *what_is_awaited(const struct wait *w, struct buf *out)
+{
+    if (has_left(w)) {
+        buf_put_str(out, "the new holder on ");
+        (void)place_of(w->chosen, out);
+        buf_put_str(out, " reports that its program is ready");
+    } else if (w->chosen) {
+        buf_put_str(out, "the program on ");
+        (void)place_of(w->previous, out);
+        buf_put_str(out, " has stopped");
+    } else {
+        put_holder(w->previous, out);
+        buf_printf(out, " has stopped, or its lease of %s has expired",
+                   human_duration_text(answer_number(w->previous, "ttl_ms", 0)).text);
+    }
+    return buf_str(out);
+}
+
+/* Says each new phase that takes time. */
+static void note_wait(const struct wait *w, struct buf *told)
+{
+    struct buf text = BUF_INIT;
+
+    if (strcmp(what_is_awaited(w, &text), buf_str(told)) != 0) {
+        ctl_note(w->ctl, "waiting until %s", buf_str(&text));
+    }
+    buf_done(told);
+    *told = text;
+}
+
+static int give_up(const struct wait *w, struct ctl_error *e)
+{
+    struct human_text waited = human_duration_text(w->limit_ms);
+    struct buf text = BUF_INIT;
+
+    if (w->chosen) {
+        (void)ctl_fail(e, -RD_ETIMEOUT,
+                       "waited %s until %s. The move continues: see raftctl holder", waited.text,
+                       what_is_awaited(w, &text));
+    } else {
+        (void)ctl_fail(
+            e, -RD_ETIMEOUT,
+            "the holder is evicted, and still has the lock after %s. The lock moves when "
+            "its lease expires: see raftctl leases %s",
+            waited.text, answer_text(w->previous, "lease"));
+    }
+    buf_done(&text);
+    return e->code;
+}
+
+static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
+{
+    uint64_t deadline = ctl_deadline(w->limit_ms);
+
+    for (;;) {
+        int code = look(w, e);
+        uint64_t waited = mono_now_ms() - w->began;
+
+        if (code ? !ctl_may_pass(code) : has_left(w) && !is_starting(w)) {
+            return code;
+        }
+        deadline = code == 0 && w->is_patient ? ctl_deadline(w->limit_ms) : deadline;
+        if (mono_now_ms() >= deadline) {
+            return give_up(w, e);
+        }
+        if (waited >= PROGRESS_CALM_MS) {
+            note_wait(w, told);
+        }
+        (void)poll(NULL, 0, (int)mono_earlier(1 + waited / 10, LOOK_MS_MAX));
+    }
+}
+
+/* Sets `now`. A new leader may give the lease its full TTL again, so the wait allows for two. A
+ * holder that was asked renews its lease while it stops, so only its own --grace limits that wait. */
+static int await_next(struct wait *w, const struct invocation *inv, struct ctl_error *e)
+{
+    struct buf told = BUF_INIT;
+
+    w->limit_ms = command_timeout(w->ctl, inv) +
+                  (inv->set[OPT_TIMEOUT] ? 0 : 2 * answer_number(w->previous, "ttl_ms", 0));
+    w->is_patient = w->chosen && !inv->set[OPT_TIMEOUT];
+    w->now = json_deep_copy(w->previous);
+    int code = keep_looking(w, &told, e);
+    buf_done(&told);
+    return code;
+}
+
+/* ---- evict ---- */
+
+int moves_evict(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = fill_holder(inv, &req, e);
+    json_t *evicted = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
+    struct wait w = {.ctl = ctl, .name = req.key, .previous = evicted, .began = mono_now_ms()};
+
+    code = evicted ? 0 : e->code;
+    if (code == 0 && !inv->set[OPT_NO_WAIT]) {
+        code = await_next(&w, inv, e);
+        (void)json_object_set(evicted, "next", w.now ? w.now : json_null());
+    }
+    ctl_put_new_json(evicted, answer);
+    json_decref(w.now);
+    admin_request_done(&req);
+    return code;
+}
+
+void render_evict(const struct result *r, struct buf *out)
+{
+    const json_t *next = json_object_get(r->answer, "next");
+
+    buf_put_str(out, "evicted ");
+    put_holder(r->answer, out);
+    if (json_is_object(next)) {
+        buf_put_str(out, "; the holder is now ");
+        put_holder(next, out);
+    } else if (next) {
+        buf_put_str(out, "; the lock is free");
+    } else {
+        buf_printf(out, "; it may hold the lock for another %s",
+                   human_duration_text(answer_number(r->answer, "ttl_ms", 0)).text);
+    }
+    buf_put_u8(out, '\n');
+}
+
+/* ---- step-down and transfer ---- */
+
+/* Its program may have failed at once, or another move has chosen another one. */
+static int missed_chosen(const struct wait *w, struct ctl_error *e)
+{
+    struct buf chosen = BUF_INIT, now = BUF_INIT;
+
+    (void)ctl_fail(
+        e, -RD_ETRANSFER_FAILED,
+        "the holder has stepped down, but the program on %s has ended before it was ready, or "
+        "was passed over: %s%s. raftctl history --lock has the reason",
+        place_of(w->chosen, &chosen), w->now ? "the lock is held on " : "the lock is free",
+        w->now ? place_of(w->now, &now) : "");
+    buf_done(&chosen);
+    buf_done(&now);
+    return e->code;
+}
+
+static int await_chosen(struct wait *w, const struct invocation *inv, json_t *move,
+                        struct ctl_error *e)
+{
+    w->previous = json_object_get(move, "from");
+    w->chosen = json_object_get(move, "to");
+    int code = w->chosen ? await_next(w, inv, e) : command_unreadable(w->ctl, e);
+
+    if (code == 0 && !is_same(w->now, w->chosen)) {
+        code = missed_chosen(w, e);
+    }
+    if (code == 0) {
+        (void)json_object_update(json_object_get(move, "to"), w->now);
+        (void)json_object_del(json_object_get(move, "to"), "starting");
+        (void)json_object_set_new(move, "took_ms", ctl_number(mono_now_ms() - w->began));
+    }
+    json_decref(w->now);
+    return code;
+}
+
+/* The request has a name of its own, because an earlier raftd would move the leadership. */
+static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin_request *req,
+                     struct buf *answer, struct ctl_error *e)
+{
+    struct command command = *inv->command;
+    struct wait w = {.ctl = ctl, .began = mono_now_ms()};
+    int code = lock_name_read(inv->text[OPT_LOCK], &req->key, e);
+
+    command.unanswered = "The lock may or may not move: see raftctl holder";
+    (void)snprintf(req->command, sizeof req->command, "move-lock");
+    req->fence_set = inv->set[OPT_FENCE];
+    req->fence = inv->number[OPT_FENCE];
+    json_t *move = code ? NULL : command_ask_json(ctl, &command, req, e);
+    w.name = req->key;
+    code = move ? 0 : e->code;
+    if (code == 0 && !inv->set[OPT_NO_WAIT]) {
+        code = await_chosen(&w, inv, move, e);
+    }
+    ctl_put_new_json(move, answer);
+    return code;
+}
+
+int moves_hand_over(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                    struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    int code = inv->command->fill(inv, &req, e);
+
+    if (code == 0 && inv->set[OPT_LOCK]) {
+        code = move_lock(ctl, inv, &req, answer, e);
+    } else if (code == 0 && inv->set[OPT_FENCE]) {
+        code = ctl_fail(e, -RD_EUSAGE, "--fence names the holder of a lock, so it needs --lock");
+    } else if (code == 0) {
+        code = command_ask(ctl, inv->command, &req, answer, e);
+    }
+    admin_request_done(&req);
+    return code;
+}
+
+void render_move(const struct result *r, struct buf *out)
+{
+    const json_t *from = json_object_get(r->answer, "from"), *to = json_object_get(r->answer, "to");
+    const json_t *took = json_object_get(r->answer, "took_ms");
+
+    if (!r->inv->set[OPT_LOCK]) {
+        render_hand_over(r, out);
+        return;
+    }
+    terminal_escaped(out, r->inv->text[OPT_LOCK], strlen(r->inv->text[OPT_LOCK]));
+    if (is_same(from, to)) {
+        buf_put_str(out, " is held on ");
+        (void)place_of(to, out);
+        buf_put_str(out, " already\n");
+        return;
+    }
+    buf_put_str(out, took ? " moved from " : " is moving from ");
+    (void)place_of(from, out);
+    buf_put_str(out, " to ");
+    (void)place_of(to, out);
+    if (took) {
+        buf_printf(out, " in %s, fence %" PRIu64,
+                   human_duration_text((uint64_t)json_integer_value(took)).text,
+                   answer_number(to, "fence", 0));
+    }
+    buf_put_u8(out, '\n');
+}

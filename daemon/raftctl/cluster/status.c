@@ -1,0 +1,563 @@
+#include "raftctl/cluster/status.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/human.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/output.h"
+#include "raftctl/client/terminal.h"
+#include "raftctl/cluster/lock_state.h"
+#include "raftctl/cluster/verdict.h"
+
+#define NONE UINT64_MAX
+
+/* Append the name of a state or role. "_" becomes a blank. */
+static void put_words(struct buf *out, const char *name)
+{
+    size_t at = out->size;
+
+    terminal_safe(out, name);
+    for (; at < out->size; at++) {
+        out->data[at] = out->data[at] == '_' ? ' ' : out->data[at];
+    }
+}
+
+static bool leads_itself(const json_t *status, const json_t *leader)
+{
+    return answer_number(json_object_get(status, "node"), "id", NONE) ==
+           answer_number(leader, "id", 0);
+}
+
+static bool is_outside(const char *state)
+{
+    return strcmp(state, "unconfigured") == 0 || strcmp(state, "forming") == 0 ||
+           strcmp(state, "joining") == 0 || strcmp(state, "removed") == 0;
+}
+
+static void put_health(const json_t *status, struct buf *out)
+{
+    struct buf line = BUF_INIT;
+    struct health verdict = verdict_of(status, &line);
+
+    buf_put_str(out, "health    ");
+    verdict_put(&verdict, buf_str(&line), out);
+    buf_put_u8(out, '\n');
+    buf_done(&line);
+}
+
+/* ---- Status ---- */
+
+static void put_cluster(const json_t *status, struct buf *out)
+{
+    const json_t *cluster = json_object_get(status, "cluster");
+    const char *id = answer_text(cluster, "id");
+    const char *name = answer_text(cluster, "name");
+    const bool has_id = id && id[0], has_name = has_id && name && name[0];
+
+    terminal_printf(out, "cluster   %s%s%s\n", has_name ? name : "", has_name ? "  " : "",
+                    has_id ? id : "none");
+}
+
+static void put_bound(const json_t *node, struct buf *out)
+{
+    const char *bound = answer_text(node, "listen");
+    bool only_local = json_is_true(json_object_get(node, "only_local"));
+
+    if (bound && (only_local || strcmp(bound, answer_or_dash(node, "address")) != 0)) {
+        terminal_printf(out, "; listens on %s%s", bound,
+                        only_local ? ": no other host reaches it" : "");
+    }
+}
+
+void status_put_node(const json_t *status, struct buf *out)
+{
+    const json_t *node = json_object_get(status, "node");
+    const char *role = answer_text(status, "role");
+    const char *state = answer_or_dash(status, "state");
+
+    terminal_printf(out, "node      %" PRIu64 " %s  %s  ", answer_number(node, "id", 0),
+                    answer_or_dash(node, "name"), answer_or_dash(node, "address"));
+    put_words(out, state);
+    if (role && strcmp(role, state) != 0) {
+        buf_put_str(out, ", ");
+        put_words(out, role);
+    }
+    uint64_t uptime = answer_number(json_object_get(status, "process"), "uptime_ms", NONE);
+    if (uptime != NONE) {
+        buf_printf(out, ", up %s", human_duration_text(uptime).text);
+    }
+    put_bound(node, out);
+    buf_put_u8(out, '\n');
+    if (json_is_true(json_object_get(node, "drained"))) {
+        buf_put_str(
+            out, "drained   this member takes no locks and runs no jobs until raftctl undrain\n");
+    }
+}
+
+void status_put_leader(const json_t *status, uint64_t lease_ms, struct buf *out)
+{
+    const json_t *leader = json_object_get(status, "leader");
+
+    if (!json_is_object(leader)) {
+        buf_printf(out, "leader    none  term %" PRIu64 "\n", answer_number(status, "term", 0));
+        return;
+    }
+    terminal_printf(out, "leader    %" PRIu64 "  %s  term %" PRIu64, answer_number(leader, "id", 0),
+                    answer_or_dash(leader, "address"), answer_number(status, "term", 0));
+    if (lease_ms) {
+        buf_printf(out, ", lease %s", human_duration_text(lease_ms).text);
+    } else if (!leads_itself(status, leader) &&
+               answer_number(status, "leader_contact_ms", NONE) != NONE) {
+        buf_printf(out, ", heard %s ago",
+                   human_duration_text(answer_number(status, "leader_contact_ms", 0)).text);
+    }
+    buf_put_u8(out, '\n');
+}
+
+static void put_latency(const json_t *disk, const char *key, const char *before, struct buf *out)
+{
+    uint64_t us = answer_number(disk, key, NONE);
+
+    if (us != NONE) {
+        buf_printf(out, "%s%.1fms", before, (double)us / 1000);
+    }
+}
+
+static void put_bytes(const json_t *disk, const char *key, const char *before, struct buf *out)
+{
+    uint64_t bytes = answer_number(disk, key, NONE);
+
+    if (bytes != NONE) {
+        buf_put_str(out, before);
+        human_size(out, bytes);
+    }
+}
+
+static void put_sizes(const json_t *disk, struct buf *out)
+{
+    struct buf line = BUF_INIT;
+
+    put_bytes(disk, "state_used_bytes", ", ", &line);
+    put_bytes(disk, "state_max_bytes", " of ", &line);
+    put_bytes(disk, "log_bytes", ", log ", &line);
+    put_bytes(disk, "state_bytes", ", state ", &line);
+    if (line.size) {
+        buf_printf(out, "data      %s\n", buf_str(&line) + 2);
+    }
+    buf_done(&line);
+}
+
+static void put_keys(const json_t *status, struct buf *out)
+{
+    const json_t *history = json_object_get(status, "history");
+    uint64_t level = answer_number(status, "level", 0);
+
+    if (level > 0) {
+        /* A node that has applied nothing does not know the level of its cluster. */
+        bool is_shown = level != 2 && answer_number(status, "applied_index", 0) > 0;
+        buf_printf(out, "keys      %" PRIu64 ", leases %" PRIu64 ", watches %" PRIu64,
+                   answer_number(status, "keys", 0), answer_number(status, "key_leases", 0),
+                   answer_number(status, "key_watches", 0));
+        if (is_shown) {
+            buf_printf(out, ", level %" PRIu64, level);
+        }
+        buf_put_u8(out, '\n');
+    }
+    if (level > 1) {
+        buf_printf(out, "history   from revision %" PRIu64,
+                   answer_number(history, "oldest_revision", 0));
+        put_bytes(history, "bytes", ", ", out);
+        put_bytes(history, "max_bytes", " of ", out);
+        buf_put_u8(out, '\n');
+    }
+}
+
+void status_put_disk(const json_t *disk, struct buf *out)
+{
+    terminal_printf(out, "disk      %s", answer_or_dash(disk, "state"));
+    put_latency(disk, "log_commit_p50_us", ", commit p50 ", out);
+    put_latency(disk, "log_commit_p99_us", ", p99 ", out);
+    put_bytes(disk, "free_bytes", ", free ", out);
+    put_bytes(disk, "reserve_bytes", ", reserved ", out);
+    buf_put_u8(out, '\n');
+    put_sizes(disk, out);
+}
+
+static void put_log(const json_t *status, struct buf *out)
+{
+    const json_t *disk = json_object_get(status, "disk");
+
+    buf_printf(out,
+               "log       committed %" PRIu64 ", applied %" PRIu64 ", holds %" PRIu64 "..%" PRIu64
+               ", revision %" PRIu64 "\n",
+               answer_number(status, "commit_index", 0), answer_number(status, "applied_index", 0),
+               answer_number(status, "first_index", 0), answer_number(status, "last_index", 0),
+               answer_number(status, "revision", 0));
+    if (json_is_object(disk)) {
+        status_put_disk(disk, out);
+        put_keys(status, out);
+    }
+}
+
+static void put_days(const json_t *tls, const char *key, const char *what, struct buf *out)
+{
+    const json_t *left = json_object_get(tls, key);
+    json_int_t days = json_integer_value(left) / 86400;
+
+    if (!json_is_integer(left)) {
+        return;
+    }
+    if (json_integer_value(left) <= 0) {
+        buf_printf(out, ", %s EXPIRED", what);
+    } else {
+        buf_printf(out, ", %s expires in %" JSON_INTEGER_FORMAT " day%s", what, days,
+                   days == 1 ? "" : "s");
+    }
+}
+
+/* A new certificate helps only if the authority lasts longer. */
+static void put_renewal(const json_t *status, const json_t *tls, struct buf *out)
+{
+    enum { SOON_S = 14 * 86400 }; /* raftd warns as early */
+    const json_t *left = json_object_get(tls, "cert_expires_in_s");
+
+    if (json_is_integer(left) && json_integer_value(left) < SOON_S &&
+        json_integer_value(json_object_get(tls, "ca_expires_in_s")) >= SOON_S) {
+        buf_printf(out,
+                   "          renew it: raftctl invite %" PRIu64
+                   " --renew where the authority's key is, and raftctl join here\n",
+                   answer_number(json_object_get(status, "node"), "id", 0));
+    }
+}
+
+static void put_tls(const json_t *status, struct buf *out)
+{
+    const json_t *tls = json_object_get(status, "tls");
+
+    if (json_is_object(tls)) {
+        bool is_optional = json_is_true(json_object_get(tls, "optional"));
+        buf_put_str(out, is_optional ? "tls       optional" : "tls       on");
+        put_days(tls, "cert_expires_in_s", "certificate", out);
+        put_days(tls, "ca_expires_in_s", "authority", out);
+        buf_put_u8(out, '\n');
+        put_renewal(status, tls, out);
+    }
+}
+
+/* `tls_field` says whether the port uses TLS; NULL: it cannot. */
+static void put_port(const json_t *status, const char *name, const char *tls_field, const char *url,
+                     struct buf *out)
+{
+    const json_t *list = json_object_get(json_object_get(status, "node"), name);
+    bool https =
+        tls_field && json_is_true(json_object_get(json_object_get(status, "tls"), tls_field));
+    const char *url_host = url && strstr(url, "://") ? strstr(url, "://") + strlen("://") : url;
+
+    if (json_array_size(list) == 0) {
+        return;
+    }
+    buf_printf(out, "%-*s", STATUS_INDENT, name);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *address = json_string_value(json_array_get(list, i));
+
+        address = address ? address : "?";
+        terminal_printf(out, "%s%s%s", i ? ", " : "",
+                        https && strncmp(address, "unix:", 5) != 0 ? "https://" : "", address);
+        url = url && strcmp(url_host, address) != 0 ? url : NULL;
+    }
+    if (url) { /* it is none of the addresses */
+        terminal_printf(out, "  for clients %s", url);
+    }
+    buf_put_u8(out, '\n');
+}
+
+static void put_ports(const json_t *status, struct buf *out)
+{
+    const json_t *limits = json_object_get(status, "api_limits");
+
+    put_port(status, "http", "https", NULL, out);
+    put_port(status, "api", "api_https", answer_text(json_object_get(status, "node"), "api_url"),
+             out);
+    for (size_t i = 0; i < json_array_size(limits); i++) {
+        const json_t *limit = json_array_get(limits, i);
+
+        if (json_is_true(json_object_get(limit, "reached"))) {
+            terminal_printf(out, "          LIMIT of %" PRIu64 " reached for %s: %s",
+                            answer_number(limit, "value", 0), answer_or_dash(limit, "name"),
+                            answer_or_dash(limit, "advice"));
+            buf_put_u8(out, '\n');
+        }
+    }
+    put_port(status, "dns", NULL, NULL, out);
+}
+
+static void put_groups(const json_t *status, struct buf *out)
+{
+    const json_t *groups = json_object_get(status, "lease_cgroups");
+
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const json_t *group = json_array_get(groups, i);
+        const char *trouble = answer_text(group, "trouble");
+
+        terminal_printf(out, "cgroup    %s, leases %" PRIu64, answer_or_dash(group, "path"),
+                        answer_number(group, "leases", 0));
+        if (trouble) {
+            terminal_printf(out, "; no effect: %s", trouble);
+        }
+        buf_put_u8(out, '\n');
+    }
+}
+
+/* "yes", or for how long the member has not answered. */
+static void answers_cell(struct table *t, const json_t *member)
+{
+    const json_t *answers = json_object_get(member, "answers");
+
+    if (json_is_false(answers)) {
+        table_cell(t, "NO, for %s",
+                   human_duration_text(answer_number(member, "silent_ms", 0)).text);
+    } else {
+        table_cell(t, json_is_true(answers) ? "yes" : "-");
+    }
+}
+
+/* "learner (joins)" gets a vote when it has caught up. Other learners stay learners. */
+static const char *role_of(const json_t *member)
+{
+    const char *role = answer_or_dash(member, "role");
+    bool joins = json_is_true(json_object_get(member, "auto_promote"));
+
+    if (json_is_true(json_object_get(member, "invited"))) {
+        return "invited";
+    }
+    return joins && strcmp(role, "learner") == 0 ? "learner (joins)" : role;
+}
+
+/* The version of a member. The protocol is added if the member speaks an older one than this node,
+ * because one of the two has to be upgraded. */
+static void version_cell(struct table *t, const json_t *member, uint64_t ours)
+{
+    uint64_t protocol = answer_number(member, "protocol", NONE);
+
+    if (protocol < ours) {
+        table_cell(t, "%s (protocol %" PRIu64 ")", answer_or_dash(member, "version"), protocol);
+    } else {
+        table_cell(t, "%s", answer_or_dash(member, "version"));
+    }
+}
+
+void status_members(const json_t *status, const json_t *members, struct table *t)
+{
+    static const char *const heads[] = {"",        "ID",      "NAME", "ROLE",    "ADDRESS", "LAG",
+                                        "CONTACT", "ANSWERS", "DISK", "VERSION", NULL};
+    const json_t *node = json_object_get(status, "node");
+    uint64_t self = answer_number(node, "id", 0);
+    uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
+
+    t->right[MEMBER_ID] = t->right[MEMBER_LAG] = t->right[MEMBER_CONTACT] = true;
+    table_heads(t, heads);
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *m = json_array_get(members, i);
+        bool is_self = answer_number(m, "id", 0) == self;
+        table_cell(t, "%s", is_self ? "*" : "");
+        answer_number_cell(t, m, "id");
+        table_cell(t, "%s", answer_or_dash(m, "name"));
+        table_cell(t, "%s", answer_number(m, "id", 0) == leader ? "leader" : role_of(m));
+        table_cell(t, "%s", answer_or_dash(m, "address"));
+        answer_number_cell(t, m, "lag");
+        answer_duration_cell(t, m, "contact_ms");
+        answers_cell(t, m);
+        table_cell(t, "%s", answer_or_dash(m, "disk"));
+        version_cell(t, m, answer_number(json_object_get(node, "protocol"), "max", 0));
+    }
+}
+
+void status_put_troubles(const json_t *members, struct buf *out)
+{
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *m = json_array_get(members, i);
+        const char *trouble = answer_text(m, "trouble");
+        uint64_t id = answer_number(m, "id", 0);
+        if (json_is_true(json_object_get(m, "invited"))) {
+            terminal_printf(out,
+                            "node %" PRIu64
+                            " has not joined: run raftctl join there, start raftd, and "
+                            "let the firewall pass %s; or withdraw the invitation with raftctl "
+                            "remove-server %" PRIu64 "\n",
+                            id, answer_or_dash(m, "address"), id);
+        }
+        if (trouble) {
+            terminal_printf(out, "node %" PRIu64 ": %s\n", id, trouble);
+        }
+    }
+}
+
+/* The verdict on the cluster does not include them. */
+static void put_lock_troubles(const json_t *status, struct buf *out)
+{
+    static const char *const troubles[][2] = {{"abandoned_locks", "without a holder"},
+                                              {"stuck_locks", "stuck"},
+                                              {"flapping_locks", "flapping"},
+                                              {"no_standby_locks", "without a standby"}};
+    size_t begin = out->size;
+
+    for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        uint64_t count = answer_number(status, troubles[i][0], 0);
+        if (count) {
+            buf_printf(out, "%s%" PRIu64 " %s", out->size > begin ? ", " : "locks     ", count,
+                       troubles[i][1]);
+        }
+    }
+    buf_put_str(out, out->size > begin ? ": see raftctl locks\n" : "");
+}
+
+void render_status(const struct result *r, struct buf *out)
+{
+    bool leads = json_is_true(json_object_get(r->answer, "is_leader"));
+    const json_t *members = json_object_get(r->answer, "members");
+    size_t begin = out->size;
+
+    put_cluster(r->answer, out);
+    put_health(r->answer, out);
+    put_lock_troubles(r->answer, out);
+    status_put_node(r->answer, out);
+    status_put_leader(r->answer, leads ? answer_number(r->answer, "lease_remaining_ms", 0) : 0,
+                      out);
+    put_log(r->answer, out);
+    put_tls(r->answer, out);
+    put_ports(r->answer, out);
+    put_groups(r->answer, out);
+    if (json_is_true(json_object_get(json_object_get(r->answer, "membership"), "pending"))) {
+        buf_put_str(out, "change    a membership change is not committed yet\n");
+    }
+    terminal_wrap(out, begin, STATUS_INDENT, terminal_columns());
+    if (json_array_size(members)) {
+        buf_put_u8(out, '\n');
+        struct table t = {.width_max = terminal_columns(),
+                          .spare = {MEMBER_CONTACT, MEMBER_VERSION, MEMBER_LAG}};
+        status_members(r->answer, members, &t);
+        table_end(&t, out);
+        begin = out->size;
+        status_put_troubles(members, out);
+        terminal_wrap(out, begin, 2, terminal_columns());
+    }
+}
+
+/* ---- Members ---- */
+
+void render_members(const struct result *r, struct buf *out)
+{
+    const json_t *members = json_object_get(r->answer, "members");
+    static const char *const heads[] = {"ID",  "NAME",    "ROLE", "ADDRESS",
+                                        "URI", "ANSWERS", "DISK", NULL};
+    struct table t = {.width_max = terminal_columns()};
+
+    if (json_array_size(members) == 0) {
+        ctl_note(r->ctl, "no members: this node is in no cluster yet");
+        return;
+    }
+    t.right[0] = true;
+    table_heads(&t, heads);
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *m = json_array_get(members, i);
+        answer_number_cell(&t, m, "id");
+        table_cell(&t, "%s", answer_or_dash(m, "name"));
+        table_cell(&t, "%s", role_of(m));
+        table_cell(&t, "%s", answer_or_dash(m, "address"));
+        table_cell(&t, "%s", answer_or_dash(m, "uri"));
+        answers_cell(&t, m);
+        table_cell(&t, "%s", answer_or_dash(m, "disk"));
+    }
+    table_end(&t, out);
+    if (json_is_true(json_object_get(r->answer, "pending"))) {
+        ctl_note(r->ctl, "a membership change is not committed yet");
+    }
+}
+
+/* ---- Leader, watch ---- */
+
+static void put_leader_words(const json_t *answer, struct buf *out)
+{
+    const json_t *leader = json_object_get(answer, "leader");
+    const char *uri = answer_text(leader, "uri");
+
+    if (!json_is_object(leader)) {
+        buf_put_str(out, "no leader");
+        return;
+    }
+    terminal_printf(out, "leader %" PRIu64 "  %s", answer_number(leader, "id", 0),
+                    answer_or_dash(leader, "address"));
+    if (uri && uri[0]) {
+        terminal_printf(out, "  %s", uri);
+    }
+}
+
+void render_leader(const struct result *r, struct buf *out)
+{
+    if (lock_state_is(r->answer)) {
+        lock_state_put(r->answer, out);
+        buf_put_u8(out, '\n');
+        return;
+    }
+    put_leader_words(r->answer, out);
+    buf_printf(out, "  term %" PRIu64 "\n", answer_number(r->answer, "term", 0));
+}
+
+void render_is_leader(const struct result *r, struct buf *out)
+{
+    if (!json_is_true(json_object_get(r->answer, "is_leader"))) {
+        terminal_printf(out, "%s%s\n", lock_state_is(r->answer) ? "no, " : "no",
+                        lock_state_is(r->answer) ? answer_or_dash(r->answer, "reason") : "");
+        return;
+    }
+    buf_printf(out, "yes, fence %" PRIu64, answer_number(r->answer, "fence", 0));
+    if (!lock_state_is(r->answer)) {
+        buf_printf(out, ", for another %s",
+                   human_duration_text(answer_number(r->answer, "lease_remaining_ms", 0)).text);
+    }
+    buf_put_str(out, "\n");
+}
+
+void render_watch(const json_t *answer, struct buf *out)
+{
+    uint64_t lease = answer_number(answer, "lease_remaining_ms", 0);
+
+    if (lock_state_is(answer)) {
+        lock_state_put(answer, out);
+        buf_put_u8(out, '\n');
+        return;
+    }
+    buf_printf(out, "term %" PRIu64 "  ", answer_number(answer, "term", 0));
+    put_leader_words(answer, out);
+    buf_put_str(out, "  this node: ");
+    put_words(out, answer_or_dash(answer, "state"));
+    if (lease) {
+        buf_printf(out, ", lease %s", human_duration_text(lease).text);
+    }
+    buf_put_u8(out, '\n');
+}
+
+void render_where(const json_t *answer, struct buf *out)
+{
+    const json_t *leader = json_object_get(answer, "leader");
+
+    if (lock_state_is(answer)) {
+        terminal_safe(out, answer_or_dash(answer, "reason"));
+        return;
+    }
+    buf_put_str(out, "this node is ");
+    put_words(out, answer_or_dash(answer, "state"));
+    buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));
+    if (json_is_object(leader)) {
+        buf_printf(out, "node %" PRIu64 " leads", answer_number(leader, "id", 0));
+    } else {
+        const char *reason = answer_text(answer, "reason");
+
+        buf_put_str(out, "no leader is known");
+        /* Other reasons contain times, which are out of date here. */
+        if (reason && reason[0] && is_outside(answer_or_dash(answer, "state"))) {
+            terminal_printf(out, ": %s", reason);
+        }
+    }
+}

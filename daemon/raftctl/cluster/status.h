@@ -1,0 +1,42 @@
+/* status.h - the answers that show the cluster, as text: status, members, leader, is-leader, watch.
+ * Fields that raftd did not send are left out or shown as "-". Threads: any. */
+#ifndef RAFTD_RAFTCTL_CLUSTER_STATUS_H
+#define RAFTD_RAFTCTL_CLUSTER_STATUS_H
+
+#include "raftctl/client/command.h"
+#include "raftctl/client/terminal.h"
+
+render_fn render_status, render_members, render_leader, render_is_leader;
+
+/* One line of `watch`, with its newline. */
+void render_watch(const json_t *answer, struct buf *out);
+
+/* The same as part of a sentence: "this node is follower in term 7, node 1 leads". */
+void render_where(const json_t *answer, struct buf *out);
+
+/* ---- The parts of `status` that `top` shows, too. Each appends whole lines. ---- */
+
+enum { STATUS_INDENT = 10 }; /* the column in which the text behind a label begins */
+
+void status_put_node(const json_t *status, struct buf *out);
+void status_put_leader(const json_t *status, uint64_t lease_ms /* 0: unknown */, struct buf *out);
+void status_put_disk(const json_t *disk, struct buf *out);
+
+/* Why members are not connected. These sentences are too long for the table. */
+void status_put_troubles(const json_t *members, struct buf *out);
+
+/* Fill an empty table with these members. The caller decides which columns it may lose. */
+enum {
+    MEMBER_ID = 1,
+    MEMBER_NAME,
+    MEMBER_ROLE,
+    MEMBER_ADDRESS,
+    MEMBER_LAG,
+    MEMBER_CONTACT,
+    MEMBER_ANSWERS,
+    MEMBER_DISK,
+    MEMBER_VERSION,
+};
+void status_members(const json_t *status, const json_t *members, struct table *t);
+
+#endif

@@ -1,0 +1,203 @@
+#include "raftctl/cluster/verdict.h"
+
+#include <string.h>
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/client/output.h"
+#include "raftctl/client/terminal.h"
+
+enum {
+    MEMBERS_MAX = 31,
+    /* An older raftd reports when a member last answered, but not the election timeout. */
+    SILENT_MS = 3000,
+};
+
+/* ---- An older raftd ---- */
+
+static uint32_t take_members(const json_t *status, struct health_member *out)
+{
+    const json_t *members = json_object_get(status, "members");
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(members) && count < MEMBERS_MAX; i++) {
+        const json_t *m = json_array_get(members, i);
+        uint64_t contact_ms = answer_number(m, "contact_ms", HEALTH_UNKNOWN);
+        out[count++] = (struct health_member){
+            .id = answer_number(m, "id", 0),
+            .name = answer_text(m, "name"),
+            .answers = contact_ms == HEALTH_UNKNOWN || contact_ms < SILENT_MS,
+            .silent_ms = contact_ms,
+        };
+    }
+    return count;
+}
+
+/* An older follower counts open connections, and a stopped process keeps its own. So the members
+ * that have answered lately are counted, too, and the lower number is used. */
+static uint64_t reachable_voters(const json_t *status, uint64_t told)
+{
+    const json_t *members = json_object_get(status, "members");
+    uint64_t answer = 0;
+
+    if (told == HEALTH_UNKNOWN) {
+        return told;
+    }
+    ANSWER_FOREACH (m, members) {
+        answer += answer_is(m, "role", "voter") && answer_number(m, "contact_ms", 0) < SILENT_MS;
+    }
+    return json_array_size(members) && answer < told ? answer : told;
+}
+
+static bool leadership_moves(const json_t *status, const char *state)
+{
+    uint64_t leader = answer_number(json_object_get(status, "leader"), "id", 0);
+    bool leads = strcmp(state, "leader") == 0 &&
+                 answer_number(json_object_get(status, "node"), "id", HEALTH_UNKNOWN) == leader;
+
+    return strcmp(state, "handing_over") == 0 || (leads && !answer_says(status, "is_leader"));
+}
+
+static struct health judge(const json_t *status, struct buf *line)
+{
+    const json_t *quorum = json_object_get(status, "quorum");
+    const json_t *disk = json_object_get(status, "disk");
+    const char *state = answer_text(status, "state");
+    struct health_member members[MEMBERS_MAX];
+    struct health_facts f = {
+        .self = answer_number(json_object_get(status, "node"), "id", 0),
+        .state = state ? state : "",
+        .reason = answer_text(status, "reason"),
+        .leader_known = json_is_object(json_object_get(status, "leader")),
+        .moves = state && leadership_moves(status, state),
+        .voters = answer_number(quorum, "voters", HEALTH_UNKNOWN),
+        .need = answer_number(quorum, "need", HEALTH_UNKNOWN),
+        .reachable = reachable_voters(status, answer_number(quorum, "reachable", HEALTH_UNKNOWN)),
+        .disk = answer_text(disk, "state"),
+        .free_bytes = answer_number(disk, "free_bytes", HEALTH_UNKNOWN),
+        .reserve_bytes = answer_number(disk, "reserve_bytes", HEALTH_UNKNOWN),
+        .members = members,
+    };
+
+    f.members_count = take_members(status, members);
+    return health_judge(&f, line);
+}
+
+/* ---- The verdict ---- */
+
+struct health verdict_of(const json_t *status, struct buf *line)
+{
+    const json_t *told = json_object_get(status, "health");
+    struct health h = {.tolerates = answer_number(told, "tolerates", 0)};
+    for (h.status = HEALTH_HEALTHY; h.status < HEALTH_STATUS_COUNT; h.status++) {
+        if (answer_is(told, "status", health_status_name(h.status))) {
+            const char *summary = answer_text(told, "summary");
+            buf_put_str(line, summary ? summary : health_status_name(h.status));
+            return h;
+        }
+    }
+    return judge(status, line);
+}
+
+static const char red[] = "\x1b[31m";
+static const char yellow[] = "\x1b[33m";
+
+static void put_coloured(const char *colour, const char *text, struct buf *out)
+{
+    bool coloured = colour && terminal_has_colour();
+
+    buf_put_str(out, coloured ? colour : "");
+    terminal_safe(out, text);
+    buf_put_str(out, coloured ? "\x1b[0m" : "");
+}
+
+void verdict_put(const struct health *h, const char *line, struct buf *out)
+{
+    static const char *const colours[HEALTH_STATUS_COUNT] = {[HEALTH_FRAGILE] = yellow,
+                                                             [HEALTH_DEGRADED] = yellow,
+                                                             [HEALTH_NO_LEADER] = red,
+                                                             [HEALTH_NO_QUORUM] = red};
+
+    put_coloured(colours[h->status], line, out);
+}
+
+/* ---- health ---- */
+
+/* Frees `out`. */
+static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
+{
+    buf_put_u8(out, '\n');
+    terminal_wrap(out, 0, 2, ctl->json ? 0 : terminal_columns());
+    return ctl_print(out, e);
+}
+
+/* With --tolerates N a degraded cluster is good enough if it tolerates N failures. */
+static bool is_good(const struct invocation *inv, const struct health *h)
+{
+    if (!inv->set[OPT_TOLERATES]) {
+        return h->status == HEALTH_HEALTHY;
+    }
+    return h->status <= HEALTH_DEGRADED && h->tolerates >= inv->number[OPT_TOLERATES];
+}
+
+/* A verdict that raftctl has made, in the form of raftd's. */
+static void put_own_json(const char *name, const char *summary, uint64_t tolerates, struct buf *out)
+{
+    ctl_put_new_json(json_pack("{s:s, s:s, s:I, s:n, s:n}", "status", name, "summary", summary,
+                               "tolerates", (json_int_t)tolerates, "told_by", "age_ms"),
+                     out);
+}
+
+static int print(const struct ctl *ctl, const struct invocation *inv, const json_t *status,
+                 struct ctl_error *e)
+{
+    struct buf line = BUF_INIT;
+    struct buf out = BUF_INIT;
+    struct health h = verdict_of(status, &line);
+    const json_t *told = json_object_get(status, "health");
+
+    if (ctl->json && json_is_object(told)) {
+        ctl_put_json(told, &out);
+    } else if (ctl->json) {
+        put_own_json(health_status_name(h.status), buf_str(&line), h.tolerates, &out);
+    } else {
+        verdict_put(&h, buf_str(&line), &out);
+    }
+    int code = write_wrapped(ctl, &out, e);
+    buf_done(&line);
+    return code ? code : !is_good(inv, &h);
+}
+
+/* Print a verdict also if no answer came, because scripts and containers read only that. */
+static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, struct ctl_error *e)
+{
+    const char *name = ctl_code_name(why->code);
+    struct buf out = BUF_INIT;
+
+    if (ctl->json) {
+        put_own_json(name, why->message, 0, &out);
+    } else {
+        put_coloured(red, name, &out);
+        terminal_printf(&out, ": %s", why->message);
+    }
+    int code = write_wrapped(ctl, &out, e);
+    return code ? code : 1;
+}
+
+int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+    struct ctl_error why = {0};
+    struct buf answer = BUF_INIT;
+
+    if (command_ask(ctl, command_find(ctl->commands, "status"), &req, &answer, &why)) {
+        return print_unanswered(ctl, &why, e);
+    }
+    json_t *json = answer_parse(&answer);
+    int code = json ? print(ctl, inv, json, e) : command_unreadable(ctl, e);
+    json_decref(json);
+    buf_done(&answer);
+    return code;
+}

@@ -1,0 +1,18 @@
+/* verdict.h - is the cluster healthy: a line of `status`, and the command `health`. Threads:
+ * one. */
+#ifndef RAFTD_RAFTCTL_CLUSTER_VERDICT_H
+#define RAFTD_RAFTCTL_CLUSTER_VERDICT_H
+
+#include "health/health.h"
+#include "raftctl/client/command.h"
+
+/* The verdict in an answer to `status`. Its sentence is appended to `line`. An older raftd sends no
+ * verdict: then it is made here from the other fields. */
+struct health verdict_of(const json_t *status, struct buf *line);
+
+/* Append the sentence of a verdict, in colour if the terminal has colours. */
+void verdict_put(const struct health *h, const char *line, struct buf *out);
+
+run_fn health_run;
+
+#endif

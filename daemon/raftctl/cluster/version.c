@@ -1,0 +1,30 @@
+#include "raftctl/cluster/commands.h"
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/output.h"
+
+enum { PATIENCE_MS = 1000 }; /* without --timeout */
+
+int version_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const struct admin_request req = {.timeout_ms = inv->set[OPT_TIMEOUT] ? 0 : PATIENCE_MS};
+    struct ctl_error why = {0};
+    struct buf out = BUF_INIT;
+    json_t *status = command_query(ctl, "status", req, &why);
+    const char *running = answer_text(status, "version");
+
+    if (ctl->json) {
+        ctl_put_new_json(json_pack("{s:s, s:s?}", "raftctl", RAFTD_VERSION, "raftd", running),
+                         &out);
+    } else {
+        buf_printf(&out, "raftctl " RAFTD_VERSION "%s", running ? "\nraftd " : "");
+        terminal_safe(&out, running ? running : "");
+    }
+    int code = ctl_print_line(&out, e);
+    if (!status) {
+        ctl_note(ctl, "the version of raftd is not known: %s", why.message);
+    }
+    json_decref(status);
+    return code;
+}

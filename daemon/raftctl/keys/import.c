@@ -1,0 +1,356 @@
+/* A put without a lease would take the lease from a key. So each key is read first, and written only
+ * if its revision is still the same. Every release of raftd can do that. */
+#include "raftctl/keys/commands.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/client/output.h"
+#include "raftctl/keys/key_json.h"
+#include "raftctl/keys/key_text.h"
+#include "raftctl/keys/leases.h"
+#include "raftctl/keys/pipeline.h"
+#include "state/state.h"
+
+const char import_details[] =
+    "Reads FILE, or standard input if FILE is - or missing. It has the text of export, or JSON: "
+    "that of list, export or get with --json, of etcdctl get -w json, or of etcd's gateway. "
+    "Several JSON documents may follow each other. Keys that are not in the file stay as they "
+    "are, and so do keys that have a lease.\n\n"
+    "In JSON, keys with a lease are skipped, and a note names them. Keys of export --leased become "
+    "permanent, but those of locks are skipped. In the text these are ignored: blanks and one pair "
+    "of quotes around keys and values, empty lines, and lines that begin with #.\n\n"
+    "Nothing is imported if a part of the file cannot be read. The same holds, unless --force is "
+    "given, if FILE is empty, a key or value is too large, a list was cut by --limit, no key in a "
+    "list of etcd "
+    "has a value, or the keys exceed the quota.";
+
+enum {
+    ROUNDS_MAX = 100, /* of reading and writing, for keys that another client changes */
+    TELL_EVERY = 500, /* answers */
+};
+
+struct import {
+    struct ctl *ctl;
+    struct key_list list;
+    struct buf key;
+    uint32_t answered; /* items of this pass */
+    int64_t growth;    /* of the state, as the quota counts it */
+    uint64_t imported, revision;
+    struct progress progress;
+};
+
+/* ---- The file ---- */
+
+struct lines {
+    struct key_list *list;
+    struct buf key, value;
+    struct buf lease; /* that the last comment has named */
+    uint64_t number;
+};
+
+static int read_line(struct lines *l, const char *text, size_t size, struct ctl_error *e)
+{
+    const char *why = NULL;
+    int found = key_text_read(text, size, &l->key, &l->value, &why);
+
+    if (found < 0) {
+        (void)ctl_fail(
+            e, found, "line %" PRIu64 ": %s; nothing was imported%s", l->number, why,
+            l->list->count ? "" : ". JSON, as from etcdctl get -w json, has to begin with { or [");
+        e->line = l->number;
+        return found;
+    }
+    if (found == 0) {
+        key_text_read_lease(text, size, &l->lease);
+        return 0;
+    }
+    /* Without its lease, it would block an election of etcd for ever. */
+    if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
+        key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
+        return 0;
+    }
+    return key_list_add(l->list, &l->key, &l->value, l->number, e);
+}
+
+static int read_lines(const char *at, size_t size, struct key_list *out, struct ctl_error *e)
+{
+    const char *end = at + size;
+    const char end_of_line = memchr(at, '\n', size) ? '\n' : '\r'; /* files of old Macs */
+    struct lines l = {.list = out};
+    int code = 0;
+
+    if (size >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
+        at += 3; /* the byte order mark of some editors */
+    }
+    while (code == 0 && at < end) {
+        const char *newline = memchr(at, end_of_line, (size_t)(end - at));
+        const char *stop = newline ? newline : end;
+        l.number++;
+        code = read_line(&l, at, (size_t)(stop - at), e);
+        at = stop + 1;
+    }
+    buf_done(&l.key);
+    buf_done(&l.value);
+    buf_done(&l.lease);
+    return code;
+}
+
+/* 0, or -errno. The file takes the place of standard input. */
+static int read_all(const char *path, struct buf *out)
+{
+    if (path) {
+        const int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0 || dup2(fd, STDIN_FILENO) < 0) {
+            return -errno;
+        }
+        (void)close(fd);
+    }
+    return ctl_read(out, SIZE_MAX);
+}
+
+/* `path` is NULL for standard input. */
+static int read_file(const char *path, struct key_list *out, struct ctl_error *e)
+{
+    const char *name = path ? path : "standard input";
+    struct buf in = BUF_INIT;
+    int code = read_all(path, &in);
+    const char *text = buf_str(&in);
+
+    if (code) {
+        code = ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot read %s: %s",
+                        name, err_text(code));
+    } else if (memchr(text, 0, in.size)) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s holds a NUL byte: save the file as UTF-8, and not compressed. A backup "
+                        "needs raftctl restore, and a snapshot of etcd cannot be read",
+                        name);
+    } else if (path && in.size == 0 && !out->force) {
+        code = ctl_fail(e, -RD_EINVALID,
+                        "%s is empty: check that the command that wrote it has succeeded", path);
+    } else {
+        code = (key_json_is(text, in.size) ? key_json_read : read_lines)(text, in.size, out, e);
+    }
+    buf_done(&in);
+    return code;
+}
+
+/* ---- Answers ---- */
+
+static struct key_item *next_answered(struct import *i, const char *step)
+{
+    struct buf words = BUF_INIT, shown = BUF_INIT;
+
+    if (i->answered % TELL_EVERY == 0) {
+        buf_printf(&words, "import: %s %" PRIu32 " of %" PRIu32 " keys ...", step, i->answered,
+                   i->list.count);
+        progress_await(&i->progress, buf_str(&words));
+        progress_tick(&i->progress, mono_now_ms(), &shown);
+        ctl_say(&shown);
+        buf_done(&words);
+    }
+    return &i->list.items[i->answered++];
+}
+
+/* A cluster may refuse all long keys. So one of them is written alone, before any other key. */
+static bool goes_alone(const struct import *i, const struct key_item *item)
+{
+    return i->imported == 0 && item == i->list.items && item->key->size > STATE_SHORT_KEY_MAX;
+}
+
+static int fail_at(const struct import *i, const struct key_item *item, struct ctl_error *e)
+{
+    (void)ctl_fail(e, e->code, "%s. %s: correct this and repeat the command", e->message,
+                   goes_alone(i, item) ? "No other key was imported"
+                                       : "Other keys may have been imported");
+    return key_list_blame(&i->list, item, e);
+}
+
+/* The list begins with the key itself, if it exists. */
+static int take_read(void *import, int failed, struct buf *text, struct ctl_error *e)
+{
+    struct import *i = import;
+    struct key_item *item = next_answered(i, "checked");
+
+    if (failed) {
+        (void)pipeline_error(failed, text, e);
+        e->line = 0; /* the reason is the cluster, and not this key */
+        return i->imported ? fail_at(i, item, e) : failed;
+    }
+    json_t *answer = answer_parse(text);
+    const json_t *first = json_array_get(json_object_get(answer, "kvs"), 0);
+    const int64_t size = (int64_t)item->value->size;
+    i->key.size = 0;
+    bool exists = answer_bytes(first, "key", &i->key) && i->key.size == item->key->size;
+
+    item->revision = exists ? answer_number(first, "mod_revision", 0) : 0;
+    if (!exists) {
+        i->growth += (int64_t)item->key->size + size + STATE_KEY_COST;
+    } else if (answer_text(first, "lease")) {
+        key_list_skip_leased(&i->list, item->key->data, item->key->size, item->times);
+        item->times = 0;
+    } else {
+        i->growth += size - (int64_t)answer_number(first, "size", (uint64_t)size);
+    }
+    json_decref(answer);
+    return 0;
+}
+
+static int take_written(void *import, int failed, struct buf *text, struct ctl_error *e)
+{
+    struct import *i = import;
+    struct key_item *item = next_answered(i, "wrote");
+
+    if (failed == -RD_ECONFLICT) {
+        return 0;
+    }
+    if (failed) {
+        (void)pipeline_error(failed, text, e);
+        return fail_at(i, item, e);
+    }
+    json_t *answer = answer_parse(text);
+    uint64_t revision = answer_number(answer, "revision", 0);
+
+    i->revision = revision > i->revision ? revision : i->revision;
+    i->imported += item->times;
+    item->times = 0;
+    json_decref(answer);
+    return 0;
+}
+
+/* ---- Reading and writing the keys ---- */
+
+static int ask(struct pipeline *p, const struct key_item *item, bool writes, struct ctl_error *e)
+{
+    struct admin_request req = writes ? (struct admin_request){.value = blob_ref(item->value),
+                                                               .if_revision_set = true,
+                                                               .if_revision = item->revision}
+                                      : (struct admin_request){.limit = 1, .keys_only = true};
+
+    req.key = blob_ref(item->key);
+    return pipeline_ask(p, writes ? "put" : "list", &req, e);
+}
+
+static int pass(struct import *i, bool writes, struct ctl_error *e)
+{
+    struct pipeline *p = pipeline_new(i->ctl, writes ? take_written : take_read, i);
+    int code = 0;
+
+    i->answered = 0;
+    for (uint32_t k = 0; code == 0 && k < i->list.count; k++) {
+        code = ask(p, &i->list.items[k], writes, e);
+        code = code == 0 && goes_alone(i, &i->list.items[k]) ? pipeline_drain(p, e) : code;
+    }
+    code = code ? code : pipeline_drain(p, e);
+    pipeline_free(p);
+    key_list_drop_finished(&i->list);
+    return code;
+}
+
+/* An older raftd does not report its quota. */
+static int check_quota(const struct import *i, struct ctl_error *e)
+{
+    json_t *status = command_query(i->ctl, "status", (struct admin_request){0}, e);
+
+    if (!status) {
+        return e->code;
+    }
+    const json_t *disk = json_object_get(status, "disk");
+    const uint64_t quota = answer_number(disk, "state_max_bytes", UINT64_MAX);
+    const uint64_t needed = answer_number(disk, "state_used_bytes", 0) + (uint64_t)i->growth;
+
+    json_decref(status);
+    return needed <= quota ? 0
+                           : ctl_fail(e, -RD_ENO_SPACE,
+                                      "the state would have %" PRIu64
+                                      " bytes, and storage.state_max_bytes is %" PRIu64
+                                      "; nothing was imported. Raise the quota on all nodes",
+                                      needed, quota);
+}
+
+static void begin_with_a_long_key(struct key_list *list)
+{
+    for (uint32_t k = 0; k < list->count; k++) {
+        const struct key_item item = list->items[k];
+
+        if (item.key->size > STATE_SHORT_KEY_MAX) {
+            list->items[k] = list->items[0];
+            list->items[0] = item;
+            return;
+        }
+    }
+}
+
+/* Only the last item of a key is written, because a write that is repeated could overtake it. */
+static int write_all(struct import *i, struct ctl_error *e)
+{
+    struct buf words = BUF_INIT;
+    int code = 0;
+
+    key_list_drop_repeated(&i->list);
+    begin_with_a_long_key(&i->list);
+    for (int round = 0; code == 0 && i->list.count && round < ROUNDS_MAX; round++) {
+        code = pass(i, false, e);
+        if (code == 0 && round == 0 && i->growth > 0 && !i->list.force) {
+            code = check_quota(i, e);
+        }
+        code = code ? code : pass(i, true, e);
+    }
+    progress_end(&i->progress, &words);
+    ctl_say(&words);
+    if (code == 0 && i->list.count) {
+        (void)ctl_fail(e, -RD_ECONFLICT, "another client changes this key all the time");
+        code = fail_at(i, &i->list.items[0], e);
+    }
+    return code;
+}
+
+/* ---- The command ---- */
+
+static int print_result(struct import *i, struct ctl_error *e)
+{
+    const uint64_t leased = i->list.leased, skipped = leased + i->list.unfit;
+
+    if (i->ctl->json) {
+        return ctl_printf(
+            e, "{\"imported\":%" PRIu64 ",\"skipped\":%" PRIu64 ",\"revision\":%" PRIu64 "}\n",
+            i->imported, skipped, i->revision);
+    }
+    if (leased) {
+        ctl_note(i->ctl,
+                 "skipped %" PRIu64 " key%s with a lease or of a lock: %s. The client with the "
+                 "lease writes such a key, or put --lease does",
+                 leased, leased == 1 ? "" : "s", buf_str(&i->list.leased_names));
+    } else if (i->imported + skipped == 0) {
+        ctl_note(i->ctl, "the input has no keys; if it came through a pipe, check that the command "
+                         "before it has succeeded");
+    }
+    return ctl_printf(e, "imported %" PRIu64 ", revision %" PRIu64 "\n", i->imported, i->revision);
+}
+
+int import_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const char *path = inv->args_count && strcmp(inv->args[0], "-") != 0 ? inv->args[0] : NULL;
+    struct import i = {.ctl = ctl, .list.force = inv->set[OPT_FORCE]};
+
+    if (path && !path[0]) {
+        return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
+    }
+    if (!path && isatty(STDIN_FILENO)) {
+        ctl_note(ctl, "type lines of KEY, a tab, VALUE, and then ^D");
+    }
+    int code = read_file(path, &i.list, e);
+    progress_begin(&i.progress, command_style(ctl, inv->command), mono_now_ms());
+    code = code ? code : write_all(&i, e);
+    code = code ? code : print_result(&i, e);
+    key_list_done(&i.list);
+    buf_done(&i.key);
+    return code;
+}

@@ -1,0 +1,150 @@
+#include "raftctl/keys/key_list.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "raftctl/client/output.h"
+#include "raftctl/client/terminal.h"
+#include "state/own.h"
+
+enum { NAMES_MAX = 5, NAME_SIZE_MAX = 100 }; /* in messages */
+
+static void put_name(const void *key, size_t size, struct buf *out)
+{
+    terminal_escaped(out, key, size > NAME_SIZE_MAX ? NAME_SIZE_MAX : size);
+    buf_put_str(out, size > NAME_SIZE_MAX ? "..." : "");
+}
+
+int key_list_blame(const struct key_list *l, const struct key_item *item, struct ctl_error *e)
+{
+    struct buf name = BUF_INIT;
+
+    if (l->is_json) {
+        put_name(item->key->data, item->key->size, &name);
+        (void)ctl_fail(e, e->code, "key '%s': %s", buf_str(&name), e->message);
+    } else {
+        (void)ctl_fail(e, e->code, "line %" PRIu64 ": %s", item->place, e->message);
+        e->line = item->place;
+    }
+    buf_done(&name);
+    return e->code;
+}
+
+static int check(const struct buf *key, const struct buf *value, struct ctl_error *e)
+{
+    if (key->size == 0 || key->size > STATE_KEY_MAX) {
+        return ctl_fail(e, -RD_EINVALID, "a key has 1 to %d bytes, not %zu", STATE_KEY_MAX,
+                        key->size);
+    }
+    if (value->size > STATE_VALUE_MAX) {
+        return ctl_fail(e, -RD_ETOO_LARGE, "a value has at most 1 MiB, not %zu bytes", value->size);
+    }
+    if (own_is_key(key->data, key->size)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "keys that begin with a zero byte and raftd/ are reserved");
+    }
+    return 0;
+}
+
+static void item_done(const struct key_item *item)
+{
+    blob_unref(item->key);
+    blob_unref(item->value);
+}
+
+int key_list_add(struct key_list *l, const struct buf *key, const struct buf *value, uint64_t place,
+                 struct ctl_error *e)
+{
+    const struct key_item item = {.key = blob_copy(key->data, key->size),
+                                  .value = blob_copy(value->data, value->size),
+                                  .place = place,
+                                  .times = 1};
+    const int code = check(key, value, e) ? key_list_blame(l, &item, e) : 0;
+
+    if (code == 0) {
+        l->items = mem_grow(l->items, l->count, &l->capacity, sizeof *l->items);
+        l->items[l->count++] = item;
+        return 0;
+    }
+    item_done(&item);
+    if (l->force) {
+        ctl_warn("import", "skipped %s", e->message);
+        l->unfit++;
+        return 0;
+    }
+    (void)ctl_fail(e, code, "%s; nothing was imported. --force skips such keys", e->message);
+    e->line = l->is_json ? 0 : place;
+    return code;
+}
+
+void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, uint64_t times)
+{
+    if (l->leased < NAMES_MAX) {
+        buf_put_str(&l->leased_names, l->leased ? ", " : "");
+        put_name(key, key_size, &l->leased_names);
+    } else if (l->leased == NAMES_MAX) {
+        buf_put_str(&l->leased_names, ", ...");
+    }
+    l->leased += times;
+}
+
+/* ---- Dropping items ---- */
+
+static int key_order(const struct blob *a, const struct blob *b)
+{
+    return span_order(a->data, a->size, b->data, b->size);
+}
+
+static int by_place(const void *left, const void *right)
+{
+    const struct key_item *a = left, *b = right;
+
+    return (a->place > b->place) - (a->place < b->place);
+}
+
+static int by_key(const void *left, const void *right)
+{
+    const struct key_item *a = left, *b = right;
+    int order = key_order(a->key, b->key);
+
+    return order ? order : by_place(a, b);
+}
+
+void key_list_drop_finished(struct key_list *l)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t k = 0; k < l->count; k++) {
+        if (l->items[k].times) {
+            l->items[kept++] = l->items[k];
+        } else {
+            item_done(&l->items[k]);
+        }
+    }
+    l->count = kept;
+}
+
+void key_list_drop_repeated(struct key_list *l)
+{
+    if (l->count < 2) {
+        return;
+    }
+    qsort(l->items, l->count, sizeof *l->items, by_key);
+    for (struct key_item *item = l->items + 1; item < l->items + l->count; item++) {
+        if (key_order(item[-1].key, item->key) == 0) {
+            item->times += item[-1].times;
+            item[-1].times = 0;
+        }
+    }
+    qsort(l->items, l->count, sizeof *l->items, by_place);
+    key_list_drop_finished(l);
+}
+
+void key_list_done(struct key_list *l)
+{
+    for (uint32_t k = 0; k < l->count; k++) {
+        item_done(&l->items[k]);
+    }
+    mem_free(l->items);
+    buf_done(&l->leased_names);
+}

@@ -1,0 +1,39 @@
+/* key_list.h - the keys of a file that `import` has read. Threads: one. */
+#ifndef RAFTD_RAFTCTL_KEYS_KEY_LIST_H
+#define RAFTD_RAFTCTL_KEYS_KEY_LIST_H
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "raftctl/client/error.h"
+
+struct key_item {
+    struct blob *key, *value;
+    uint64_t place;    /* its line; in JSON, its number among the keys */
+    uint64_t times;    /* that the file has this key; 0: nothing more is to be done for it */
+    uint64_t revision; /* at which the key was last changed; 0: it is absent */
+};
+
+struct key_list {
+    bool force; /* what cannot be stored is left out with a warning, instead of an error */
+    bool is_json;
+    struct key_item *items;
+    uint32_t count, capacity;
+    uint64_t unfit;          /* keys that were left out because of `force` */
+    uint64_t leased;         /* keys that were left out because of a lease */
+    struct buf leased_names; /* the first of those, for a note */
+};
+
+/* Adds a copy, if raftd can store it. 0, or a negative code and the error. */
+int key_list_add(struct key_list *l, const struct buf *key, const struct buf *value, uint64_t place,
+                 struct ctl_error *e);
+void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, uint64_t times);
+
+/* Puts "line 3: " before the message, or in JSON "key 'a/b': ". Returns e->code. */
+int key_list_blame(const struct key_list *l, const struct key_item *item, struct ctl_error *e);
+
+/* Keeps only the last item of each key. */
+void key_list_drop_repeated(struct key_list *l);
+void key_list_drop_finished(struct key_list *l);
+void key_list_done(struct key_list *l);
+
+#endif

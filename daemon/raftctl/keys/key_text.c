@@ -1,0 +1,164 @@
+#include "raftctl/keys/key_text.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "raftctl/client/terminal.h"
+
+const char key_text_head[] =
+    "# KEY, a tab, VALUE. \\n is a newline, \\t a tab, \\\\ a backslash, \\xHH any byte.\n"
+    "# Quotes around a text are removed; \"\" is an empty one. For `raftctl import`.\n";
+
+static const char lease_comment[] = "# lease ";
+
+/* ---- Writing ---- */
+
+/* Escape the first and last character if they would be read as something else. */
+static void put_text(const struct buf *text, bool escape_first, struct buf *out)
+{
+    const uint8_t *data = text->data;
+    size_t size = text->size;
+    const bool escape_last = size > escape_first && data[size - 1] == ' ';
+
+    if (escape_first) {
+        buf_printf(out, "\\x%02x", *data++);
+        size--;
+    }
+    terminal_escaped(out, data, size - escape_last);
+    buf_put_str(out, escape_last ? "\\x20" : "");
+}
+
+static bool begins_with(const struct buf *text, const char *bytes)
+{
+    return text->size && text->data[0] && strchr(bytes, text->data[0]);
+}
+
+void key_text_put(const struct buf *key, const struct buf *value, struct buf *out)
+{
+    put_text(key, begins_with(key, " #\""), out);
+    buf_put_u8(out, '\t');
+    if (value->size) {
+        put_text(value, begins_with(value, " \""), out);
+    } else {
+        buf_put_str(out, "\"\"");
+    }
+    buf_put_u8(out, '\n');
+}
+
+void key_text_put_lease(const char *lease, struct buf *out)
+{
+    if (lease) {
+        buf_printf(out, "%s%s\n", lease_comment, lease);
+    }
+}
+
+/* ---- Reading ---- */
+
+struct piece {
+    const char *at, *end;
+};
+
+static struct piece trim(const char *at, const char *end)
+{
+    while (at < end && (*at == ' ' || *at == '\t')) {
+        at++;
+    }
+    while (at < end && (end[-1] == ' ' || end[-1] == '\t' || end[-1] == '\r')) {
+        end--;
+    }
+    return (struct piece){at, end};
+}
+
+/* Read what follows a backslash. Returns the bytes read, 0 if it has no meaning. */
+static size_t read_escape(const char *at, size_t left, struct buf *out)
+{
+    static const char plain[][2] = {{'n', '\n'}, {'t', '\t'}, {'\\', '\\'}};
+
+    for (size_t i = 0; left && i < sizeof plain / sizeof plain[0]; i++) {
+        if (*at == plain[i][0]) {
+            buf_put_u8(out, (uint8_t)plain[i][1]);
+            return 1;
+        }
+    }
+    if (left < 3 || *at != 'x' || !isxdigit((unsigned char)at[1]) ||
+        !isxdigit((unsigned char)at[2])) {
+        return 0;
+    }
+    buf_put_u8(out, (uint8_t)strtoul((const char[]){at[1], at[2], 0}, NULL, 16));
+    return 3;
+}
+
+/* Is it quoted as spreadsheets do it: "say ""hi"""? There each quote inside is doubled. */
+static bool is_quoted(struct piece text)
+{
+    const char *last = text.end - 1;
+
+    if (text.end - text.at < 2 || *text.at != '"' || *last != '"') {
+        return false;
+    }
+    for (const char *at = text.at + 1; at < last; at++) {
+        if (*at != '"') {
+            continue;
+        }
+        at++;
+        if (at == last || *at != '"') {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_text(struct piece text, struct buf *out)
+{
+    const bool quoted = is_quoted(text);
+
+    out->size = 0;
+    text.at += quoted;
+    text.end -= quoted;
+    while (text.at < text.end) {
+        if (*text.at == '\\') {
+            size_t size = read_escape(text.at + 1, (size_t)(text.end - text.at - 1), out);
+            if (size == 0) {
+                return false;
+            }
+            text.at += 1 + size;
+        } else {
+            buf_put_u8(out, (uint8_t)*text.at);
+            text.at += quoted && *text.at == '"' ? 2 : 1;
+        }
+    }
+    return true;
+}
+
+int key_text_read(const char *line, size_t size, struct buf *key, struct buf *value,
+                  const char **why)
+{
+    const struct piece all = trim(line, line + size);
+
+    if (all.at == all.end || *all.at == '#') {
+        return 0;
+    }
+    const char *tab = memchr(all.at, '\t', (size_t)(line + size - all.at));
+    if (!tab) {
+        *why = "no tab after the key: a line is KEY, a tab, VALUE, and \"\" is the empty value";
+        return -RD_EINVALID;
+    }
+    if (!read_text(trim(all.at, tab), key) || !read_text(trim(tab, line + size), value)) {
+        *why = "a backslash is followed by other than n, t, \\ or xHH: write \\\\ for a backslash";
+        return -RD_EINVALID;
+    }
+    return 1;
+}
+
+void key_text_read_lease(const char *line, size_t size, struct buf *lease)
+{
+    const struct piece all = trim(line, line + size);
+    const size_t head = sizeof lease_comment - 1, left = (size_t)(all.end - all.at);
+
+    if (left > head && memcmp(all.at, lease_comment, head) == 0) {
+        lease->size = 0;
+        buf_put(lease, all.at + head, left - head);
+    }
+}

@@ -1,0 +1,243 @@
+#include "raftctl/keys/keys.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/units.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/client/lock_name.h"
+#include "raftctl/client/output.h"
+#include "raftctl/client/terminal.h"
+#include "raftctl/keys/leases.h"
+#include "state/command.h"
+
+/* ---- Requests ---- */
+
+static int fill_key(const char *key, struct admin_request *req, struct ctl_error *e)
+{
+    size_t size = strlen(key);
+
+    if (size == 0) {
+        return ctl_fail(e, -RD_EINVALID, "the key is empty; a key has 1 to %d bytes",
+                        STATE_KEY_MAX);
+    }
+    if (size > STATE_KEY_MAX) {
+        return ctl_fail(e, -RD_ETOO_LARGE, "the key has %zu bytes, the limit is %d", size,
+                        STATE_KEY_MAX);
+    }
+    req->key = blob_copy(key, size);
+    return 0;
+}
+
+static int read_value(struct admin_request *req, struct ctl_error *e)
+{
+    struct buf in = BUF_INIT;
+    int code = ctl_read(&in, STATE_VALUE_MAX + 1);
+
+    if (code < 0) {
+        code = ctl_fail(e, -RD_EINVALID, "cannot read the value from standard input: %s",
+                        err_text(code));
+    } else if (code) {
+        code = ctl_fail(e, -RD_ETOO_LARGE,
+                        "the value on standard input has more than %d bytes, the limit",
+                        STATE_VALUE_MAX);
+    } else {
+        req->value = blob_copy(in.data, in.size);
+    }
+    buf_done(&in);
+    return code;
+}
+
+static int fill_value(const struct invocation *inv, const char *value, struct admin_request *req,
+                      struct ctl_error *e)
+{
+    size_t size = strlen(value);
+
+    if (strcmp(value, "-") == 0) {
+        if (inv->is_line) {
+            return ctl_fail(e, -RD_EINVALID,
+                            "the value - means standard input, which holds the batch itself");
+        }
+        return read_value(req, e);
+    }
+    if (size > STATE_VALUE_MAX) {
+        return ctl_fail(e, -RD_ETOO_LARGE, "the value has %zu bytes, the limit is %d", size,
+                        STATE_VALUE_MAX);
+    }
+    req->value = blob_copy(value, size);
+    return 0;
+}
+
+static int fill_locked(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    if (!inv->set[OPT_FENCE]) {
+        return ctl_fail(
+            e, -RD_EUSAGE,
+            "--lock needs --fence, as in --lock \"$RAFTD_LOCK\" --fence \"$RAFTD_FENCE\"");
+    }
+    (void)snprintf(req->command, sizeof req->command, "%s-locked", req->value ? "put" : "del");
+    return lock_name_read(inv->text[OPT_LOCK], &req->lock, e);
+}
+
+/* Without --lock, raftd compares the fence with the term, which may be equal by chance. */
+static int check_term(uint64_t fence, struct ctl_error *e)
+{
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
+    const char *of_lock = getenv("RAFTD_LOCK") ? getenv("RAFTD_FENCE") : NULL;
+    uint64_t number;
+
+    if (of_lock && units_parse_number(of_lock, 1, UINT64_MAX, &number) == 0 && number == fence) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "%s is the fence of a lock: add --lock \"$RAFTD_LOCK\". If it is a term, "
+                        "unset RAFTD_LOCK",
+                        of_lock);
+    }
+    return 0;
+}
+
+static int fill_conditions(const struct invocation *inv, struct admin_request *req,
+                           struct ctl_error *e)
+{
+    req->if_revision_set = inv->set[OPT_IF_REVISION];
+    req->if_revision = inv->number[OPT_IF_REVISION];
+    req->fence_set = inv->set[OPT_FENCE];
+    req->fence = inv->number[OPT_FENCE];
+    req->stale = inv->set[OPT_STALE];
+    req->limit = inv->number[OPT_LIMIT];
+    return inv->set[OPT_LOCK] ? fill_locked(inv, req, e) : check_term(req->fence, e);
+}
+
+static int fill_leased(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    static const char name[] = "put-leased";
+
+    if (inv->set[OPT_TTL] && inv->set[OPT_LEASE]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        "a key has one lease: give --ttl for a new one, or --lease, but not both");
+    }
+    memcpy(req->command, name, sizeof name);
+    req->ttl_ms = inv->number[OPT_TTL];
+    return inv->set[OPT_LEASE] ? lease_id_read(inv->text[OPT_LEASE], &req->lease, e) : 0;
+}
+
+int fill_put(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    int code = fill_key(inv->args[0], req, e);
+
+    if (code == 0 && (inv->set[OPT_TTL] || inv->set[OPT_LEASE])) {
+        code = fill_leased(inv, req, e);
+    }
+    code = code ? code : fill_value(inv, inv->args[1], req, e);
+    return code ? code : fill_conditions(inv, req, e);
+}
+
+int fill_with_key(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    int code = fill_key(inv->args[0], req, e);
+
+    return code ? code : fill_conditions(inv, req, e);
+}
+
+int fill_list(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+{
+    int code = inv->args_count && inv->args[0][0] ? fill_key(inv->args[0], req, e) : 0;
+
+    req->keys_only = inv->set[OPT_KEYS_ONLY];
+    if (code == 0 && inv->set[OPT_FROM]) {
+        req->from = blob_copy(inv->text[OPT_FROM], strlen(inv->text[OPT_FROM]));
+    }
+    return code ? code : fill_conditions(inv, req, e);
+}
+
+/* ---- Answers ---- */
+
+static void note_previous_lease(const struct result *r)
+{
+    const char *key = r->inv->args[0], *previous = answer_text(r->answer, "previous_lease");
+
+    if (previous && lease_is_contestant(key, strlen(key), previous)) {
+        ctl_note(r->ctl,
+                 "the key has lost lease %s, so its client no longer holds or awaits the lock. "
+                 "Delete the key, or it blocks clients of etcd. put --lease keeps a lease",
+                 previous);
+    } else if (previous && !answer_text(r->answer, "lease")) {
+        ctl_note(r->ctl,
+                 "the key has lost lease %s, and is permanent now. put --lease keeps a lease",
+                 previous);
+    }
+}
+
+void render_put(const struct result *r, struct buf *out)
+{
+    const char *lease = answer_text(r->answer, "lease");
+
+    lease_note_ttl(r->ctl, r->inv, r->answer);
+    note_previous_lease(r);
+    buf_printf(out, "revision %" PRIu64 "%s%s\n", answer_number(r->answer, "revision", 0),
+               lease ? ", lease " : "", lease ? lease : "");
+}
+
+void render_get(const struct result *r, struct buf *out)
+{
+    struct buf value = BUF_INIT;
+
+    if (!isatty(STDOUT_FILENO)) {
+        (void)answer_bytes(r->answer, "value", out);
+        return;
+    }
+    (void)answer_bytes(r->answer, "value", &value);
+    buf_put_u8(&value, '\n');
+    for (size_t i = 0, begin = 0; i < value.size; i++) { /* these three stay as they are */
+        if (value.data[i] == '\n' || value.data[i] == '\t' || value.data[i] == '\\') {
+            terminal_escaped(out, value.data + begin, i - begin);
+            buf_put_u8(out, value.data[i]);
+            begin = i + 1;
+        }
+    }
+    buf_done(&value);
+}
+
+void render_del(const struct result *r, struct buf *out)
+{
+    buf_printf(out, "deleted %" PRIu64 ", revision %" PRIu64 "\n",
+               answer_number(r->answer, "deleted", 0), answer_number(r->answer, "revision", 0));
+}
+
+void render_list(const struct result *r, struct buf *out)
+{
+    const json_t *kvs = json_object_get(r->answer, "kvs");
+    size_t count = json_array_size(kvs);
+
+    for (size_t i = 0; i < count; i++) {
+        const json_t *kv = json_array_get(kvs, i);
+        (void)answer_escaped(kv, "key", out);
+        buf_put_u8(out, '\t');
+        if (r->inv->set[OPT_KEYS_ONLY]) {
+            buf_printf(out, "%" PRIu64, answer_number(kv, "size", 0));
+        } else {
+            (void)answer_escaped(kv, "value", out);
+        }
+        buf_put_u8(out, '\n');
+    }
+    if (count == 0) {
+        bool prefix = r->inv->args_count && r->inv->args[0][0];
+        ctl_note(r->ctl, "no keys%s%s", prefix ? " begin with " : "",
+                 prefix ? r->inv->args[0] : "");
+    }
+    if (answer_says(r->answer, "more")) {
+        struct buf next = BUF_INIT;
+        (void)answer_bytes(r->answer, "next", &next);
+        if (next.size) {
+            ctl_note(r->ctl, "more keys follow: go on with --from '%s'", buf_str(&next));
+        } else { /* an older raftd */
+            ctl_note(r->ctl, "more keys follow: raise --limit, or give a longer prefix");
+        }
+        buf_done(&next);
+    }
+}

@@ -1,0 +1,19 @@
+/* leases.h - the commands for key leases. Threads: one. */
+#ifndef RAFTD_RAFTCTL_KEYS_LEASES_H
+#define RAFTD_RAFTCTL_KEYS_LEASES_H
+
+#include "raftctl/client/command.h"
+
+/* Reads an id as raftctl prints it. 0, or -RD_EUSAGE. */
+int lease_id_read(const char *text, uint64_t *id, struct ctl_error *e);
+/* Prints a note if raftd has raised the TTL that the user asked for. */
+void lease_note_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+
+fill_fn fill_lease;
+render_fn render_add_lease, render_renew_lease, render_leases;
+call_fn leases_list;
+
+/* Is the key NAME/LEASE, as that of a lock's contestant? `lease` is an id as raftd writes it, or "". */
+bool lease_is_contestant(const void *key, size_t key_size, const char *lease);
+
+#endif

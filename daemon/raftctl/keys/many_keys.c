@@ -1,0 +1,200 @@
+#include "raftctl/keys/commands.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/jw.h"
+#include "base/mem.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/client/output.h"
+#include "raftctl/keys/key_text.h"
+#include "raftctl/keys/pipeline.h"
+
+/* ---- Reading all keys, a part at a time ---- */
+
+/* Takes an answer of `list`. 0, or a negative code and the error. */
+typedef int page_fn(void *arg, const json_t *page, struct ctl_error *e);
+
+/* Ask for the next part. With large values the limit is lowered until the answer fits. */
+static json_t *ask(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)
+{
+    for (;; req->limit /= 4) {
+        json_t *page = command_query(ctl, "list", *req, e);
+        if (page || e->code != -RD_ETOO_LARGE || req->limit < 4) {
+            return page;
+        }
+    }
+}
+
+/* Remember where the next part begins. NULL: there is none. */
+static int go_on(const json_t *page, struct blob **from, struct ctl_error *e)
+{
+    const bool has_more = answer_says(page, "more");
+    struct buf next = BUF_INIT;
+
+    if (has_more && !answer_bytes(page, "next", &next)) {
+        return ctl_fail(e, -RD_EINVALID,
+                        "this raftd cannot go on with a list: it is older than raftctl");
+    }
+    blob_unref(*from);
+    *from = has_more ? blob_copy(next.data, next.size) : NULL;
+    buf_done(&next);
+    return 0;
+}
+
+static int each_page(struct ctl *ctl, const char *prefix, bool keys_only, page_fn *take, void *arg,
+                     struct ctl_error *e)
+{
+    enum { KEYS_MAX = 1000 };
+    struct admin_request req = {.key = *prefix ? blob_copy(prefix, strlen(prefix)) : NULL,
+                                .limit = KEYS_MAX,
+                                .keys_only = keys_only};
+    int code;
+
+    do {
+        json_t *page = ask(ctl, &req, e);
+        code = page ? go_on(page, &req.from, e) : e->code;
+        code = code ? code : take(arg, page, e);
+        json_decref(page);
+    } while (code == 0 && req.from);
+    admin_request_done(&req);
+    return code;
+}
+
+/* ---- export ---- */
+
+struct exported {
+    bool json, with_leased;
+    bool has_begun;
+    uint64_t left_out; /* keys with a lease */
+};
+
+static void put_pair(const json_t *pair, struct buf *out)
+{
+    struct buf key = BUF_INIT;
+    struct buf value = BUF_INIT;
+
+    key_text_put_lease(answer_text(pair, "lease"), out);
+    (void)answer_bytes(pair, "key", &key);
+    (void)answer_bytes(pair, "value", &value);
+    key_text_put(&key, &value, out);
+    buf_done(&key);
+    buf_done(&value);
+}
+
+/* With --json each key is an object on its own line. The comments come with the first page, so an
+ * error of raftd leaves no file with only comments. */
+static int print_page(void *arg, const json_t *page, struct ctl_error *e)
+{
+    struct exported *x = arg;
+    struct buf out = BUF_INIT;
+
+    buf_put_str(&out, x->json || x->has_begun ? "" : key_text_head);
+    x->has_begun = true;
+    ANSWER_FOREACH (pair, json_object_get(page, "kvs")) {
+        if (!x->with_leased && answer_text(pair, "lease")) {
+            x->left_out++;
+        } else if (x->json) {
+            ctl_put_json(pair, &out);
+            buf_put_u8(&out, '\n');
+        } else {
+            put_pair(pair, &out);
+        }
+    }
+    return ctl_print(&out, e);
+}
+
+int export_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    struct exported x = {.json = ctl->json, .with_leased = inv->set[OPT_LEASED]};
+    int code = each_page(ctl, inv->args_count ? inv->args[0] : "", false, print_page, &x, e);
+
+    if (code == 0 && x.left_out) {
+        ctl_note(ctl, "left out %" PRIu64 " key%s with a lease; --leased includes such keys",
+                 x.left_out, x.left_out == 1 ? "" : "s");
+    }
+    return code;
+}
+
+/* ---- del --prefix ---- */
+
+struct tally {
+    struct pipeline *pipeline;
+    uint64_t count, revision;
+    struct buf released; /* the first lock whose holder was removed */
+};
+
+static int take_answer(void *arg, int failed, struct buf *text, struct ctl_error *e)
+{
+    struct tally *t = arg;
+
+    if (failed) {
+        return pipeline_error(failed, text, e);
+    }
+    json_t *answer = answer_parse(text);
+    uint64_t revision = answer_number(answer, "revision", 0);
+
+    t->count += answer_number(answer, "deleted", 0);
+    t->revision = revision > t->revision ? revision : t->revision;
+    if (t->released.size == 0) {
+        (void)answer_bytes(answer, "released", &t->released);
+    }
+    json_decref(answer);
+    return 0;
+}
+
+static void put_tally(const struct tally *t, struct buf *out)
+{
+    struct jw j = jw_open(out);
+
+    jw_u64(&j, "deleted", t->count);
+    jw_u64(&j, "revision", t->revision);
+    if (t->released.size > 0) {
+        jw_bytes(&j, "released", t->released.data, t->released.size);
+    }
+    jw_object_end(&j);
+}
+
+static int delete_page(void *arg, const json_t *page, struct ctl_error *e)
+{
+    struct tally *t = arg;
+    const json_t *pairs = json_object_get(page, "kvs");
+    struct buf key = BUF_INIT;
+    int code = 0;
+
+    for (size_t i = 0; code == 0 && i < json_array_size(pairs); i++) {
+        key.size = 0;
+        (void)answer_bytes(json_array_get(pairs, i), "key", &key);
+        struct admin_request req = {.key = blob_copy(key.data, key.size)};
+        code = pipeline_ask(t->pipeline, "del", &req, e);
+    }
+    buf_done(&key);
+    code = code ? code : pipeline_drain(t->pipeline, e);
+    if (t->revision == 0) { /* nothing to delete */
+        t->revision = answer_number(page, "revision", 0);
+    }
+    return code;
+}
+
+int keys_delete(struct ctl *ctl, const struct invocation *inv, struct buf *out, struct ctl_error *e)
+{
+    const char *prefix = inv->args[0];
+
+    if (inv->set[OPT_FENCE] || inv->set[OPT_LOCK]) {
+        return ctl_fail(e, -RD_EUSAGE, "--lock and --fence guard one key, and exclude --prefix");
+    }
+    if (!prefix[0] || inv->set[OPT_IF_REVISION]) {
+        return ctl_fail(e, -RD_EUSAGE,
+                        prefix[0] ? "--prefix and --if-revision exclude each other"
+                                  : "the prefix is empty: that would delete every key");
+    }
+    struct tally tally = {.pipeline = pipeline_new(ctl, take_answer, &tally)};
+    int code = each_page(ctl, prefix, true, delete_page, &tally, e);
+    pipeline_free(tally.pipeline);
+    put_tally(&tally, out);
+    buf_done(&tally.released);
+    return code;
+}

@@ -1,0 +1,273 @@
+#include "raftctl/keys/pipeline.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "raftctl/client/answer.h"
+#include "raftctl/client/call.h"
+#include "raftctl/client/client.h"
+#include "raftctl/client/ctl.h"
+#include "raftctl/client/error.h"
+#include "raftctl/client/output.h"
+
+enum {
+    SENT_MAX = 256,
+    BYTES_MAX =
+        4 * 1024 * 1024, /* of values: later writes wait for them while their own timeout runs */
+};
+
+struct sent {
+    uint64_t id, line, deadline;
+    const struct command *command;
+    struct blob *key;
+    size_t size; /* of the value */
+    bool is_answered;
+    int code;          /* of the error; 0: none */
+    struct buf answer; /* JSON */
+};
+
+struct pipeline {
+    struct ctl *ctl;
+    struct sent sent[SENT_MAX]; /* a ring */
+    uint32_t first, count;
+    size_t bytes; /* of all values in `sent` */
+    pipeline_answer *answer;
+    void *arg;
+    bool lost;
+};
+
+struct pipeline *pipeline_new(struct ctl *ctl, pipeline_answer *answer, void *arg)
+{
+    struct pipeline *p = mem_zalloc(sizeof *p);
+
+    p->ctl = ctl;
+    p->answer = answer;
+    p->arg = arg;
+    return p;
+}
+
+static struct sent *sent_at(struct pipeline *p, uint32_t number)
+{
+    return &p->sent[(p->first + number) % SENT_MAX];
+}
+
+static void sent_done(struct sent *s)
+{
+    blob_unref(s->key);
+    buf_done(&s->answer);
+    *s = (struct sent){0};
+}
+
+void pipeline_free(struct pipeline *p)
+{
+    for (uint32_t i = 0; p && i < p->count; i++) {
+        sent_done(sent_at(p, i));
+    }
+    mem_free(p);
+}
+
+bool pipeline_lost(const struct pipeline *p)
+{
+    return p->lost;
+}
+
+bool pipeline_takes(const struct invocation *inv)
+{
+    bool writes = strcmp(inv->command->name, "put") == 0 || strcmp(inv->command->name, "del") == 0;
+
+    return writes && !inv->set[OPT_IF_REVISION] && !inv->set[OPT_FENCE] && !inv->set[OPT_TIMEOUT] &&
+           !inv->set[OPT_PREFIX];
+}
+
+/* ---- Answers ---- */
+
+static void fail(struct sent *s, struct ctl_error *why)
+{
+    why->line = s->line;
+    s->answer.size = 0;
+    ctl_error_json(why, &s->answer);
+    s->is_answered = true;
+    s->code = why->code;
+}
+
+int pipeline_error(int code, const struct buf *answer, struct ctl_error *e)
+{
+    json_t *json = answer_parse(answer);
+    const json_t *error = json_object_get(json, "error");
+    const char *message = answer_text(error, "message");
+
+    (void)ctl_fail(e, code, "%s", message ? message : err_text(code));
+    e->line = answer_number(error, "line", 0);
+    json_decref(json);
+    return code;
+}
+
+/* The connection is lost, and with it all answers that have not come yet. `code`: why it ended; 0:
+ * raftd refused the connection, and read none of the requests. */
+static void fail_all(struct pipeline *p, int code, const struct ctl_error *cause)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct sent *s = sent_at(p, i);
+        struct ctl_error why = *cause;
+        if (s->is_answered) {
+            continue;
+        }
+        if (code) {
+            (void)command_unanswered(p->ctl, s->command, code, &why);
+        }
+        fail(s, &why);
+    }
+    p->lost = true;
+}
+
+static void take(struct pipeline *p, const struct admin_reply *reply)
+{
+    struct ctl_error why = {0};
+
+    if (client_is_refusal(reply)) {
+        (void)command_reply(p->ctl, sent_at(p, 0)->command, reply, NULL, &why);
+        fail_all(p, 0, &why);
+        return;
+    }
+    if (reply->more && reply->code == 0) {
+        return; /* progress: the last reply is the answer */
+    }
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct sent *s = sent_at(p, i);
+        if (s->id != reply->id || s->is_answered) {
+            continue; /* or it is a late answer, to a request that has failed */
+        }
+        s->is_answered = true;
+        if (command_reply(p->ctl, s->command, reply, &s->answer, &why)) {
+            fail(s, &why);
+        }
+        return;
+    }
+}
+
+static void receive(struct pipeline *p)
+{
+    struct sent *first = sent_at(p, 0);
+    struct ctl_error why = {0};
+    struct admin_reply reply;
+    int code = client_receive(p->ctl->client, first->deadline, &reply, &why);
+
+    if (code == 0) {
+        take(p, &reply);
+        admin_reply_done(&reply);
+    } else if (code == -RD_ETIMEOUT) {
+        (void)command_unanswered(p->ctl, first->command, code, &why);
+        fail(first, &why);
+    } else {
+        fail_all(p, code, &why);
+    }
+}
+
+static int drain(struct pipeline *p, uint32_t keep, struct ctl_error *e)
+{
+    int code = 0;
+
+    while (code == 0 && p->count > keep) {
+        struct sent *first = sent_at(p, 0);
+        if (!first->is_answered) {
+            receive(p);
+            continue;
+        }
+        code = p->answer(p->arg, first->code, &first->answer, e);
+        p->bytes -= first->size;
+        sent_done(first);
+        p->first = (p->first + 1) % SENT_MAX;
+        p->count--;
+    }
+    return code;
+}
+
+int pipeline_drain(struct pipeline *p, struct ctl_error *e)
+{
+    return drain(p, 0, e);
+}
+
+/* ---- Sending ---- */
+
+static bool is_on_its_way(struct pipeline *p, const struct blob *key)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct blob *other = sent_at(p, i)->key;
+        if (other && other->size == key->size && memcmp(other->data, key->data, key->size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void hand_over(struct pipeline *p, struct admin_request *req, struct sent *s)
+{
+    struct ctl *ctl = p->ctl;
+    struct ctl_error why = {0};
+    int code = ctl->client
+                   ? 0
+                   : client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, &why);
+
+    if (code) {
+        p->lost = p->lost || code == -RD_EDAEMON;
+        fail(s, &why);
+        return;
+    }
+    req->timeout_ms = (uint32_t)ctl->timeout_ms;
+    s->deadline = ctl_deadline(ctl->timeout_ms + CTL_GRACE_MS);
+    code = client_send(ctl->client, req, s->deadline, &why);
+    s->id = req->id;
+    if (code) {
+        /* Part of a frame may have been sent, or raftd refused the connection, so it cannot be used
+         * any more. Earlier requests may have been executed. */
+        fail(s, &why);
+        client_close(&ctl->client);
+        fail_all(p, code, &why);
+    }
+}
+
+/* Add a request. `refused`: the reason why it is not sent; NULL: it is sent. */
+static int take_on(struct pipeline *p, const struct command *command, struct admin_request *req,
+                   uint64_t line, struct ctl_error *refused, struct ctl_error *e)
+{
+    const size_t size = req->value ? req->value->size : 0;
+    int code = drain(p, req->key && is_on_its_way(p, req->key) ? 0 : SENT_MAX - 1, e);
+
+    while (code == 0 && p->count && p->bytes + size > BYTES_MAX) {
+        code = drain(p, p->count - 1, e);
+    }
+    if (code) {
+        return code;
+    }
+    struct sent *s = sent_at(p, p->count++);
+    *s = (struct sent){.line = line, .command = command, .key = blob_ref(req->key), .size = size};
+    p->bytes += size;
+    command_name_request(command, req);
+    if (refused) {
+        fail(s, refused);
+    } else {
+        hand_over(p, req, s);
+    }
+    return 0;
+}
+
+int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t line,
+                  struct ctl_error *e)
+{
+    struct admin_request req = {0};
+    struct ctl_error why = {0};
+    int refused = inv->command->fill(inv, &req, &why);
+    int code = take_on(p, inv->command, &req, line, refused ? &why : NULL, e);
+
+    admin_request_done(&req);
+    return code;
+}
+
+int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req,
+                 struct ctl_error *e)
+{
+    int code = take_on(p, command_find(p->ctl->commands, command), req, 0, NULL, e);
+
+    admin_request_done(req);
+    return code;
+}
