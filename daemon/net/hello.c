@@ -25,10 +25,10 @@ static uint64_t net_encode_hello(const struct peer_hello *hello, struct buf *out
     return hash ? hash : 1;
 }
 
-static void net_set_hello_of(struct net *n, enum node_standing standing,
+static void net_set_hello_of(struct net *n, enum node_relation relation,
                              const struct peer_hello *hello)
 {
-    struct net_hello *h = &n->hellos[standing];
+    struct net_hello *h = &n->hellos[relation];
 
     h->hash = net_encode_hello(hello, &h->frame);
     rd_assert(h->frame.size <= FRAME_HELLO_MAX);
@@ -58,9 +58,9 @@ void net_greet(struct net *n)
     net_take_hello(n, &hello);
 }
 
-bool net_put_hello(struct net *n, struct conn *c, enum node_standing standing)
+bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation)
 {
-    return queue_put_frame(&c->out, &n->hellos[standing].frame, n->config.queue_bytes_max);
+    return queue_put_frame(&c->out, &n->hellos[relation].frame, n->config.queue_bytes_max);
 }
 
 /* ---- The peer's hello ---- */

@@ -102,10 +102,10 @@ static void inbound_make_space_inside(struct net *n)
 
 static bool inbound_belongs_inside(const struct inbound *in, const struct inbound *older)
 {
-    if (in->standing == NODE_FAMILIAR) { /* cannot be proven while this node is in no cluster */
-        return in->net->empty && (!older || older == in || older->standing != NODE_MEMBER);
+    if (in->relation == NODE_FAMILIAR) { /* cannot be proven while this node is in no cluster */
+        return in->net->empty && (!older || older == in || older->relation != NODE_MEMBER);
     }
-    return in->standing == NODE_MEMBER;
+    return in->relation == NODE_MEMBER;
 }
 
 /* Puts the connection into the right list, by its hello and by what this node knows now. */
@@ -114,7 +114,7 @@ static void inbound_settle(struct inbound *in)
     struct net *n = in->net;
     struct inbound *older = inbound_find(n, in->id);
 
-    in->standing = n->ops.standing(n->ops.arg, in->hello);
+    in->relation = n->ops.relation(n->ops.arg, in->hello);
     bool inside = inbound_belongs_inside(in, older);
     if (inside && !in->inside) {
         if (older) {
@@ -132,7 +132,7 @@ static void inbound_settle(struct inbound *in)
         inbound_list_put(in, false);
         conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }
-    conn_trust(in->conn, in->standing == NODE_MEMBER);
+    conn_trust(in->conn, in->relation == NODE_MEMBER);
 }
 
 /* Sends our hello if it has changed since the last one on this connection. False: the connection
@@ -140,13 +140,13 @@ static void inbound_settle(struct inbound *in)
 static bool inbound_answer(struct inbound *in)
 {
     struct net *n = in->net;
-    uint64_t hash = n->hellos[in->standing].hash;
+    uint64_t hash = n->hellos[in->relation].hash;
 
     if (in->told == hash) {
         return true;
     }
     in->told = hash;
-    if (!net_put_hello(n, in->conn, in->standing)) { /* the peer does not read */
+    if (!net_put_hello(n, in->conn, in->relation)) { /* the peer does not read */
         inbound_close(in);
         return false;
     }
@@ -202,7 +202,7 @@ void inbound_review(struct inbound *in)
 /* The hello is accepted. Our own hello is the answer, which tells the dialling node so. */
 static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
 {
-    bool was_member = in->standing == NODE_MEMBER;
+    bool was_member = in->relation == NODE_MEMBER;
 
     if (in->id == 0) {
         in->id = hello->id;
@@ -212,7 +212,7 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
     }
     *in->hello = *hello;
     inbound_settle(in);
-    if (in->standing == NODE_MEMBER && !was_member) {
+    if (in->relation == NODE_MEMBER && !was_member) {
         /* Our hello has to be up to date, because it is the first one for this node. */
         net_greet(in->net);
     }
@@ -252,7 +252,7 @@ static bool inbound_deliver(struct inbound *in, struct peer_msg *msg)
         inbound_protocol_error(in, "a message in the name of another node");
         return false;
     }
-    if (in->standing != NODE_MEMBER) {
+    if (in->relation != NODE_MEMBER) {
         /* No error: the hello that names our cluster may be on its way, or our own new
          * membership. */
         log_debug("net", "message of another cluster dropped", LOG_U64("peer", in->id),

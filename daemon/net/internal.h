@@ -33,7 +33,7 @@ enum {
     /* While so many handshakes wait, no connection is accepted. */
     NET_WAITING_MAX = 2 * CONN_SHAKES_MAX,
     NET_HELLOS_MAX = 100, /* on one connection within a second */
-    NET_STANDINGS = NODE_MEMBER + 1,
+    NET_RELATIONS = NODE_MEMBER + 1,
     NET_RENEW_MS = 250,     /* between two connections that are replaced after a reload */
     NET_RENEWED_MS = 30000, /* time for a replaced link to be up again */
     NET_ADDRESSES_MAX = 8,  /* addresses of one name */
@@ -123,7 +123,7 @@ struct inbound {
     struct conn *conn; /* NULL: it has ended */
     raft_id id;        /* 0: no hello yet */
     bool inside;       /* in net->accepted, not in net->strangers */
-    enum node_standing standing;
+    enum node_relation relation;
     struct peer_hello *hello; /* the peer's last hello; NULL: none yet */
     struct said said;
     uint64_t heard; /* net->order at its first hello */
@@ -169,7 +169,7 @@ struct net {
     struct net_hello {
         struct buf frame; /* empty before the first net_set_hello() */
         uint64_t hash;
-    } hellos[NET_STANDINGS]; /* our hello for each standing; the nodes that we dial get all of it */
+    } hellos[NET_RELATIONS]; /* our hello for each relation; the nodes that we dial get all of it */
     bool empty;              /* our log is empty */
     struct buf scratch;
     TAILQ_HEAD(link_list, link) links;
@@ -187,12 +187,12 @@ void net_renew(evutil_socket_t fd, short what, void *arg);
 
 /* ---- Hellos, for both kinds of connections (hello.c) ---- */
 
-/* Sets what each standing gets of our hello. */
+/* Sets what each relation gets of our hello. */
 void net_take_hello(struct net *n, const struct peer_hello *hello);
 /* Our hello is about to be sent to a new node: brings it up to date with net_ops.greeting(). */
 void net_greet(struct net *n);
 /* Queues our hello on a connection. False: the queue is full, because the peer does not read. */
-bool net_put_hello(struct net *n, struct conn *c, enum node_standing standing);
+bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation);
 /* Counts a hello, and says whether it is new. */
 enum said_news net_said(struct net *n, struct said *s, const struct peer_hello *hello);
 /* Calls net_ops.check(), and puts the code into the refusal. */

@@ -117,7 +117,7 @@ void net_close(struct net *n)
     listener_free(n->listener);
     (void)event_del(&n->reports);
     (void)event_del(&n->renewal);
-    for (int i = 0; i < NET_STANDINGS; i++) {
+    for (int i = 0; i < NET_RELATIONS; i++) {
         buf_done(&n->hellos[i].frame);
     }
     buf_done(&n->scratch);

@@ -46,8 +46,8 @@ struct net_ops {
      * return value. Asked again for each connected peer when our hello changes. */
     int (*check)(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal);
     /* What is the node with this hello, which has passed `check`, to us? As
-     * node_hello_standing(). Asked again when our hello changes. */
-    enum node_standing (*standing)(void *arg, const struct peer_hello *hello);
+     * node_hello_relation(). Asked again when our hello changes. */
+    enum node_relation (*relation)(void *arg, const struct peer_hello *hello);
     /* An accepted hello: from a new connection in either direction, or a changed one on an old
      * connection. Not called for strangers that dial us. Borrowed. */
     void (*hello)(void *arg, const struct peer_hello *hello);

@@ -120,7 +120,7 @@ static int check_protocol(const struct node *n, const struct peer_hello *hello,
     return 0;
 }
 
-/* Is the peer among those that raft_leaving() or tasks_candidate() lists? */
+/* Is the peer among those that raft_leaving() or change_leader_candidate() lists? */
 typedef bool each_peer(const struct node *n, uint32_t number, raft_id *id, const char **address);
 static bool is_among(const struct node *n, each_peer *each, raft_id peer)
 {
@@ -146,7 +146,7 @@ const struct raft_tombstone *admission_removal(const struct node *n, const struc
 {
     const struct raft_membership *committed = raft_membership_committed(n->raft);
 
-    if (is_among(n, leaving, hello->id) && !is_among(n, tasks_candidate, hello->id)) {
+    if (is_among(n, leaving, hello->id) && !is_among(n, change_leader_candidate, hello->id)) {
         return NULL;
     }
     return membership_find(committed, hello->id) &&
@@ -190,7 +190,7 @@ int node_hello_check(const struct node *n, const struct peer_hello *hello,
     return code;
 }
 
-enum node_standing node_hello_standing(const struct node *n, const struct peer_hello *hello)
+enum node_relation node_hello_relation(const struct node *n, const struct peer_hello *hello)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_view view = view_of(n);

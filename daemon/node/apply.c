@@ -83,7 +83,7 @@ bool apply_is_behind(const struct node *n)
 {
     const struct raft_view view = view_of(n);
 
-    return state_index(n->state) < view.commit && !incoming_is_written(n);
+    return state_index(n->state) < view.commit && !snapshot_receive_is_written(n);
 }
 
 void apply_turn(struct node *n)

@@ -74,7 +74,7 @@ struct state_rows *checkpoint_rows(struct node *n)
 
 bool node_checkpoint_is_urgent(const struct node *n)
 {
-    return incoming_is_whole(n);
+    return snapshot_receive_is_whole(n);
 }
 
 uint64_t node_checkpoint_bytes(const struct node *n)
@@ -103,7 +103,7 @@ bool node_checkpoint_wanted(const struct node *n)
     if (!n->config.keeps_rows || n->checkpoint.under_way) {
         return false;
     }
-    if (incoming_is_whole(n)) { /* its term has to be durable first */
+    if (snapshot_receive_is_whole(n)) { /* its term has to be durable first */
         return view.hard_saved;
     }
     /* A state that is ahead of the log on disk could not be restored. */
@@ -117,10 +117,10 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
     rd_assert(node_checkpoint_wanted(n));
     n->checkpoint.under_way = true;
     n->checkpoint.hand.summary.size = 0;
-    saved_put_summary(incoming_is_whole(n) ? n->incoming.state : n->state,
+    saved_put_summary(snapshot_receive_is_whole(n) ? n->incoming.state : n->state,
                       &n->checkpoint.hand.summary);
-    if (incoming_is_whole(n)) {
-        incoming_checkpoint(n, &n->checkpoint.hand);
+    if (snapshot_receive_is_whole(n)) {
+        snapshot_receive_checkpoint(n, &n->checkpoint.hand);
         return &n->checkpoint.hand;
     }
     n->checkpoint.rows_limit = ROWS_BYTES;
@@ -144,9 +144,9 @@ void node_checkpointed(struct node *n)
     rd_assert(n->checkpoint.under_way);
     n->checkpoint.under_way = false;
     n->checkpoint.index = n->checkpoint.hand.mark.at.index;
-    if (incoming_is_written(n)) {
+    if (snapshot_receive_is_written(n)) {
         state_rows_clear(&n->checkpoint.rows); /* of the state before the snapshot */
-        incoming_written(n);
+        snapshot_receive_written(n);
     }
     checkpoint_done(n);
 }
@@ -157,8 +157,8 @@ void node_checkpoint_failed(struct node *n)
 
     rd_assert(n->checkpoint.under_way);
     n->checkpoint.under_way = false;
-    if (incoming_is_written(n)) {
-        incoming_failed(n);
+    if (snapshot_receive_is_written(n)) {
+        snapshot_receive_failed(n);
     } else {
         state_rows_append(rows, &n->checkpoint.rows);
         state_rows_compact(rows);

@@ -37,13 +37,13 @@
 #include "node/address.h"
 #include "node/formation.h"
 #include "node/handover.h"
-#include "node/probe.h"
-#include "node/outgoing.h"
+#include "node/disk_probe.h"
+#include "node/snapshot_send.h"
 #include "node/trim.h"
 #include "node/trust.h"
 #include "node/requests.h"
-#include "node/tasks.h"
-#include "node/changes.h"
+#include "node/change_leader.h"
+#include "node/change_client.h"
 #include "node/reads.h"
 #include "node/level.h"
 #include "node/quota.h"
@@ -57,7 +57,7 @@
 #include "node/admission.h"
 #include "node/hello.h"
 #include "node/targets.h"
-#include "node/incoming.h"
+#include "node/snapshot_receive.h"
 #include "node/checkpoint.h"
 #include "node/apply.h"
 /* clang-format on */
@@ -105,8 +105,8 @@ struct node {
     struct promises promises;
     struct addresses addresses;
     struct handover handover;
-    struct tasks tasks;
-    struct changes changes;
+    struct change_leader tasks;
+    struct change_client changes;
     struct level levels[STATE_LEVEL_MAX + 1];
     struct quota quota;
     struct proposals proposals;
@@ -115,8 +115,8 @@ struct node {
     struct leases leases;
     struct keepalives keepalives;
     struct reads reads;
-    struct outgoing outgoing;
-    struct incoming incoming;
+    struct snapshot_send outgoing;
+    struct snapshot_receive incoming;
     struct trim trim;
     struct checkpoint checkpoint;
     struct lock_history *locks; /* apply.c */

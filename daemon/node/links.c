@@ -8,8 +8,8 @@ void node_messages_lost(struct node *n, raft_id peer)
     writes_lost(n, peer);
     report_lost(n, peer);
     keepalives_lost(n, peer);
-    changes_lost(n, peer);
-    outgoing_lost(n, peer);
+    change_client_lost(n, peer);
+    snapshot_send_lost(n, peer);
     core_step(n, &(struct raft_event){.type = RAFT_EV_LINK_DOWN, .peer = peer});
 }
 
@@ -60,6 +60,6 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why)
     if (code == -RD_EWRONG_CLUSTER && membership_find(raft_membership(n->raft), peer)) {
         refusals_note_conflict(n, &n->refusals.estranged, peer);
     }
-    tasks_unreachable(n, peer, code, why);
+    change_leader_unreachable(n, peer, code, why);
     address_failed(n, peer);
 }

@@ -2,18 +2,19 @@
 node_sources = files(
   # What a node knows of itself and of others, and how it steps the core
   'types.c', 'known.c', 'names.c', 'slowness.c', 'contact.c', 'self.c', 'lag.c', 'output.c', 'refusals.c',
-  'core.c', 'probe.c', 'promises.c',
+  'core.c', 'disk_probe.c', 'promises.c',
   # Members: their state, their addresses, the first start, changes of the leader
-  'leader_report.c', 'health.c', 'address.c', 'locks/eviction.c', 'formation.c', 'handover.c', 'outgoing.c', 'trim.c', 'trust.c',
+  'leader_report.c', 'health.c', 'address.c', 'locks/eviction.c', 'formation.c', 'handover.c',
+  'snapshot_send.c', 'trim.c', 'trust.c',
   # Requests of clients
-  'requests.c', 'tasks.c', 'changes.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
+  'requests.c', 'change_leader.c', 'change_client.c', 'reads.c', 'level.c', 'quota.c', 'proposals.c', 'writes.c',
   'stopwatches.c', 'leases.c', 'keepalives.c', 'locks/contest.c', 'locks/lock_end.c',
   # Links to other nodes
   'admission.c', 'hello.c', 'targets.c', 'links.c',
   # The history of locks
   'locks/lock_verdict.c', 'locks/lock_history.c', 'locks/lock_history_file.c', 'locks/lock_news.c',
   # The state
-  'incoming.c', 'invitations.c', 'checkpoint.c', 'apply.c',
+  'snapshot_receive.c', 'invitations.c', 'checkpoint.c', 'apply.c',
   # The turn, and what others see of the node
   'leader_history.c', 'view.c', 'node.c')
 node_lib = static_library('node', node_sources, include_directories: inc, dependencies: libbsd_headers,

@@ -38,8 +38,8 @@ void node_free(struct node *n)
     leases_free(n);
     keepalives_free(n);
     reads_free(n);
-    changes_free(n);
-    tasks_free(n);
+    change_client_free(n);
+    change_leader_free(n);
     report_free(n);
     refusals_free(n);
     known_free(n);
@@ -48,8 +48,8 @@ void node_free(struct node *n)
     state_free(n->state);
     checkpoint_free(n);
     trim_free(n);
-    outgoing_free(n);
-    incoming_free(n);
+    snapshot_send_free(n);
+    snapshot_receive_free(n);
     raft_free(n->raft);
     mem_free(n);
 }
@@ -134,10 +134,10 @@ static void deliver(struct node *n, raft_id from, struct peer_msg *msg)
         report_on_answer(n, from, msg->progress);
         break;
     case PEER_CHANGE:
-        tasks_on_ask(n, from, msg->change);
+        change_leader_on_ask(n, from, msg->change);
         break;
     case PEER_CHANGE_REPLY:
-        changes_on_reply(n, from, msg->change_reply);
+        change_client_on_reply(n, from, msg->change_reply);
         break;
     case PEER_LEASES:
         if (msg->leases->is_reply) {
@@ -160,7 +160,8 @@ static void hand_on_effects(struct node *n)
 
     fx->snapshot = NULL;
     if (snapshot) {
-        (snapshot->type == RAFT_MSG_SNAPSHOT ? incoming_take : outgoing_answered)(n, snapshot);
+        (snapshot->type == RAFT_MSG_SNAPSHOT ? snapshot_receive_take
+                                             : snapshot_send_answered)(n, snapshot);
     }
     for (uint32_t i = 0; i < fx->reads_count; i++) {
         reads_on_index(n, &fx->reads[i]);
@@ -192,7 +193,7 @@ static void hand_on(struct node *n)
 
     hand_on_effects(n);
     if (handover_take_end(n, &end)) {
-        tasks_handed_over(n, &end);
+        change_leader_handed_over(n, &end);
     }
     hand_on_own_messages(n);
 }
@@ -255,7 +256,7 @@ void node_set_stall_timeout(struct node *n, uint32_t ms)
 void node_disk(struct node *n, bool stalled)
 {
     n->disk.is_stalled = stalled;
-    probe_tell_stall(n);
+    disk_probe_tell_stall(n);
     hand_on(n);
 }
 
@@ -279,7 +280,8 @@ void node_set_disk(struct node *n, enum peer_disk disk)
 void node_cancel(struct node *n, uint64_t token)
 {
     (void)(bootstrap_cancel(n, token) || writes_cancel(n, token) || reads_cancel(n, token) ||
-           changes_cancel(n, token) || report_cancel(n, token) || keepalives_cancel(n, token));
+           change_client_cancel(n, token) || report_cancel(n, token) ||
+           keepalives_cancel(n, token));
     n->wake_by = node_deadline(n); /* the next turn may be later now, which is no pause */
 }
 
@@ -383,25 +385,25 @@ static turn_step *const steps[] = {
     known_update_lease_base, /* first: leases depend on it, and the membership may have changed */
     contact_tell_disks,
     formation_turn,
-    tick,         /* before requests are sent to a leader whose time is over */
-    changes_turn, /* sends changes to the leader, which may be this node */
-    tasks_turn,   /* the leader's next step for each change */
-    address_turn, /* only while no change is under way */
+    tick,               /* before requests are sent to a leader whose time is over */
+    change_client_turn, /* sends changes to the leader, which may be this node */
+    change_leader_turn, /* the leader's next step for each change */
+    address_turn,       /* only while no change is under way */
     invitations_turn,
     handover_retire_turn,
     handover_space_turn,
-    keepalives_turn,  /* before leases expire: this node may be the leader */
-    leases_turn,      /* revocations go before the writes that wait */
-    writes_turn,      /* after hand-overs have begun, because these hold writes back */
-    reads_ask,        /* one question for all reads of this turn */
-    probe_tell_stall, /* after all proposals */
-    flush_core,       /* after all proposals, so they leave in one message */
-    outgoing_turn,    /* after entries, which matter more than snapshots */
-    incoming_turn,
+    keepalives_turn,       /* before leases expire: this node may be the leader */
+    leases_turn,           /* revocations go before the writes that wait */
+    writes_turn,           /* after hand-overs have begun, because these hold writes back */
+    reads_ask,             /* one question for all reads of this turn */
+    disk_probe_tell_stall, /* after all proposals */
+    flush_core,            /* after all proposals, so they leave in one message */
+    snapshot_send_turn,    /* after entries, which matter more than snapshots */
+    snapshot_receive_turn,
     trim_turn, /* before the batch, which deletes the trimmed entries */
-    probe_turn,
+    disk_probe_turn,
     take_batch,    /* the caller writes it after node_end() */
-    apply_turn,    /* after incoming_turn(): a snapshot may replace the state */
+    apply_turn,    /* after snapshot_receive_turn(): a snapshot may replace the state */
     lag_turn,      /* after all that this turn has applied */
     handover_turn, /* after the successor's first commit was applied */
     reads_serve,   /* from the state of this turn */
@@ -453,12 +455,12 @@ mono_ms node_deadline(const struct node *n)
     deadline = mono_earlier(deadline, leases_deadline(n));
     deadline = mono_earlier(deadline, keepalives_deadline(n));
     deadline = mono_earlier(deadline, report_deadline(n));
-    deadline = mono_earlier(deadline, changes_deadline(n));
-    deadline = mono_earlier(deadline, tasks_deadline(n));
+    deadline = mono_earlier(deadline, change_client_deadline(n));
+    deadline = mono_earlier(deadline, change_leader_deadline(n));
     deadline = mono_earlier(deadline, handover_deadline(n));
-    deadline = mono_earlier(deadline, outgoing_deadline(n));
+    deadline = mono_earlier(deadline, snapshot_send_deadline(n));
     deadline = mono_earlier(deadline, bootstrap_deadline(n));
-    deadline = mono_earlier(deadline, probe_deadline(n));
+    deadline = mono_earlier(deadline, disk_probe_deadline(n));
     deadline = mono_earlier(deadline, public_deadline(n));
     return deadline > n->now ? deadline : n->now;
 }

@@ -231,14 +231,14 @@ int node_hello_check(const struct node *n, const struct peer_hello *hello,
 bool node_hello_is_question(const struct peer_hello *hello);
 /* What the sender of a hello that passed node_hello_check() is to this node. The cluster id
  * proves a member: it is random and only members get it. Ids and store ids are no secrets. */
-enum node_standing {
+enum node_relation {
     NODE_STRANGER, /* gets no information on the cluster */
     /* one of our founders, or, while we have no membership, a node that lists us as a member:
      * gets our `member` list, not our cluster id */
     NODE_FAMILIAR,
     NODE_MEMBER, /* knows our cluster id and was not removed; our log may not have it yet */
 };
-enum node_standing node_hello_standing(const struct node *n, const struct peer_hello *hello);
+enum node_relation node_hello_relation(const struct node *n, const struct peer_hello *hello);
 /* A hello that passed node_hello_check(), from a new link, or a changed one on an old link.
  * Borrowed. */
 void node_hello(struct node *n, const struct peer_hello *hello);

@@ -89,7 +89,7 @@ bool node_log_is_long(const struct node *n)
 static raft_index limit(const struct node *n)
 {
     raft_index needed = raft_needed(n->raft);
-    raft_index after_snapshots = outgoing_needed(n);
+    raft_index after_snapshots = snapshot_send_needed(n);
 
     needed = needed < after_snapshots ? needed : after_snapshots;
     return needed < n->checkpoint.index && !node_log_is_long(n) ? needed : n->checkpoint.index;

@@ -49,7 +49,7 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
         return;
     }
     raftd_drain_set(s, drains);
-    show_notes_status(s);
+    show_status_line(s);
     s->drain_requests++;
     s->memos[MEMO_DRAINED].is_awaited = true;
     (void)commands_slot_open(s, answer_saved, call);

@@ -107,11 +107,11 @@ static void peer_greeting_cb(void *arg, struct peer_hello *out)
     node_hello_get(s->node, out);
 }
 
-static enum node_standing peer_standing_cb(void *arg, const struct peer_hello *hello)
+static enum node_relation peer_relation_cb(void *arg, const struct peer_hello *hello)
 {
     const struct server *s = arg;
 
-    return node_hello_standing(s->node, hello);
+    return node_hello_relation(s->node, hello);
 }
 
 /* Only the last hello and the last refusal of each peer in a turn count. */
@@ -166,7 +166,7 @@ struct net_ops raftd_inbox_ops(struct server *s)
     return (struct net_ops){.arg = s,
                             .greeting = peer_greeting_cb,
                             .check = peer_check_cb,
-                            .standing = peer_standing_cb,
+                            .relation = peer_relation_cb,
                             .hello = peer_hello_cb,
                             .message = peer_message_cb,
                             .link_down = peer_down_cb,

@@ -35,7 +35,7 @@ void raftd_introduce(struct server *s)
 {
     update_hello(s);
     update_targets(s);
-    show_notes_begin(s);
+    show_log_lines_begin(s);
 }
 
 /* ---- The engine ---- */
@@ -126,7 +126,7 @@ static int take_output(struct server *s, const struct node_out *out)
     net_flush(s->net);
     commands_answer(s, out->answers, out->answers_count);
     commands_status_forget(s); /* it is rendered once for all of these answers */
-    show_notes_turn(s, out);
+    show_log_lines_turn(s, out);
     node_witness(s->node, &s->leaders);
     if (out->hello_changed) {
         update_hello(s);
@@ -181,7 +181,7 @@ static int turn(struct server *s)
         calls_checkpoint(&s->calls);
     }
     commands_backups_turn(s);
-    show_lock_notes(s);
+    show_lock_log_lines(s);
     raftd_memos_turn(s);
     raftd_certs_turn(s);
     server_health_turn(s);

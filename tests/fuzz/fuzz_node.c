@@ -222,7 +222,7 @@ static void hear(struct world *w, raft_id from, struct peer_msg *msg)
 
     if (msg->type == PEER_HELLO) {
         if (node_hello_check(w->node, msg->hello, &refusal) == 0) {
-            (void)node_hello_standing(w->node, msg->hello);
+            (void)node_hello_relation(w->node, msg->hello);
             node_hello(w->node, msg->hello);
         } else {
             rd_assert(refusal.code < 0 && refusal.why[0]);

@@ -14,7 +14,7 @@ _Static_assert((int)MONITOR_NAME_MAX == (int)STATE_NAME_MAX, "the port checks th
 
 enum { VALUE_MAX = 4096 }; /* a longer one is no address, and any local user may ask for it */
 
-struct standing {
+struct holder_view {
     struct state_kv holder; /* all zeros: there is none, or it is not known */
     const char *state;
     bool is_here;   /* held through this node, by a holder that is not leaving */
@@ -30,10 +30,10 @@ static const char *phase_of(const struct own_contestant *c, bool is_stuck)
                             : NULL;
 }
 
-static struct standing standing_of(const struct server *s, const struct blob *name,
-                                   const char *doubt)
+static struct holder_view holder_view_of(const struct server *s, const struct blob *name,
+                                         const char *doubt)
 {
-    struct standing out = {.state = "out_of_touch"};
+    struct holder_view out = {.state = "out_of_touch"};
 
     if (doubt) {
         buf_printf(&out.why, "this node is out of touch: %s", doubt);
@@ -64,7 +64,7 @@ static struct standing standing_of(const struct server *s, const struct blob *na
 void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
                      struct buf *out)
 {
-    struct standing now = standing_of(s, name, doubt);
+    struct holder_view now = holder_view_of(s, name, doubt);
     struct jw j = jw_open(out);
 
     jw_bytes(&j, "lock", name->data, name->size);
@@ -85,7 +85,7 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
 static void answer_check(void *server, void *call, const char *doubt)
 {
     const struct server *s = server;
-    struct standing now = standing_of(s, monitor_lock_name(call), doubt);
+    struct holder_view now = holder_view_of(s, monitor_lock_name(call), doubt);
 
     if (!doubt && !s->config->http_show_locks) {
         now.why.size = 0;

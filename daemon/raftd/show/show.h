@@ -30,13 +30,13 @@ bool show_lock_history(const struct server *s, bool has_rights, struct cursor na
                        struct buf *out);
 bool show_lock_history_public(void *server, struct cursor name, struct buf *out);
 
-/* lock_notes.c: after each turn. */
-void show_lock_notes(struct server *s);
+/* lock_log_lines.c: after each turn. */
+void show_lock_log_lines(struct server *s);
 
-/* notes.c: once at the start, and after each turn. */
-void show_notes_begin(struct server *s);
-void show_notes_status(struct server *s); /* gives systemd the status line */
-void show_notes_turn(struct server *s, const struct node_out *out);
+/* log_lines.c: once at the start, and after each turn. */
+void show_log_lines_begin(struct server *s);
+void show_status_line(struct server *s); /* gives systemd the status line */
+void show_log_lines_turn(struct server *s, const struct node_out *out);
 
 /* holder_location.c: the answer of `lock-state`. `doubt` is that of shared_read.h. */
 void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,

@@ -121,7 +121,7 @@ static int member_check(void *arg, const struct peer_hello *hello, struct peer_r
     return 0;
 }
 
-static enum node_standing member_standing(void *arg, const struct peer_hello *hello)
+static enum node_relation member_relation(void *arg, const struct peer_hello *hello)
 {
     const struct member *m = arg;
 
@@ -209,7 +209,7 @@ struct member *world_open_silent(struct world *w, raft_id id)
     const struct net_ops ops = {.arg = m,
                                 .greeting = member_greeting,
                                 .check = member_check,
-                                .standing = member_standing,
+                                .relation = member_relation,
                                 .hello = member_hello,
                                 .message = member_message,
                                 .link_down = member_link_down,

@@ -117,7 +117,7 @@ static void a_removed_node_is_refused_on_its_connection(void **state)
     world_done(&w);
 }
 
-/* The standing of others may change while our own hello does not. */
+/* The relation of others to this node may change while our own hello does not. */
 static void an_unchanged_hello_also_starts_a_check(void **state)
 {
     struct world w;

@@ -155,17 +155,17 @@ static void hello_get(const struct rig *g, raft_id of, struct peer_hello *out)
 }
 
 /* The hello of `by` to `to`. A node that is no member gets less. */
-static enum node_standing hello_for(const struct rig *g, raft_id by, const struct peer_hello *to,
+static enum node_relation hello_for(const struct rig *g, raft_id by, const struct peer_hello *to,
                                     struct peer_hello *out)
 {
-    enum node_standing standing = node_hello_standing(g->nodes[by], to);
+    enum node_relation relation = node_hello_relation(g->nodes[by], to);
 
     hello_get(g, by, out);
-    if (standing != NODE_MEMBER) {
+    if (relation != NODE_MEMBER) {
         out->cluster = (struct uuid){{0}};
         out->bindings_count = out->found_count = 0;
     }
-    return standing;
+    return relation;
 }
 
 static bool accepts(struct rig *g, raft_id by, raft_id of, const struct peer_hello *hello)
@@ -460,7 +460,7 @@ static bool is_heard(const struct rig *g, raft_id from, raft_id to)
     }
     hello_get(g, from, &hello);
     return node_hello_check(g->nodes[to], &hello, &refusal) == 0 &&
-           node_hello_standing(g->nodes[to], &hello) != NODE_STRANGER;
+           node_hello_relation(g->nodes[to], &hello) != NODE_STRANGER;
 }
 
 static void deliver(struct rig *g, raft_id id)

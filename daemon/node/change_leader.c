@@ -22,7 +22,7 @@ enum {
     PENDING_MS = 3000,  /* for this long, a change waits for another one to be committed */
 };
 
-void tasks_free(struct node *n)
+void change_leader_free(struct node *n)
 {
     mem_free(n->tasks.items);
 }
@@ -319,7 +319,7 @@ static int code_of_refusal(int code)
     return fits ? code : -RD_EINVALID;
 }
 
-void tasks_unreachable(struct node *n, raft_id peer, int code, const char *why)
+void change_leader_unreachable(struct node *n, raft_id peer, int code, const char *why)
 {
     code = code_of_refusal(code);
     for (uint32_t i = n->tasks.count; i > 0; i--) {
@@ -337,7 +337,8 @@ void tasks_unreachable(struct node *n, raft_id peer, int code, const char *why)
     }
 }
 
-bool tasks_candidate(const struct node *n, uint32_t number, raft_id *id, const char **address)
+bool change_leader_candidate(const struct node *n, uint32_t number, raft_id *id,
+                             const char **address)
 {
     for (uint32_t i = 0; i < n->tasks.count; i++) {
         const struct node_task *t = &n->tasks.items[i];
@@ -534,7 +535,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     const struct raft_view view = view_of(n);
 
     if (t->state == NODE_TASK_BEGUN) {
-        return true; /* tasks_handed_over() ends it */
+        return true; /* change_leader_handed_over() ends it */
     }
     if (t->change.id == n->config.raft.id) { /* it already leads */
         reply = handed_to(n, PEER_CHANGE_DONE, n->config.raft.id, view.term);
@@ -590,7 +591,7 @@ static bool transfer_is_over(struct node *n, struct node_task *t, const struct h
     return finish(n, t, &reply);
 }
 
-void tasks_handed_over(struct node *n, const struct handover_end *end)
+void change_leader_handed_over(struct node *n, const struct handover_end *end)
 {
     for (uint32_t i = n->tasks.count; i > 0; i--) {
         struct node_task *t = &n->tasks.items[i - 1];
@@ -735,7 +736,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
     return make_space(n) ? 0 : -RD_ENOT_READY;
 }
 
-void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change)
+void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change *change)
 {
     struct node_task *t = task_find(n, from, change);
     mono_ms alive_until = n->now + ALIVE_TIMEOUTS * question_interval(n, from);
@@ -762,7 +763,7 @@ void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change
     }
 }
 
-void tasks_turn(struct node *n)
+void change_leader_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
@@ -774,7 +775,7 @@ void tasks_turn(struct node *n)
     }
 }
 
-mono_ms tasks_deadline(const struct node *n)
+mono_ms change_leader_deadline(const struct node *n)
 {
     mono_ms deadline = UINT64_MAX;
 

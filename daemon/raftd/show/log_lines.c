@@ -15,7 +15,7 @@ static void remember(struct server *s)
     raft_view_get(node_raft(s->node), &s->seen_view);
 }
 
-void show_notes_status(struct server *s)
+void show_status_line(struct server *s)
 {
     const struct node_public *p = &s->seen;
     char text[NODE_REASON_SIZE + 80];
@@ -26,14 +26,14 @@ void show_notes_status(struct server *s)
     systemd_status(s->systemd, text);
 }
 
-void show_notes_begin(struct server *s)
+void show_log_lines_begin(struct server *s)
 {
     remember(s);
     node_public_get(s->node, s->now, &s->seen);
-    show_notes_status(s);
+    show_status_line(s);
 }
 
-static void note_public(struct server *s, const struct node_out *out)
+static void log_public(struct server *s, const struct node_out *out)
 {
     struct node_public p;
 
@@ -58,10 +58,10 @@ static void note_public(struct server *s, const struct node_out *out)
         s->known_term = p.term;
     }
     s->seen = p;
-    show_notes_status(s);
+    show_status_line(s);
 }
 
-static void note_handover(struct server *s, const struct node_out *out)
+static void log_handover(struct server *s, const struct node_out *out)
 {
     if (out->handover.code) {
         s->counts.handovers_failed++;
@@ -78,7 +78,7 @@ static void note_handover(struct server *s, const struct node_out *out)
     }
 }
 
-static void note_snapshot(const struct node_out *out)
+static void log_snapshot(const struct node_out *out)
 {
     static const struct {
         enum log_level level;
@@ -102,7 +102,7 @@ static void note_snapshot(const struct node_out *out)
 }
 
 /* The other members use the address in the membership, not the one in the configuration. */
-static void note_address(const struct server *s, const struct raft_membership *m)
+static void log_address(const struct server *s, const struct raft_membership *m)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *self = &m->members[i];
@@ -117,7 +117,7 @@ static void note_address(const struct server *s, const struct raft_membership *m
     }
 }
 
-static void note_membership(struct server *s)
+static void log_membership(struct server *s)
 {
     const struct raft_membership *m = raft_membership_committed(node_raft(s->node));
     struct buf text = BUF_INIT;
@@ -135,22 +135,22 @@ static void note_membership(struct server *s)
                LOG_STR("members", buf_str(&text)));
     buf_done(&text);
     s->seen_membership = m->index;
-    note_address(s, m);
+    log_address(s, m);
     server_address_review(s);
 }
 
-void show_notes_turn(struct server *s, const struct node_out *out)
+void show_log_lines_turn(struct server *s, const struct node_out *out)
 {
     remember(s);
-    note_membership(s);
+    log_membership(s);
     if (out->handover.over) {
-        note_handover(s, out);
+        log_handover(s, out);
     }
     if (out->snapshot.how) {
         s->counts.snapshots_sent += out->snapshot.how == NODE_SNAPSHOT_INSTALLED;
-        note_snapshot(out);
+        log_snapshot(out);
     }
     if (out->changed) {
-        note_public(s, out);
+        log_public(s, out);
     }
 }

@@ -21,8 +21,8 @@ static const char *text_of(const uint8_t *bytes, size_t size, struct buf *out)
     return buf_str(out);
 }
 
-static void note_change(void *server, const struct lock_record *r, const struct lock_change *c,
-                        uint32_t left_out)
+static void log_change(void *server, const struct lock_record *r, const struct lock_change *c,
+                       uint32_t left_out)
 {
     const struct server *s = server;
     uint64_t now_ms = mono_wall_ms();
@@ -53,11 +53,11 @@ static void note_change(void *server, const struct lock_record *r, const struct 
     buf_done(&why);
 }
 
-void show_lock_notes(struct server *s)
+void show_lock_log_lines(struct server *s)
 {
     struct lock_history *h = node_lock_history(s->node);
 
-    lock_news_tell(&s->lock_history.news, h, s->now, note_change, s);
+    lock_news_tell(&s->lock_history.news, h, s->now, log_change, s);
     uint64_t left_out = lock_news_left_out(&s->lock_history.news, h, s->now);
     if (left_out) {
         log_notice("raftd", "too many locks change to log each one",

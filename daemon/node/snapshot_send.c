@@ -26,7 +26,7 @@ enum {
     AGAIN_DOUBLED_MAX = 6, /* doubled after each refusal, at most this often */
 };
 
-static struct node_outgoing *outgoing_find(struct node *n, raft_id to)
+static struct node_outgoing *snapshot_send_find(struct node *n, raft_id to)
 {
     for (uint32_t i = 0; i < n->outgoing.count; i++) {
         if (n->outgoing.items[i].to == to) {
@@ -79,7 +79,7 @@ static void end(struct node *n, struct node_outgoing *o, enum node_snapshot_end 
     clear(n, o);
 }
 
-static void outgoing_remove(struct node *n, struct node_outgoing *o)
+static void snapshot_send_remove(struct node *n, struct node_outgoing *o)
 {
     end(n, o, is_done(n, o) ? NODE_SNAPSHOT_INSTALLED : NODE_SNAPSHOT_GIVEN_UP);
     *o = n->outgoing.items[--n->outgoing.count];
@@ -315,7 +315,7 @@ static bool is_wanted(const struct node *n, raft_id to)
     return false;
 }
 
-static struct node_outgoing *outgoing_add(struct node *n, raft_id to)
+static struct node_outgoing *snapshot_send_add(struct node *n, raft_id to)
 {
     n->outgoing.items = mem_grow(n->outgoing.items, n->outgoing.count, &n->outgoing.capacity,
                                  sizeof *n->outgoing.items);
@@ -324,7 +324,7 @@ static struct node_outgoing *outgoing_add(struct node *n, raft_id to)
     return o;
 }
 
-void outgoing_turn(struct node *n)
+void snapshot_send_turn(struct node *n)
 {
     raft_id id;
 
@@ -334,12 +334,12 @@ void outgoing_turn(struct node *n)
     for (uint32_t i = n->outgoing.count; i > 0; i--) {
         struct node_outgoing *o = &n->outgoing.items[i - 1];
         if (!raft_snapshot_needed(n->raft, o->to) || (!o->begun && !is_wanted(n, o->to))) {
-            outgoing_remove(n, o);
+            snapshot_send_remove(n, o);
         }
     }
     for (uint32_t i = 0; raft_snapshot_wanted(n->raft, i, &id); i++) {
-        if (!outgoing_find(n, id)) {
-            outgoing_add(n, id);
+        if (!snapshot_send_find(n, id)) {
+            snapshot_send_add(n, id);
         }
     }
     for (uint32_t i = 0; i < n->outgoing.count; i++) {
@@ -374,9 +374,9 @@ static void acknowledged(struct node *n, struct node_outgoing *o, uint64_t acked
     memmove(o->pieces, o->pieces + gone, o->count * sizeof *o->pieces);
 }
 
-void outgoing_answered(struct node *n, const struct raft_msg *m)
+void snapshot_send_answered(struct node *n, const struct raft_msg *m)
 {
-    struct node_outgoing *o = outgoing_find(n, m->from);
+    struct node_outgoing *o = snapshot_send_find(n, m->from);
 
     if (!o || !o->begun || m->index != o->mark.at.index || m->seq < o->first_seq) {
         return;
@@ -401,16 +401,16 @@ void outgoing_answered(struct node *n, const struct raft_msg *m)
     send_lost(n, o, m);
 }
 
-void outgoing_lost(struct node *n, raft_id peer)
+void snapshot_send_lost(struct node *n, raft_id peer)
 {
-    struct node_outgoing *o = outgoing_find(n, peer);
+    struct node_outgoing *o = snapshot_send_find(n, peer);
 
     if (o && o->lost_at == 0) {
         o->lost_at = n->now;
     }
 }
 
-raft_index outgoing_needed(const struct node *n)
+raft_index snapshot_send_needed(const struct node *n)
 {
     raft_index needed = UINT64_MAX;
 
@@ -423,7 +423,7 @@ raft_index outgoing_needed(const struct node *n)
     return needed;
 }
 
-mono_ms outgoing_deadline(const struct node *n)
+mono_ms snapshot_send_deadline(const struct node *n)
 {
     mono_ms deadline = UINT64_MAX;
 
@@ -445,12 +445,12 @@ void node_set_source(struct node *n, const struct node_source *source)
 void node_close_source(struct node *n)
 {
     while (n->outgoing.count > 0) {
-        outgoing_remove(n, &n->outgoing.items[0]);
+        snapshot_send_remove(n, &n->outgoing.items[0]);
     }
     n->outgoing.source = (struct node_source){0};
 }
 
-void outgoing_free(struct node *n)
+void snapshot_send_free(struct node *n)
 {
     node_close_source(n);
     mem_free(n->outgoing.items);

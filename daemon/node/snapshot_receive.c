@@ -8,19 +8,19 @@
 #include "state/saved.h"
 #include "state/stream.h"
 
-static bool is_from(const struct incoming *in, const struct raft_msg *m)
+static bool is_from(const struct snapshot_receive *in, const struct raft_msg *m)
 {
     return in->phase != NODE_INCOMING_NONE && in->last.from == m->from && in->last.term == m->term;
 }
 
-static bool is_of(const struct incoming *in, const struct raft_msg *m)
+static bool is_of(const struct snapshot_receive *in, const struct raft_msg *m)
 {
     return is_from(in, m) && in->last.index == m->index && in->last.log_term == m->log_term;
 }
 
-static void incoming_drop(struct node *n)
+static void snapshot_receive_drop(struct node *n)
 {
-    struct incoming *in = &n->incoming;
+    struct snapshot_receive *in = &n->incoming;
 
     rd_assert(in->phase != NODE_INCOMING_WRITING);
     for (uint32_t i = 0; i < in->held_count; i++) {
@@ -30,13 +30,13 @@ static void incoming_drop(struct node *n)
     state_rows_done(&in->rows);
     buf_done(&in->history);
     raft_point_done(&in->mark.at);
-    *in = (struct incoming){0};
+    *in = (struct snapshot_receive){0};
 }
 
 static int take_row(void *arg, const void *key, size_t key_size, const void *value,
                     size_t value_size)
 {
-    struct incoming *in = arg;
+    struct snapshot_receive *in = arg;
 
     if (key_size == 1 && *(const uint8_t *)key == STREAM_HISTORY) {
         buf_put(&in->history, value, value_size);
@@ -60,7 +60,7 @@ static bool is_membership(const struct stream_head *head)
     return code == 0;
 }
 
-static int take_head(struct incoming *in, const struct blob *data)
+static int take_head(struct snapshot_receive *in, const struct blob *data)
 {
     const struct raft_msg *m = &in->last;
     struct stream_head head;
@@ -85,7 +85,7 @@ static int take_head(struct incoming *in, const struct blob *data)
 }
 
 /* The snapshot is sound without it. */
-static void take_history(struct incoming *in)
+static void take_history(struct snapshot_receive *in)
 {
     struct cursor bytes = cursor_over(in->history.data, in->history.size);
 
@@ -96,7 +96,7 @@ static void take_history(struct incoming *in)
     buf_done(&in->history);
 }
 
-static int take_piece(struct incoming *in, const struct node_piece *p)
+static int take_piece(struct snapshot_receive *in, const struct node_piece *p)
 {
     const struct blob *data = p->data;
     int code = p->offset == 0 ? take_head(in, data)
@@ -116,7 +116,7 @@ static int take_piece(struct incoming *in, const struct node_piece *p)
 }
 
 /* A piece before this one is missing. If there is no space, the leader sends it again. */
-static void hold_piece(struct incoming *in, const struct node_piece *p)
+static void hold_piece(struct snapshot_receive *in, const struct node_piece *p)
 {
     for (uint32_t i = 0; i < in->held_count; i++) {
         if (in->held[i].offset == p->offset) {
@@ -130,7 +130,7 @@ static void hold_piece(struct incoming *in, const struct node_piece *p)
 }
 
 /* The next piece, if it is held; takes its reference. */
-static bool held_next(struct incoming *in, struct node_piece *out)
+static bool held_next(struct snapshot_receive *in, struct node_piece *out)
 {
     for (uint32_t i = 0; i < in->held_count; i++) {
         if (in->held[i].offset == in->received) {
@@ -142,7 +142,7 @@ static bool held_next(struct incoming *in, struct node_piece *out)
     return false;
 }
 
-static int take_all(struct incoming *in, const struct node_piece *first)
+static int take_all(struct snapshot_receive *in, const struct node_piece *first)
 {
     struct node_piece next;
     int code = take_piece(in, first);
@@ -154,7 +154,7 @@ static int take_all(struct incoming *in, const struct node_piece *first)
     return code;
 }
 
-static uint64_t held_to(const struct incoming *in)
+static uint64_t held_to(const struct snapshot_receive *in)
 {
     uint64_t end = 0;
 
@@ -167,7 +167,7 @@ static uint64_t held_to(const struct incoming *in)
 
 static void answer(struct node *n, const struct raft_msg *m, bool reject)
 {
-    const struct incoming *in = &n->incoming;
+    const struct snapshot_receive *in = &n->incoming;
 
     core_step(n, &(struct raft_event){.type = RAFT_EV_PIECE_TAKEN,
                                       .snapshot = {.message = m,
@@ -177,7 +177,7 @@ static void answer(struct node *n, const struct raft_msg *m, bool reject)
 }
 
 /* Keeps the message without its data, for the answer when the snapshot is installed. */
-static void remember(struct incoming *in, const struct raft_msg *m)
+static void remember(struct snapshot_receive *in, const struct raft_msg *m)
 {
     in->last = *m;
     in->last.data = NULL;
@@ -186,20 +186,20 @@ static void remember(struct incoming *in, const struct raft_msg *m)
 }
 
 /* Two attempts for one snapshot have the same rows, but their histories may end at different places. */
-static bool is_of_another_attempt(const struct incoming *in, const struct node_piece *p)
+static bool is_of_another_attempt(const struct snapshot_receive *in, const struct node_piece *p)
 {
     return in->phase == NODE_INCOMING_RECEIVING && p->offset < in->received &&
            (p->done || p->offset + p->data->size > in->received);
 }
 
-void incoming_take(struct node *n, const struct raft_msg *m)
+void snapshot_receive_take(struct node *n, const struct raft_msg *m)
 {
     const struct node_piece piece = {.offset = m->offset, .done = m->done, .data = m->data};
-    struct incoming *in = &n->incoming;
+    struct snapshot_receive *in = &n->incoming;
     int code = 0;
 
     if (is_of(in, m) && is_of_another_attempt(in, &piece)) {
-        incoming_drop(n);
+        snapshot_receive_drop(n);
     }
     if (!is_of(in, m)) {
         /* its sender has given it up */
@@ -207,7 +207,7 @@ void incoming_take(struct node *n, const struct raft_msg *m)
         if (is_older || in->phase == NODE_INCOMING_WRITING) {
             return; /* its sender will ask again */
         }
-        incoming_drop(n);
+        snapshot_receive_drop(n);
         in->phase = NODE_INCOMING_RECEIVING;
     }
     remember(in, m);
@@ -218,37 +218,37 @@ void incoming_take(struct node *n, const struct raft_msg *m)
     }
     answer(n, m, code != 0);
     if (code) {
-        incoming_drop(n);
+        snapshot_receive_drop(n);
     }
 }
 
-bool incoming_is_whole(const struct node *n)
+bool snapshot_receive_is_whole(const struct node *n)
 {
     return n->incoming.phase == NODE_INCOMING_WHOLE;
 }
 
-bool incoming_is_written(const struct node *n)
+bool snapshot_receive_is_written(const struct node *n)
 {
     return n->incoming.phase == NODE_INCOMING_WRITING;
 }
 
 /* Drop it if the log has reached its index meanwhile, or if there is a new term. */
-void incoming_turn(struct node *n)
+void snapshot_receive_turn(struct node *n)
 {
-    struct incoming *in = &n->incoming;
+    struct snapshot_receive *in = &n->incoming;
 
     if (in->phase != NODE_INCOMING_RECEIVING && in->phase != NODE_INCOMING_WHOLE) {
         return;
     }
     const struct raft_view view = view_of(n);
     if (view.term != in->last.term || view.commit >= in->last.index) {
-        incoming_drop(n);
+        snapshot_receive_drop(n);
     }
 }
 
-void incoming_checkpoint(struct node *n, struct node_checkpoint *checkpoint)
+void snapshot_receive_checkpoint(struct node *n, struct node_checkpoint *checkpoint)
 {
-    struct incoming *in = &n->incoming;
+    struct snapshot_receive *in = &n->incoming;
 
     rd_assert(in->phase == NODE_INCOMING_WHOLE);
     in->phase = NODE_INCOMING_WRITING;
@@ -262,9 +262,9 @@ void incoming_checkpoint(struct node *n, struct node_checkpoint *checkpoint)
 }
 
 /* The rows on disk are now those of the snapshot. */
-void incoming_written(struct node *n)
+void snapshot_receive_written(struct node *n)
 {
-    struct incoming *in = &n->incoming;
+    struct snapshot_receive *in = &n->incoming;
 
     state_succeed(in->state, n->state);
     n->state = in->state;
@@ -272,10 +272,10 @@ void incoming_written(struct node *n)
     stopwatches_clear(n); /* the snapshot does not show renewals */
     writes_installed(n, in->mark.at.index);
     trim_forget(n);
-    in->phase = NODE_INCOMING_RECEIVING; /* so that incoming_drop() accepts it */
+    in->phase = NODE_INCOMING_RECEIVING; /* so that snapshot_receive_drop() accepts it */
     core_step(n, &(struct raft_event){.type = RAFT_EV_INSTALLED,
                                       .snapshot = {.message = &in->last, .point = &in->mark.at}});
-    incoming_drop(n);
+    snapshot_receive_drop(n);
     /* The removal of this node is part of the snapshot, and perhaps its last writes are, too. */
     if (node_is_removed(n)) {
         writes_removed(n, false);
@@ -284,15 +284,15 @@ void incoming_written(struct node *n)
 }
 
 /* It did not fit. This node's own data is unchanged. */
-void incoming_failed(struct node *n)
+void snapshot_receive_failed(struct node *n)
 {
     n->incoming.phase = NODE_INCOMING_RECEIVING;
     answer(n, &n->incoming.last, true);
-    incoming_drop(n);
+    snapshot_receive_drop(n);
 }
 
-void incoming_free(struct node *n)
+void snapshot_receive_free(struct node *n)
 {
     n->incoming.phase = NODE_INCOMING_NONE;
-    incoming_drop(n);
+    snapshot_receive_drop(n);
 }

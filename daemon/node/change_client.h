@@ -1,7 +1,7 @@
-/* changes.h - clients' changes of the membership and of the leader, on the node that the client
- * talks to. The leader's part is in tasks.h. */
-#ifndef RAFTD_NODE_CHANGES_H
-#define RAFTD_NODE_CHANGES_H
+/* change_client.h - clients' changes of the membership and of the leader, on the node that the client
+ * talks to. The leader's part is in change_leader.h. */
+#ifndef RAFTD_NODE_CHANGE_CLIENT_H
+#define RAFTD_NODE_CHANGE_CLIENT_H
 
 #include "node/types.h"
 
@@ -26,17 +26,17 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
     struct peer_change_reply told; /* the leader's last progress, or its DONE */
 };
 
-struct changes {
+struct change_client {
     struct node_change_slot *slots;
     uint32_t count, capacity;
     uint64_t seq; /* of the last change */
 };
 
-void changes_turn(struct node *n);
-void changes_on_reply(struct node *n, raft_id from, const struct peer_change_reply *reply);
-void changes_lost(struct node *n, raft_id peer);
-bool changes_cancel(struct node *n, uint64_t token);
-void changes_free(struct node *n);
-mono_ms changes_deadline(const struct node *n);
+void change_client_turn(struct node *n);
+void change_client_on_reply(struct node *n, raft_id from, const struct peer_change_reply *reply);
+void change_client_lost(struct node *n, raft_id peer);
+bool change_client_cancel(struct node *n, uint64_t token);
+void change_client_free(struct node *n);
+mono_ms change_client_deadline(const struct node *n);
 
 #endif

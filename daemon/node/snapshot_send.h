@@ -1,7 +1,7 @@
-/* outgoing.h - snapshots that this leader sends to members whose next entries are no longer in
- * the log. outgoing.c explains how. */
-#ifndef RAFTD_NODE_OUTGOING_H
-#define RAFTD_NODE_OUTGOING_H
+/* snapshot_send.h - snapshots that this leader sends to members whose next entries are no longer in
+ * the log. snapshot_send.c explains how. */
+#ifndef RAFTD_NODE_SNAPSHOT_SEND_H
+#define RAFTD_NODE_SNAPSHOT_SEND_H
 
 #include "node/node.h"
 
@@ -10,7 +10,7 @@ enum { NODE_PIECES_MAX = 8 }; /* of one snapshot, sent and not acknowledged */
 struct node_piece {
     uint64_t offset;
     bool done;
-    uint64_t seq;      /* outgoing: of the last message with this piece */
+    uint64_t seq;      /* sender: of the last message with this piece */
     struct blob *data; /* one reference */
 };
 
@@ -38,18 +38,18 @@ struct node_outgoing { /* the snapshot for one member */
     uint32_t refused;    /* how often the receiver refused */
 };
 
-struct outgoing {
+struct snapshot_send {
     struct node_source source;
     struct node_outgoing *items;
     uint32_t count, capacity;
 };
 
-void outgoing_turn(struct node *n);
-void outgoing_answered(struct node *n, const struct raft_msg *m);
-void outgoing_lost(struct node *n, raft_id peer);
+void snapshot_send_turn(struct node *n);
+void snapshot_send_answered(struct node *n, const struct raft_msg *m);
+void snapshot_send_lost(struct node *n, raft_id peer);
 /* entries after this one are needed by receivers of snapshots */
-raft_index outgoing_needed(const struct node *n);
-mono_ms outgoing_deadline(const struct node *n);
-void outgoing_free(struct node *n);
+raft_index snapshot_send_needed(const struct node *n);
+mono_ms snapshot_send_deadline(const struct node *n);
+void snapshot_send_free(struct node *n);
 
 #endif

@@ -1,7 +1,7 @@
-/* tasks.h - changes of the membership and of the leader, on the leader that was asked for them.
- * The asking node's part is in changes.h. */
-#ifndef RAFTD_NODE_TASKS_H
-#define RAFTD_NODE_TASKS_H
+/* change_leader.h - changes of the membership and of the leader, on the leader that was asked for them.
+ * The asking node's part is in change_client.h. */
+#ifndef RAFTD_NODE_CHANGE_LEADER_H
+#define RAFTD_NODE_CHANGE_LEADER_H
 
 #include "node/handover.h"
 
@@ -30,20 +30,21 @@ struct node_task {
     mono_ms told_at;
 };
 
-struct tasks {
+struct change_leader {
     struct node_task *items;
     uint32_t count, capacity;
 };
 
-void tasks_on_ask(struct node *n, raft_id from, const struct peer_change *change);
-void tasks_turn(struct node *n);
+void change_leader_on_ask(struct node *n, raft_id from, const struct peer_change *change);
+void change_leader_turn(struct node *n);
 /* A connection to this peer failed. */
-void tasks_unreachable(struct node *n, raft_id peer, int code, const char *why);
-void tasks_handed_over(struct node *n, const struct handover_end *end);
+void change_leader_unreachable(struct node *n, raft_id peer, int code, const char *why);
+void change_leader_handed_over(struct node *n, const struct handover_end *end);
 /* The servers that are dialled because they are to be added, by number from 0. False: there are
  * no more. */
-bool tasks_candidate(const struct node *n, uint32_t number, raft_id *id, const char **address);
-void tasks_free(struct node *n);
-mono_ms tasks_deadline(const struct node *n);
+bool change_leader_candidate(const struct node *n, uint32_t number, raft_id *id,
+                             const char **address);
+void change_leader_free(struct node *n);
+mono_ms change_leader_deadline(const struct node *n);
 
 #endif

@@ -30,7 +30,7 @@ static void slot_close(struct node *n, struct node_change_slot *s)
     *s = n->changes.slots[--n->changes.count];
 }
 
-void changes_free(struct node *n)
+void change_client_free(struct node *n)
 {
     mem_free(n->changes.slots);
 }
@@ -166,7 +166,7 @@ static void on_progress(struct node *n, struct node_change_slot *s,
     }
 }
 
-void changes_on_reply(struct node *n, raft_id from, const struct peer_change_reply *reply)
+void change_client_on_reply(struct node *n, raft_id from, const struct peer_change_reply *reply)
 {
     struct node_change_slot *s = NULL;
 
@@ -398,7 +398,7 @@ static void turn_slot(struct node *n, struct node_change_slot *s, const struct r
     }
 }
 
-void changes_turn(struct node *n)
+void change_client_turn(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
@@ -410,7 +410,7 @@ void changes_turn(struct node *n)
     }
 }
 
-void changes_lost(struct node *n, raft_id peer)
+void change_client_lost(struct node *n, raft_id peer)
 {
     for (uint32_t i = 0; i < n->changes.count; i++) {
         if (n->changes.slots[i].asked == peer) {
@@ -419,7 +419,7 @@ void changes_lost(struct node *n, raft_id peer)
     }
 }
 
-bool changes_cancel(struct node *n, uint64_t token)
+bool change_client_cancel(struct node *n, uint64_t token)
 {
     for (uint32_t i = 0; i < n->changes.count; i++) {
         if (n->changes.slots[i].token == token) {
@@ -430,7 +430,7 @@ bool changes_cancel(struct node *n, uint64_t token)
     return false;
 }
 
-mono_ms changes_deadline(const struct node *n)
+mono_ms change_client_deadline(const struct node *n)
 {
     mono_ms deadline = UINT64_MAX;
     const struct raft_view view = view_of(n);

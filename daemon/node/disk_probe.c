@@ -1,7 +1,7 @@
 #include "node/internal.h"
 
 /* A low disk keeps its reserve for real batches, and is reported anyway. */
-mono_ms probe_deadline(const struct node *n)
+mono_ms disk_probe_deadline(const struct node *n)
 {
     if (n->config.probe_ms == 0 || n->saving.under_way || n->disk.space.low || !self_member(n)) {
         return UINT64_MAX;
@@ -9,10 +9,10 @@ mono_ms probe_deadline(const struct node *n)
     return mono_later(n->saving.ended_at, n->started) + n->config.probe_ms;
 }
 
-void probe_turn(struct node *n)
+void disk_probe_turn(struct node *n)
 {
     n->saving.is_probe = n->saving.is_probe && n->saving.under_way;
-    if (n->now >= probe_deadline(n) && !raft_save_wanted(n->raft)) {
+    if (n->now >= disk_probe_deadline(n) && !raft_save_wanted(n->raft)) {
         n->saving.is_probe = true;
         raft_save_probe(n->raft);
     }
@@ -20,7 +20,7 @@ void probe_turn(struct node *n)
 
 /* A leader does not give way for a probe alone. If the disks of all members hang, as on shared
  * storage, no successor could be elected, and this leader can still renew leases. */
-void probe_tell_stall(struct node *n)
+void disk_probe_tell_stall(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
