@@ -1,13 +1,22 @@
 """Fixtures of tests/cluster and tests/apps. See lib/harness.py."""
+import contextlib
 import os
 import re
 import resource
 import signal
 
-import pytest
-
+import cgroups
 import harness
+import pytest
+import releases
 import small_disk
+from address_hosts import Lan
+from api_users import line
+from exec_jobs import Exec
+from lock_jobs import LONG
+from sites import Site
+from unit_hosts import Host
+from views import unmoved
 
 
 @pytest.hookimpl(tryfirst=True, hookwrapper=True)
@@ -83,19 +92,6 @@ def api_node(make_cluster):
     return make_cluster(1, api=True, options=harness.CALM).formed()[1]
 
 
-def unmoved(cluster):
-    """For a fixture: at the end, the cluster has the same leader and term as at the start, and it
-    works."""
-    leader = cluster.leader()
-    before = leader.status()
-    yield cluster
-    assert cluster.leader() is leader
-    assert leader.status()["term"] == before["term"], "an election was forced"
-    cluster[1].ok("put", "after", "v")
-    cluster.settled()
-    cluster.linked()
-
-
 @pytest.fixture
 def steady(calm):
     yield from unmoved(calm)
@@ -125,3 +121,64 @@ def small_disks(request, tmp_path):
     yield make
     for disk in made:
         disk.unmount()
+
+
+@pytest.fixture
+def users(tmp_path):
+    path = tmp_path / "users"
+    path.touch(0o600)
+    path.write_text(line("root") + line("app", "app/"))
+    return path
+
+
+@pytest.fixture
+def guarded(make_cluster, users):
+    return make_cluster(1, api=True, options={**harness.CALM, "api.users": users}).formed()[1]
+
+
+@pytest.fixture
+def node(make_cluster):
+    return make_cluster(1, options=harness.CALM).formed()[1]
+
+
+@pytest.fixture
+def start(make_cluster):
+    """Starts `raftctl lock`, which is killed before the clusters end."""
+    with contextlib.ExitStack() as stack:
+        yield lambda node, *options, command=("sleep", "1d"), name="m", prefix=(): stack.enter_context(
+            Exec(node, *command, options=options or LONG, lock=name, prefix=prefix))
+
+
+@pytest.fixture
+def lan(make_cluster):
+    node = make_cluster(1).formed()[1]
+    with contextlib.ExitStack() as stack:
+        yield Lan(stack, node)
+
+
+@pytest.fixture
+def group():
+    if reason := cgroups.why_unavailable():
+        pytest.skip(reason)
+    with cgroups.Group() as group:
+        yield group
+
+
+@pytest.fixture
+def site(single):
+    with Site(single) as site:
+        yield site
+
+
+@pytest.fixture
+def hosts(make_cluster, tmp_path):
+    node = make_cluster(1).formed()[1]
+    with contextlib.ExitStack() as stack:
+        yield Host(stack, node, tmp_path / "a"), Host(stack, node, tmp_path / "b")
+    assert not (tmp_path / "two").exists(), "the service ran on two hosts"
+
+
+@pytest.fixture
+def old(request):
+    """The build directory of a version."""
+    return releases.build_of(request.param)

@@ -11,9 +11,9 @@ import cgroups
 import etcd
 import go
 import pytest
+from api_users import line as user_line
 from certs import Certs
 from harness import CALM, RAFTCTL, ROOT, SLOWDOWN, WITH_PARENT, wait_until
-from test_api_access import line as user_line
 
 ENV = {**os.environ, "ETCDCTL_API": "3", "no_proxy": "*"}
 PATIENCE_S = 60 * SLOWDOWN

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 from browser import Browser
+from certs import secured
 from harness import CALM, WITH_PARENT, wait_until
 from selenium.webdriver import ActionChains, Keys
-from test_https import secured
 from viewing import SERVICE, STARTS, STUCK, changes, contend, noted
 
 PROXY = """defaults

@@ -6,6 +6,11 @@ import subprocess
 
 from harness import ROOT
 
+BEGIN = "openssl_conf = init\n[init]\n"
+BROKEN_OPENSSL = {
+    "a missing provider": "config_diagnostics = 1\n" + BEGIN + "providers = p\n[p]\nabsent = a\n[a]\nactivate = 1\n",
+    "FIPS without its provider": BEGIN + "alg_section = a\n[a]\ndefault_properties = fips=yes\n",
+}
 ALPN = "raftd/1"
 clear_errors = ctypes.CDLL(getattr(_ssl, "__file__", None)).ERR_clear_error  # _ssl may be built into Python
 
@@ -69,3 +74,13 @@ def without(node):
     """Use no [tls] from the next start on."""
     for key in ("tls.cert", "tls.key", "tls.ca"):
         node.options.pop(key, None)
+
+
+def secured(cluster, path):
+    certs = Certs(path / "certs", ids="1,2,3")
+    certs.hosts = ("--host", cluster.address)
+    certs.make("1,2,3", *certs.hosts)
+    certs.use(cluster)
+    for node in cluster:
+        node.options["http.https"] = "yes"
+    return certs

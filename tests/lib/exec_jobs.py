@@ -11,6 +11,7 @@ from typing import NamedTuple
 import harness
 from harness import SLOWDOWN, wait_until
 
+STUBBORN = ("sh", "-c", "trap '' TERM; sleep 1d & sleep 1d")
 MARK = "RAFTD_TEST_MARK"
 TORN_NAME = re.compile(rb"(?<![^\0])(RAFTD_\w+)\0")  # while bash imports a variable, a zero replaces its "="
 LOOK_S = 0.03  # one scan takes less, unless the machine is busy
@@ -176,3 +177,16 @@ class Exec:
                 os.kill(pid, signal.SIGKILL)
             except ProcessLookupError:
                 pass
+
+
+def run(node, *command, options=(), **rest):
+    with Exec(node, *command, options=options, **rest) as job:
+        status = job.wait()
+        assert not job.commands()
+        return status, job.out, job.err
+
+
+def give_up(node, ms, *options, **rest):
+    """Run with --wait-timeout, and with a longer one if raftd did not answer in time."""
+    result = run(node, "true", options=[*options, "--wait-timeout", f"{ms}ms"], **rest)
+    return give_up(node, 2 * ms, *options, **rest) if result[0] == FAILED and ms < 5000 else result

@@ -1,6 +1,6 @@
 """Clients that watch keys: `raftctl watch-key`, and many watches over one connection."""
 from admin_socket import AdminSocket, Reply
-from harness import Conversation
+from harness import Conversation, wait_until
 
 
 class KeyWatch(Conversation):
@@ -28,3 +28,7 @@ class ManyWatches(AdminSocket):
             self.send(*(("watch-key", {"key": key}) for key in keys[at:at + 200]))
             replies += [self.reply() for _ in keys[at:at + 200]]
         return replies
+
+
+def has_watches(node, count):
+    wait_until(lambda: node.status()["key_watches"] == count, 20, f"n{node.id} has {count} watches")

@@ -11,7 +11,9 @@ from lan import AddressEvents, Host, make_bridge
 from shaped import can_make_namespaces
 
 V4, V6 = "10.0.0.100", "fd00::100"
+ADDRESS = ("--address", f"{V4}/24")
 PORT = 8080
+LAST_RESORT = 'this host is only the last resort: the check fails: exit status 1, "no web server"'
 QUICK = ("--check-interval", "50ms")
 
 
@@ -117,3 +119,13 @@ class Site(contextlib.ExitStack):
         """Nothing new is written for this time, so nothing moves. The put waits for writes that are under way."""
         revision = self.node.ok("put", "quiet", "")["revision"]
         stays_true(lambda: self.node.status()["revision"] == revision, seconds, "nothing is written")
+
+
+def checked(site, number, *options):
+    return site.enter(number, *ADDRESS, *QUICK, "--check", site.script(number), *options)
+
+
+def refusal(site, *words):
+    answer = site.node.ctl(*words, "--lock", "m")
+    assert answer.error == "no_target", answer
+    return answer.message

@@ -7,11 +7,10 @@ import subprocess
 import tarfile
 
 import pytest
-
 import readme
+from certs import BROKEN_OPENSSL
 from harness import ROOT, SLOWDOWN, WITH_PARENT, wait_until
 from terminal import Terminal
-from test_platform import BROKEN_OPENSSL
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the root")
 

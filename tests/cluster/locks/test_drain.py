@@ -1,0 +1,254 @@
+"""raftctl drain and undrain."""
+import signal
+import subprocess
+
+import pytest
+from api_v1 import send
+from exec_jobs import Exec
+from gateway import Client
+from harness import BUILD, CALM, RAFTCTL, as_nobody, wait_until
+from inject import Attached
+from lock_jobs import LONG, holding, waiting
+from needs import needs_strace
+from offline import recover, reset, restored
+from releases import VERSIONS, change_to, make_old, second_version, with_each
+from service_manager import Manager
+from viewing import STUCK, noted
+from views import metrics
+
+third_version = with_each(VERSIONS[2:3])  # the last one that does not know `drained`
+
+
+@pytest.fixture(name="pair")
+def _pair(make_cluster):
+    return make_cluster(2, options=CALM).formed().nodes
+
+
+def drain(node, *options, timeout="30s"):
+    """The exit status, and the state of each lock."""
+    answer = node.ctl("drain", *options, timeout=timeout)
+    assert answer.obj["status"] == answer.code
+    return answer.code, {name: row["state"] for name, row in answer.obj["locks"].items()}
+
+
+def is_drained(node):
+    return node.status()["node"]["drained"]
+
+
+def once(node, *command, program=RAFTCTL):
+    return [program, "-s", node.sock, "once", "job", "--every", "1000h", "--", *command]
+
+
+def until_file(path):
+    return f"until [ -e {path} ]; do sleep 0.02; done"
+
+
+# ---- The flag ----
+
+def test_the_flag_is_shown_and_survives_a_crash(make_cluster, tmp_path):
+    def shown():
+        status = [line for line in manager.lines() if line.startswith("STATUS=")][-1]
+        return {is_drained(node), "drained" in status, "\ndrained " in node.run("status", text=True).stdout,
+                "\ndrained " in node.run("top", text=True).stdout, metrics(node)["raftd_drained"] == 1}
+
+    cluster, manager = make_cluster(1), Manager(str(tmp_path / "notify"))
+    node = cluster[1]
+    node.env = {"NOTIFY_SOCKET": str(tmp_path / "notify")}
+    with manager.socket:
+        cluster.formed()
+        for command, expected, logged in (("drain", True, "is drained"), ("undrain", False, "no longer drained")):
+            manager.read()
+            assert node.ok(command)["drained"] == node.ok(command)["drained"] == expected
+            assert shown() == {expected} and node.log_text().count(logged) == 1
+            node.kill()
+            node.start()
+            cluster.leader()
+            assert shown() == {expected}
+
+
+def test_it_needs_rights(node):
+    assert {node.ctl(command, prefix=as_nobody()).code for command in ("drain", "undrain")} == {8}
+    assert not is_drained(node)
+
+
+def test_without_a_quorum_it_needs_force(make_cluster):
+    a, b = make_cluster(2).formed().nodes
+    b.kill()
+    assert a.ctl("drain", timeout="300ms").code in (4, 5) and not is_drained(a)
+    forced = a.ctl("drain", "--force", timeout="300ms")
+    assert forced.code in (4, 5) and "is drained, but may still hold locks" in forced.message and is_drained(a)
+    a.ok("undrain")
+    assert not is_drained(a)
+
+
+def test_a_flag_that_cannot_be_saved_is_in_force(node):
+    file = node.data / "log/drained"
+    file.mkdir()
+    failed = node.ctl("drain")
+    assert failed.error == "no_space" and "a restart may undo it" in failed.message and is_drained(node)
+    file.rmdir()
+    node.ok("drain")
+    assert file.read_bytes()[:1] == b"1"
+
+
+@needs_strace
+@pytest.mark.parametrize("call", ["fdatasync", "fsync"])
+def test_the_answer_waits_for_the_file_and_its_directory(node, call):
+    with Attached(node, f"{call}:error=EIO", paths=[node.data / ("log" if call == "fsync" else "log/drained")]):
+        assert "a restart may undo it" in node.ctl("drain").message
+
+
+def test_only_recover_keeps_the_flag(node, tmp_path):
+    node.ok("drain")
+    node.ok("backup", tmp_path / "backup")
+    copy, _ = restored(node.cluster, tmp_path / "backup")
+    assert not (copy.data / "log/drained").exists()
+    node.stop()
+    assert recover(node, 1).code == 0 and (node.data / "log/drained").read_bytes()[:1] == b"1"
+    assert reset(node, "--force").code == 0 and not (node.data / "log/drained").exists()
+
+
+# ---- Locks ----
+
+def test_all_holders_stop_at_the_same_time_and_the_lines_are_left(pair, start, tmp_path):
+    a, b = pair
+    names = {"x": "y", "y": "x"}  # each program ends only after the other has got SIGTERM
+    for name, other in names.items():
+        script = f"trap 'touch {tmp_path}/{name}; {until_file(tmp_path / other)}; exit' TERM; " \
+                 f"touch {tmp_path}/{name}.runs; {until_file(tmp_path / 'never')}"
+        start(a, name=name, command=("sh", "-c", script))
+        wait_until((tmp_path / f"{name}.runs").exists, 30, "the trap is set")
+    local = waiting(start(a, name="x"))
+    standbys = [waiting(start(b, name=name)) for name in names]
+    holding(start(b, name="z"))
+    waiting(start(a, name="z"))
+    assert drain(a) == (0, {"x": "moved", "y": "moved", "z": "left"})
+    assert all(job.commands() for job in standbys) and not local.commands()
+    assert [(lock["member"], lock["waiting"]) for lock in a.ok("locks")["locks"]] == [(2, 0)] * 3
+    assert drain(a) == (0, {})
+    a.ok("undrain")
+    wait_until(lambda: all(lock["waiting"] for lock in a.ok("locks")["locks"] if lock["name"] != "y"), 30,
+               "the contestants enter again")
+    assert {lock["member"] for lock in a.ok("locks")["locks"]} == {2}
+
+
+def test_a_lock_without_a_standby_needs_force(pair, start):
+    a, b = pair
+    holders = {name: holding(start(a, name=name)) for name in ("alone", "beside", "fine", b"\xff")}
+    waiting(start(a, name="beside"))
+    waiting(start(b, name="fine"))
+    refused = a.run("drain", text=True)
+    assert refused.returncode == 1 and not is_drained(a)
+    assert [line.partition(":")[0] for line in refused.stdout.splitlines()[:-1]] == ["alone", "beside", r"\xff"]
+    assert "is on the same member" in refused.stdout and "nothing was changed" in refused.stdout
+    assert not any(lock.get("stopping") for lock in a.ok("locks")["locks"])
+    assert drain(a, "--force") == (0, {"alone": "left", "beside": "left", "fine": "moved", r"\xff": "left"})
+    assert not any(job.commands() for job in holders.values())
+
+
+def test_a_frozen_standby_does_not_count(pair, start):
+    a, b = pair
+    holder = holding(start(a))
+    waiting(start(b)).signal(signal.SIGSTOP)
+    assert drain(a) == (1, {"m": "held"}) and holder.commands() and not is_drained(a)
+
+
+def test_it_does_not_wait_for_a_stuck_holder(pair, start):
+    a, b = pair
+    noted(a, "m", STUCK, "data.mount is active")
+    waiting(start(b))
+    wait_until(lambda: a.status()["stuck_locks"], 30, "it is stuck")
+    refused = a.run("drain", text=True)
+    assert refused.returncode == 1 and not is_drained(a)
+    assert refused.stdout.startswith("m: cannot move: its holder is stuck: data.mount is active\n")
+    assert drain(a, "--force", timeout="1s") == (1, {"m": "held"}) and is_drained(a)
+
+
+def test_a_stuck_holder_is_evicted_only_by_force(api_node):
+    noted(api_node, "m", STUCK, "data.mount is active")
+    refused = api_node.ctl("evict", "m", "--no-wait")
+    assert refused.code == 6 and "would go on beside the next holder" in refused.message
+    assert send(Client(api_node.api), "POST evictions/m").receive().status == 409
+    assert "evicted" not in api_node.ok("holder", "m")
+    api_node.ok("evict", "m", "--no-wait", "--force")
+    assert api_node.ok("holder", "m")["evicted"]
+
+
+def test_a_transfer_can_follow_undrain_at_once(pair, start):
+    a, b = pair
+    holding(start(a))
+    waiting(start(b))
+    drained = b.run("drain", text=True)
+    assert drained.returncode == 0 and "Stop it" not in drained.stderr
+    wait_until(lambda: b.ok("locks")["locks"][0].get("unready"), 30, "the contestant is outside the line")
+    b.ok("undrain")
+    a.ok("transfer", b.id, "--lock", "m", timeout="30s")
+
+
+def test_a_timeout_says_what_remains(pair, start, tmp_path):
+    a, b = pair
+    script = f"trap '' TERM; touch {tmp_path}/runs; {until_file(tmp_path / 'end')}"
+    start(a, command=("sh", "-c", script))
+    wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+    waiting(start(b, *LONG, "--check", f"test -e {tmp_path}/ready", "--check-interval", "100ms"))
+    assert drain(a, timeout="1s") == (5, {"m": "stopping"}) and is_drained(a)
+    with subprocess.Popen(a.command("drain", as_json=False), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as again:
+        for phase, file in (("its holder is stopping", "end"), ("its next holder is starting on n2", "ready")):
+            line = again.stderr.readline()
+            (tmp_path / file).touch()
+            assert line == f"m: {phase} ...\n"
+        assert again.stdout.readline() == "m: moved to n2\n" and again.wait() == 0
+
+
+def test_other_clients_are_named_on_each_page(api_node):
+    with Client(api_node.api) as client:
+        for number in range(101):
+            client.ok(f"/v1/locks/{number}?ttl=1h")
+    expected = (1, {str(number): "held" for number in range(101)})
+    assert drain(api_node) == expected and not is_drained(api_node)
+    assert drain(api_node, "--force", timeout="1s") == expected and is_drained(api_node)
+
+
+# ---- Jobs ----
+
+def test_a_running_job_ends_and_the_next_is_left_to_the_others(pair, tmp_path):
+    a, b = pair
+    with subprocess.Popen(once(a, "sh", "-c", until_file(tmp_path / "end"))) as job:
+        try:
+            wait_until(lambda: a.ctl("once", "job").obj.get("state") == "running", 30, "the job runs")
+            assert drain(a, timeout="500ms") == drain(a, "--force", timeout="500ms") == (5, {"job": "job"})
+        finally:
+            (tmp_path / "end").touch()
+        assert drain(a)[0] == 0 and job.wait() == 0
+    a.ok("once", "job", "--forget")
+    assert [subprocess.check_output(once(node, "echo", "ran"), stderr=subprocess.STDOUT) for node in pair] == \
+        [b"", b"ran\n"]
+
+
+# ---- Earlier releases ----
+
+@third_version
+def test_clients_and_data_of_the_release_before(pair, start, old):
+    def contestant(name):
+        return Exec(a, "sleep", "1d", options=LONG, lock=name, program=raftctl)
+
+    (a, b), raftctl = pair, old / "daemon/raftctl/raftctl"
+    holding(start(b, name="waits"))
+    with contestant("moves") as moves, contestant("alone") as alone, contestant("waits") as waits:
+        holding(moves), holding(alone), waiting(waits), waiting(start(b, name="moves"))
+        assert drain(a, "--force", timeout="2s") == (1, {"alone": "left", "moves": "moved", "waits": "waiting"})
+    assert subprocess.check_output(once(a, "echo", "ran", program=raftctl)) == b""
+    make_old([a], old)
+    change_to(a, old)
+    change_to(a, BUILD)
+    assert is_drained(a)
+
+
+@second_version
+def test_it_needs_force_while_contestants_have_no_member(make_cluster, old):
+    cluster = make_cluster(2, options=CALM)
+    make_old([cluster[2]], old)
+    node = cluster.formed()[1]
+    assert "Finish the upgrade" in node.ctl("drain").message and not is_drained(node)
+    assert node.ok("drain", "--force")["drained"]

@@ -1,0 +1,171 @@
+"""Which host gets a lock: --check on standbys, --ready, --prefer, and the pause after a failure."""
+import signal
+import time
+
+import pytest
+from exec_jobs import FAILED, LOST
+from harness import SLOWDOWN, wait_until
+from sites import ADDRESS, LAST_RESORT, PORT, QUICK, V4, Site, checked, processes, refusal, stays_true
+
+
+@pytest.fixture(name="members")
+def _members(make_cluster):
+    with Site(make_cluster(3, options={"raft.shutdown_transfer_timeout": "100ms"}).formed()) as site:
+        yield site
+
+
+# ---- --check ----
+
+@pytest.mark.parametrize("event", ["step-down", "kill", "ttl"])
+def test_a_broken_standby_is_passed(site, event):
+    first = checked(site, 1, "--ttl", "3s")
+    checked(site, 2)
+    checked(site, 3)
+    assert site.line() == [1, 2, 3]
+    site.set_broken(2)
+    site.until_line(1, 3, 2)
+    if event == "step-down":
+        assert site.node.ok("step-down", "--lock", "m")["to"]["value"] == "host3"
+    else:
+        first.signal(signal.SIGKILL if event == "kill" else signal.SIGSTOP)
+    site.until_on(3)
+    assert site.stays() == [1, 3]
+
+
+def test_a_move_refuses_an_unfit_host_and_says_why(members):
+    members.set_broken(2)
+    members.set_broken(3)
+    checked(members, 1)
+    checked(members, 2).said(LAST_RESORT)
+    members.start(3, *ADDRESS, "--ready", members.script(3))
+    reason = 'The one on n3 is outside the line: --ready fails: exit status 1, "no web server"'
+    wait_until(lambda: reason in refusal(members, "transfer", "n3"), 30, "raftd knows the reason")
+    for words in (["step-down"], ["transfer", "n2"]):
+        assert "on n2) fails its check, so the holder keeps the lock" in refusal(members, *words)
+    members.set_broken(2, False)
+    wait_until(lambda: members.node.ctl("step-down", "--lock", "m").code == 0, 30, "host 2 passes")
+    assert reason in refusal(members, "step-down") and members.stays() == [1, 2]
+
+
+def test_a_last_resort_holds_until_another_host_passes(site):
+    site.set_broken(1)
+    site.set_broken(2)
+    first = checked(site, 1)
+    checked(site, 2).said(LAST_RESORT)
+    wait_until(lambda: "no web server" in site.node.ok("locks")["locks"][0]["unready"][0].get("why", ""), 30,
+               "raftd has stored the reason, which it does after its answer")
+    site.is_quiet(0.5)
+    assert site.owners() == ([1], 1)
+    site.set_broken(2, False)
+    site.until_on(2)
+    site.until_line(2, 1)
+    assert "giving way to a host whose check passes" in first.err and site.stays() == [1, 2]
+
+
+OF_A_HOLDER = {  # checks as written for 0.3.0, where only the holder runs them, and a time in s in which nothing moves
+    "asks the address": (f"bash -c '</dev/tcp/{V4}/{PORT}'", 0.2),
+    "passes only on the holder": ("kill -0 $RAFTD_COMMAND_PID", 0.2),
+    "passes once more after a move": ('if test -n "$RAFTD_FENCE"; then touch {host}; else rm {host}; fi', 0.2),
+    "fails once after a move": ('test -z "$RAFTD_FENCE" || ! mkdir {host}-$RAFTD_FENCE', 1.1)}
+
+
+@pytest.mark.parametrize("check", OF_A_HOLDER)
+def test_a_check_that_needs_a_holder(site, check):
+    script, seconds = OF_A_HOLDER[check]
+
+    def enter(number):
+        return site.enter(number, *ADDRESS, *QUICK, "--check-timeout", f"{round(500 * SLOWDOWN)}ms",
+                          "--check", script.format(host=site.cluster.dir / f"host{number}"))
+
+    def step_down():
+        answer = site.node.ctl("step-down", "--lock", "m")
+        assert answer.error in (None, "no_target"), answer  # a standby has asked the address during the last move
+        return answer.code == 0
+
+    for number in site.hosts:
+        site.listen(number)
+    jobs, holders = {number: enter(number) for number in site.hosts}, [1]
+    for quiet_s in (seconds, 0.2):
+        stays_true(lambda: site.owners() == (holders, holders[-1]), quiet_s, "only a step-down moves the address")
+        wait_until(step_down, 10, "a step-down")
+        assert jobs[holders[-1]].wait() == LOST
+        jobs[holders[-1]] = enter(holders[-1])
+        holders.append(site.owners()[1])
+    stays_true(lambda: site.owners() == (holders, holders[-1]), 0.2, "the address stays")
+
+
+# ---- --ready ----
+
+def test_ready_has_no_last_resort_and_spares_the_holder(site):
+    site.set_broken(1)
+    job = site.start(1, *ADDRESS, *QUICK, "--ready", site.script(1))
+    job.said('waiting outside the line: --ready fails: exit status 1, "no web server"')
+    once = site.start(2, *ADDRESS, "--ready", "false", "--wait-timeout", "0")
+    assert once.wait() == FAILED and "--ready fails: exit status 1" in once.err
+    stays_true(lambda: not site.line() and not site.stays(), 0.3, "the line is empty")
+    site.set_broken(1, False)
+    site.until_on(1)
+    site.enter(2, *QUICK, "--ready", site.script(2), command=("sleep", "1d"))
+    site.set_broken(1)
+    site.set_broken(2)
+    site.until_line(1)
+    stays_true(lambda: site.owners() == ([1], 1), 0.3, "the holder stays")
+
+
+def test_a_script_that_hangs_keeps_the_host_out_and_ends_with_raftctl(site):
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        job = site.start(1, *ADDRESS, *QUICK, "--check-timeout", "100ms", "--ready", "setsid sleep 1d & sleep 1d")
+        job.said("--ready fails: it did not end within 100ms")
+        job.signal(number)
+        assert job.wait() == -number and not site.stays()
+        wait_until(lambda: not processes(job), 10, "nothing is left")
+
+
+# ---- --config ----
+
+def test_a_service_returns_to_the_line_and_pauses_after_failures(site):
+    def service(number, *lines):
+        return site.enter(number, *site.file(number, f"address = {V4}/24", *lines))
+
+    log = site.cluster.dir / "starts"
+    first = service(1, f'check = test -z "$RAFTD_FENCE" || {site.script(1)} || ! cut -d" " -f1 /proc/uptime >> {log}',
+                    "check-interval = 50ms", "check-start = 0", "check-failures = 1")
+    second = service(2)
+    for line in ((2, 1), (1, 2)):
+        site.node.ok("step-down", "--lock", "m")
+        site.until_line(*line)
+    assert "outside the line: the" not in first.err  # a step-down is no failure
+    second.signal(signal.SIGTERM)
+    second.wait()
+    site.set_broken(1)
+    wait_until(lambda: first.err.count("waiting outside the line: the check failed") >= 3, 30, "the third pause")
+    site.until_line()
+    first.signal(signal.SIGTERM)
+    assert first.wait() == -signal.SIGTERM and site.owners() == ([1, 2, 1, 1, 1], None)
+    a, b, c = map(float, log.read_text().split())
+    assert b - a >= 0.99 and c - b >= 1.99  # load can only add to these
+
+
+# ---- --prefer ----
+
+@pytest.mark.slow
+def test_a_preferred_host_gets_the_lock_after_30_s(members):
+    """The contestants of a second lock each prefer their own member, and must not take it from each other."""
+    for number in (1, 2):
+        members.start(number, "--prefer", f"n{number}", command=("sleep", "1d"), name="own")
+    members.enter(1, *ADDRESS, "--prefer", "n3")
+    members.enter(2, *ADDRESS, "--prefer", "n3")
+    fence = members.node.ok("holder", "own")["fence"]
+    began = time.monotonic()
+    third = members.enter(3, *ADDRESS, "--prefer", "3")
+    members.until_on(3, seconds=60)
+    assert time.monotonic() - began >= 30 and "this member is preferred, so it asks for the lock" in third.err
+    assert "does not move" not in third.err
+    stays_true(lambda: members.node.ok("holder", "own")["fence"] == fence, 0.3, "the other lock has not moved")
+    assert members.stays() == [1, 3]
+
+
+def test_an_unknown_preferred_member_is_only_a_warning(single):
+    done = single[1].run("lock", "m", "--prefer", "n7", "--", "true", text=True)
+    assert done.returncode == 0
+    assert done.stderr.count("--prefer n7 has no effect now: no member has that name or id") == 1

@@ -1,0 +1,86 @@
+"""What `locks`, the metrics and systemd show of real contestants. test_lock_history.py has the rarer notes."""
+from address_hosts import V4
+from harness import CALM, wait_until
+from lock_jobs import LONG, holding, waiting
+from needs import needs_cgroups, needs_namespaces
+from service_manager import Manager
+from views import sample
+
+
+def shows(node, state, *notes):
+    def found():
+        done = node.run("locks", text=True)
+        print(done.stdout, done.stderr)
+        return done.stdout.endswith(f"  {state}\n") and done.stderr.splitlines() == list(notes)
+    wait_until(found, 30, f"the lock is {state}, with {notes}", poll_s=0.1)
+
+
+def test_a_service_whose_standby_is_out_and_then_drained(make_cluster, start, tmp_path):
+    one, two = make_cluster(2, options=CALM).formed()
+    conf = tmp_path / "m.conf"
+    conf.write_text(f"ttl = 1h\ncheck-interval = 100ms\ncheck-start = 1h\ncheck = test -e {tmp_path}/works\n")
+    conf.chmod(0o644)
+    holding(start(one, "--config", conf))
+    shows(two, "NO STANDBY,starting")
+    (tmp_path / "works").touch()
+    start(two, "--config", conf, "--ready", f"test -e {tmp_path}/ready")
+    shows(two, "NO STANDBY", "m: n2 is out: --ready fails: exit status 1")
+    assert sample(two, "no_standby") == 1
+    (tmp_path / "ready").touch()
+    shows(two, "held")
+    assert sample(two, "no_standby") == 0
+    two.ok("drain")
+    shows(two, "NO STANDBY", "m: n2 is drained")
+
+
+def test_a_holder_is_starting_until_its_check_has_passed(single, start, tmp_path):
+    node = single[1]
+    check = f"test -e {tmp_path}/works || {{ touch {tmp_path}/failed; false; }}"
+    holding(start(node, *LONG, "--check", check, "--check-interval", "100ms", "--check-start", "1h"))
+    wait_until((tmp_path / "failed").exists, 30, "the check has failed")
+    shows(node, "starting")
+    assert "but the holder is starting" in node.get("/health/lock/m").text
+    (tmp_path / "works").touch()
+    shows(node, "held")
+
+
+def test_a_flapping_lock_shows_that_its_holder_stops(single, start, tmp_path):
+    node = single[1]
+    for _ in range(5):
+        node.run("lock", "m", "--", "false")
+    start(node, command=("sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; sleep 1d"))
+    wait_until((tmp_path / "runs").exists, 30, "the trap is set")
+    waiting(start(node))
+    node.ok("step-down", "--lock", "m", "--no-wait")
+    shows(node, "FLAPPING,stopping")
+
+
+@needs_namespaces
+def test_a_holder_that_is_only_the_last_resort(lan):
+    options = (*LONG, "--check-interval", "100ms", "--check-start", "1h", "--check")
+    lan.lock(lan.a, V4, *options, "false", command=())
+    shows(lan.node, "starting", "m: n1 is starting: the check fails: exit status 1")
+    lan.lock(lan.b, V4, *options, "true", command=())
+    shows(lan.node, "held", "m: n1 is unfit: the check fails: exit status 1")
+
+
+@needs_namespaces
+@needs_cgroups
+def test_systemd_gets_the_state_of_each_host(hosts, tmp_path):
+    def says(manager, text):
+        manager.wait(lambda line: line.startswith(f"STATUS={text}"), f"the status is {text}", 30)
+
+    a, b = hosts
+    first, second = Manager(str(tmp_path / "first")), Manager(str(tmp_path / "second"))
+    a.env["NOTIFY_SOCKET"], b.env["NOTIFY_SOCKET"] = first.socket.getsockname(), second.socket.getsockname()
+    with first.socket, second.socket:
+        a.lock("--ttl", "1h", "--value", "db1")
+        says(first, "holding the lock with fence ")
+        b.lock("--ready", f"test -e {tmp_path}/ready", "--check-interval", "100ms")
+        says(second, "waiting outside the line: --ready fails: exit status 1")
+        (tmp_path / "ready").touch()
+        says(second, "waiting: db1 holds m with fence ")
+        (a.dir / "busy").touch()
+        a.node.ok("step-down", "--lock", "m", "--no-wait")
+        says(first, "stuck: data.mount is active")
+        shows(a.node, "STUCK", "m: n1 is stuck: data.mount is active")

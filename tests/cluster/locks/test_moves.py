@@ -1,0 +1,103 @@
+"""step-down and transfer with --lock."""
+import signal
+
+import pytest
+from exec_jobs import LOST
+from gateway import Client, b64
+from harness import BUILD, CALM, RAFTCTL, wait_until
+from lock_jobs import holding, waiting
+from releases import change_to, make_old, second_version
+
+
+def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_cluster, start):
+    a, b, c = make_cluster(3, options=CALM).formed().nodes
+    log = a.dir / "starts"
+
+    def contestant(node):
+        return start(node, command=("sh", "-c", f"echo $RAFTD_NODE_ID >>{log}; exec sleep 1d"))
+
+    first = holding(contestant(a))
+    assert "no other contestant waits" in b.run("step-down", "--lock", "m", text=True).stderr
+    second, third = waiting(contestant(b)), waiting(contestant(c))
+    assert b.run("transfer", "n1", "--lock", "m", text=True).stdout == "m is held on n1 already\n"
+    move = b.ok("transfer", "n3", "--lock", "m", timeout="30s")
+    assert (move["from"]["fence"], move["to"]["member"]) == (first.fence, 3) and third.commands()
+    assert first.wait() == LOST and a.run("holder", "m", text=True).stdout.count("\ton n3 since 2") == 1
+    wait_until(lambda: a.ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed contestant waits again")
+    assert a.ctl("step-down", "--lock", "m", "--fence", first.fence).error == "stale_fence"
+    assert a.run("step-down", "--lock", "m", timeout="30s", text=True).stdout.startswith("m moved from n3 to n2 in ")
+    assert third.wait() == LOST and holding(second).fence > move["to"]["fence"]
+    wait_until(lambda: log.read_text().split() == ["1", "3", "2"], 10, "each program has started once")
+    assert [key["key"] for key in c.ok("list", "")["kvs"]] == [f"m/{c.ok('holder', 'm')['lease']}"]
+
+
+@pytest.mark.parametrize("leader", ["holder", "next", "third"])
+def test_a_release_passes_a_contestant_that_has_lost_its_raftd(make_cluster, start, leader):
+    cluster = make_cluster(3).formed()
+    nodes = dict(zip(("holder", "next", "third"), cluster.nodes))
+    cluster[1].ok("transfer", nodes[leader].id, timeout="30s")
+    first, second = holding(start(nodes["holder"])), waiting(start(nodes["next"]))
+    third = waiting(start(nodes["third"]))
+    wait_until(lambda: nodes["holder"].ok("locks")["locks"][0]["waiting"] == 2, 10, "raftd knows of the line")
+    nodes["next"].kill()
+    wait_until(lambda: not nodes["holder"].status()["members"][1]["connected"], 10, "raftd knows of the loss")
+    first.signal(signal.SIGTERM)
+    assert holding(third).fence > first.fence
+    nodes["next"].start()
+    wait_until(lambda: nodes["third"].ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed contestant waits again")
+    assert not second.commands()
+    third.signal(signal.SIGTERM)
+    assert holding(second).fence > third.fence
+
+
+def test_a_move_says_what_it_waits_for_and_what_went_wrong(node, start):
+    first = holding(start(node, command=("sh", "-c", f"trap '' TERM; touch {node.dir}/runs; exec sleep 1d")))
+    waiting(start(node, command=("no-such-program",)))
+    assert "cannot run its program" in node.run("step-down", "--lock", "m", text=True).stderr
+    waiting(start(node, command=("true",)))
+    wait_until((node.dir / "runs").exists, 10, "the trap is set")
+    slow = node.run("step-down", "--lock", "m", timeout="500ms", text=True)
+    assert slow.returncode == 5 and "until the program on n1 has stopped. The move continues" in slow.stderr
+    assert node.run("step-down", "--lock", "m", "--no-wait", text=True).stdout == "m is moving from n1 to n1\n"
+    assert node.ok("holder", "m")["stopping"]
+    first.signal(signal.SIGKILL)
+    wait_until(lambda: node.ctl("holder", "m").code == 7, 30, "both have left")
+    term = node.status()["term"]
+    assert node.ctl("step-down", "--fence", 1).code == node.ctl("step-down", "--lock", "").code == 2
+    assert node.status()["term"] == term
+
+
+def test_other_clients_have_a_member_and_cannot_be_asked(api_node, start):
+    """The transaction is that of etcd's libraries."""
+    with Client(api_node.api) as client:
+        client.ok("lease/grant", {"ID": 10, "TTL": 3600})
+        key = {"key": b64("m/a")}
+        answer = client.ok("kv/txn", {"compare": [{**key, "target": "CREATE", "create_revision": 0}],
+                                      "success": [{"request_put": {**key, "lease": 10}}, {"request_range": key}],
+                                      "failure": [{"request_range": key}]})
+        assert [list(each) for each in answer["responses"]] == [["response_put"], ["response_range"]]
+        assert api_node.ok("holder", "m")["member"] == client.ok("/v1/locks/other?ttl=1h")["member"] == 1
+        job = waiting(start(api_node))
+        refused = api_node.run("step-down", "--lock", "m", text=True)
+        assert refused.returncode == 1 and "cannot be asked" in refused.stderr and "raftctl evict" in refused.stderr
+        assert api_node.ok("remove-lease", "a")["deleted"] == 1
+        holding(job)
+        client.ok("lease/grant", {"ID": 11, "TTL": 3600})
+        client.ok("kv/put", {"key": b64("m/b"), "lease": 11})
+        assert api_node.ok("step-down", "--lock", "m", timeout="30s")["to"]["lease"] == "b"
+
+
+@second_version
+def test_a_lock_can_be_moved_as_soon_as_the_last_member_is_upgraded(make_cluster, old, start):
+    """Until then the released raftd would list the marks."""
+    cluster = make_cluster(3, options=CALM)
+    make_old([cluster[3]], old)
+    a, b, c = cluster.formed().nodes
+    wait_until(lambda: all(m["connected"] for n in (a, b) for m in n.status()["members"]), 20, "all links are up")
+    first, second = holding(start(a, "--ttl", "8s")), waiting(start(b, "--ttl", "8s"))
+    assert len(c.ok("list", "")["kvs"]) == 2 and a.ok("holder", "m")["member"] is None
+    assert "while a member runs raftd 0.2.0" in a.run("step-down", "--lock", "m", text=True).stderr
+    assert b"upgrade and restart it" in c.run("step-down", "--lock", "m", program=RAFTCTL).stderr
+    change_to(c, BUILD)
+    wait_until(lambda: c.ctl("transfer", 2, "--lock", "m", timeout="30s").code == 0, 30, "both have renewed")
+    assert first.wait() == LOST and second.commands()

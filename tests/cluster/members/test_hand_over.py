@@ -1,0 +1,196 @@
+"""Hand-overs: planned stops without a failed request, and hand-overs that cannot happen."""
+import re
+import time
+
+import pytest
+from hand_overs import run_hand_overs
+from harness import ELECTION_TIMEOUT_S, SLOWDOWN, wait_until
+from inject import Injected, kill_traced
+from load import Load
+from needs import needs_strace
+
+SLACK_S = 3  # time to start processes on a busy machine
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["step-down", "transfer", "rolling"])
+def test_no_request_fails(make_cluster, mode):
+    run = run_hand_overs(make_cluster(3), mode, rounds=10, clients=16)
+    print(run.summary())
+
+
+def timed(node, *words):
+    began = time.monotonic()
+    answer = node.ctl(*words)
+    return answer, time.monotonic() - began
+
+
+def check_ended(answer, took, codes, still_leads, timeout_s=ELECTION_TIMEOUT_S):
+    assert answer.error in codes, answer
+    assert took < timeout_s + SLACK_S * SLOWDOWN, f"took {took:.2f} s: {answer}"
+    wait_until(lambda: still_leads.ctl("put", "after", "1").code == 0, 5, "the cluster still takes writes")
+
+
+def test_no_reachable_successor(make_cluster):
+    """The other voters have been stopped for so long that they do not count as reachable."""
+    cluster = make_cluster(3, options={"raft.election_timeout": "10s", "raft.heartbeat_interval": "100ms"}).formed()
+    leader = cluster.leader()
+    others = cluster.others(leader)
+    for node in others:
+        node.pause()
+    wait_until(lambda: all(m["contact_ms"] > 400 for m in leader.ok("members")["members"]
+                           if m["id"] != leader.id), 5, "the others are silent")
+    answer, took = timed(leader, "step-down")
+    assert answer.error == "no_target" and "0 of 2 other voters" in answer.message, answer
+    assert took < 5, "the command does not wait for them"
+    for node in others:
+        node.resume()
+    wait_until(lambda: leader.ctl("put", "after", "1").code == 0, 5, "the cluster still takes writes")
+
+
+def test_a_single_node_has_no_successor(single):
+    node = single[1]
+    answer = node.ctl("step-down")
+    assert (answer.code, answer.error) == (1, "no_target")
+    assert node.ok("transfer", 1)["to"] == 1, "it leads already"
+    assert node.ctl("transfer", 2).code == 7
+
+
+def test_to_a_paused_target(trio):
+    leader = trio.leader()
+    target = trio.others(leader)[0]
+    term = leader.status()["term"]
+    target.pause()
+    answer, took = timed(leader, "transfer", target.id)
+    check_ended(answer, took, {"unreachable", "transfer_failed"}, leader)
+    if answer.error == "transfer_failed":  # the target had got the order to lead, so this leadership is over
+        assert leader.status()["term"] > term
+    target.resume()
+    trio.settled()
+
+
+@pytest.mark.long
+@needs_strace
+@pytest.mark.no_sanitizer("writing 50,000 entries takes too long")
+def test_to_a_target_that_lags_by_50000_entries(make_cluster):
+    """The target was away while the entries were written. It answers again, and its disk is slow. The leader keeps
+    all of the log, because a snapshot would arrive too soon. A silent target counts as reachable for three heartbeats,
+    which is longer than one commit of the target takes."""
+    cluster = make_cluster(3, options={"storage.log_keep_entries": "1000000", "storage.log_keep_bytes": "1G",
+                                       "raft.election_timeout": "5s", "raft.heartbeat_interval": "1600ms"}).formed()
+    leader = cluster.leader()
+    target = cluster.others(leader)[0]
+    target.kill()
+    goal = leader.status()["last_index"] + 60000
+    while leader.status()["last_index"] < goal:
+        leader.ok("bench", "--clients", "512", "--duration", "1s", "--size", "512")
+
+    def heard():
+        shown = next(m for m in leader.ok("members")["members"] if m["id"] == target.id)
+        return shown if shown["connected"] and shown["contact_ms"] < 1500 else None
+    with Injected(target, "fdatasync:delay_enter=3000000"):
+        target.start(wait=False)
+        shown = wait_until(heard, 20, "the target has answered again")
+        assert shown["lag"] > 50000, shown
+        answer, took = timed(leader, "transfer", target.id)
+        check_ended(answer, took, {"not_caught_up"}, leader, timeout_s=5)
+        kill_traced(target)
+    target.start()
+    cluster.settled(seconds=30)
+
+
+@pytest.mark.slow
+def test_during_a_change_of_the_membership(make_cluster):
+    cluster = make_cluster(3, options={"raft.election_timeout": "10s"}).formed()
+    leader = cluster.leader()
+    others = cluster.others(leader)
+    others[1].pause()
+    pending = leader.ctl("remove-server", others[0].id, "--force", timeout="300ms")  # so it needs no trial
+    wait_until(lambda: leader.status()["membership"]["pending"], 5, "the change is in the log")
+    others[0].pause()
+    assert pending.error == "unknown_outcome", pending
+    answer, took = timed(leader, "step-down")
+    assert (answer.code, answer.error) == (1, "change_pending"), answer
+    assert took < 5, "the command does not wait for them"
+    second = leader.ctl("demote", others[1].id)
+    assert (second.code, second.error) == (1, "change_pending"), second
+    assert re.search(r"index \d+ is not committed", second.message)
+    for node in others:
+        node.resume()
+    cluster.agree_on({leader.id: "voter", others[1].id: "voter"})
+    assert leader.ctl("put", "after", "1").code == 0
+
+
+def test_only_voters_take_over(make_cluster):
+    cluster = make_cluster(3).formed()
+    leader = cluster.leader()
+    other = cluster.others(leader)[0]
+    leader.ok("demote", other.id)
+    answer = leader.ctl("transfer", other.id)
+    assert (answer.code, answer.error) == (1, "no_target"), answer
+    assert leader.ctl("transfer", 99).code == 7
+
+
+def test_watch_shows_a_hand_over(trio):
+    leader = trio.leader()
+    follower = trio.others(leader)[0]
+    fence = leader.status()["fence"]
+    with follower.watch() as watch:
+        watch.until(lambda line: line["leader"] and line["leader"]["id"] == leader.id, 5, "the leader")
+        done = follower.ok("step-down")
+        assert done["from"] == leader.id and done["term"] > fence
+        line = watch.until(lambda line: line["leader"] and line["leader"]["id"] == done["to"], 5,
+                           "the new leader")
+        assert line["fence"] > fence
+
+
+@pytest.mark.slow
+def test_two_are_never_entitled_at_once(trio):
+    """Each yes is valid from the answer until the time of the request plus the rest of the lease.
+    These times never overlap for two nodes."""
+    claims = []  # (from, until, node, fence)
+
+    def poll():
+        """Ask each node. Returns the highest fence so far."""
+        for node in trio:
+            asked = time.monotonic()
+            answer = node.ctl("is-leader").obj
+            answered, until = time.monotonic(), asked + (answer["lease_remaining_ms"] or 0) / 1000
+            if answer["is_leader"] and answered < until:
+                claims.append((answered, until, node.id, answer["fence"]))
+        return max((fence for *_, fence in claims), default=0)
+    for number in range(10):
+        before = poll()
+        trio[1 + number % 3].ok("step-down")
+        wait_until(lambda b=before: poll() > b, 15, "another node claims to lead")
+        poll()
+    for begin, _, node, fence in claims:
+        for other_begin, until, other, other_fence in claims:
+            assert not (other != node and other_begin < begin < until), \
+                f"node {node} says yes with fence {fence} while node {other}'s {other_fence} holds"
+
+
+@pytest.mark.long
+def test_sigterm_hands_over(trio):
+    leader = trio.leader()
+    with Load(lambda: trio.others(leader), 4) as load:
+        wait_until(lambda: load.count() > 20, 10, "writes are acknowledged")
+        began = time.monotonic()
+        leader.stop()
+        assert time.monotonic() - began < 2 * SLOWDOWN
+        count = load.count()
+        wait_until(lambda: load.count() > count + 20, 10, "writes continue")
+    load.check(trio.running())
+    assert "hands over to node" in leader.log_text()
+    leader.start()
+
+
+def test_sigterm_without_a_reachable_successor(make_cluster):
+    cluster = make_cluster(3, options={"raft.election_timeout": "2s",
+                                       "raft.shutdown_transfer_timeout": "1s"}).formed()
+    leader = cluster.leader()
+    for node in cluster.others(leader):
+        node.pause()
+    began = time.monotonic()
+    leader.stop()
+    assert time.monotonic() - began < 3 * SLOWDOWN

@@ -1,0 +1,110 @@
+"""One verdict on health: the same on every member, in status, log, `raftctl health` and metrics."""
+import re
+
+import pytest
+from harness import ELECTION_TIMEOUT_S, SLOWDOWN, wait_until
+from views import all_say, healthy, verdict
+
+T = ELECTION_TIMEOUT_S
+
+
+def told_by(node, leader):
+    """The status of the node, if it has this leader's report."""
+    state = node.status()
+    return state if state["health"]["told_by"] == leader.id else None
+
+
+def logged(node, text):
+    return [line for line in node.log_text().splitlines() if text in line]
+
+
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_every_node_reports_a_frozen_member(trio, role):
+    healthy(trio)
+    leader = trio.leader()
+    frozen = leader if role == "leader" else trio.others(leader)[0]
+    frozen.pause()
+    others = trio.others(frozen)
+    lines = all_say(others, 1, "degraded: 2 of 3 voters reachable, tolerates no failure; ")
+    assert all(f"node {frozen.id} (n{frozen.id}) has not answered for " in line for line in lines), lines
+    now = trio.leader(among=others)
+    for node in others:
+        # If the leader's report is late, `status` comes without it.
+        state = wait_until(lambda n=node: told_by(n, now), 10, "the leader's report is in the status")
+        assert (state["health"]["status"], state["health"]["tolerates"]) == ("degraded", 0)
+        assert state["health"]["age_ms"] < 3000 * T * SLOWDOWN
+        assert state["quorum"]["reachable"] == 2
+        row = next(m for m in state["members"] if m["id"] == frozen.id)
+        assert row["answers"] is False and row["silent_ms"] >= 1000 * T
+        for word in ("status", "members"):
+            wait_until(lambda n=node, w=word: re.search(rf"\b{frozen.id}  n{frozen.id} .* NO, for \d",
+                                                        n.run(w, text=True).stdout), 10, f"{word} shows it")
+    wait_until(lambda: logged(now, "a member does not answer"), 5, "the leader logs it")
+    frozen.resume()
+    healthy(trio)
+    wait_until(lambda: logged(now, "a member answers again"), 5, "the leader logs that the member answers")
+    for text in ("a member does not answer", "a member answers again"):
+        lines = [line for node in trio for line in logged(node, text)]
+        assert len(lines) == 1 and f"id={frozen.id} name=n{frozen.id} " in lines[0], lines
+
+
+def test_a_lost_quorum_is_one_line_and_names_the_manual(trio):
+    leader = trio.leader()
+    missing = trio.others(leader)
+    for node in missing:
+        node.pause()
+    line = all_say([leader], 1, "NO QUORUM: 1 of 3 voters reachable, 2 needed; ", 15)[0]
+    assert all(f"node {n.id} (n{n.id}) has not answered for " in line for n in missing), line
+    wait_until(lambda: "man raftd-recovery" in verdict(leader)[1], 5, "the verdict names the manual")
+    assert leader.status()["health"]["status"] == "no_quorum"
+    refused = leader.ctl("put", "k", "v", timeout="300ms")
+    assert refused.error == "no_quorum" and refused.message.endswith("man raftd-recovery"), refused
+    web = leader.get("/v1/leader")
+    assert web.status == 503 and web.obj["reason"] == "no_quorum" and "man raftd-recovery" in web.obj["message"]
+    lost = wait_until(lambda: logged(leader, "quorum is lost"), 10, "the loss is logged")
+    assert re.search(r" error +raft: ", lost[0]) and "man raftd-recovery" in lost[0]
+    assert all(re.search(rf"{n.id} \(n{n.id}\) for \d", lost[0]) for n in missing), lost
+    for node in missing:
+        node.resume()
+    healthy(trio)
+    back = wait_until(lambda: logged(leader, "quorum is back"), 10, "the end of the loss is logged")
+    assert re.search(r" notice +raft: ", back[0])
+    assert len(logged(leader, "quorum is")) == 2
+
+
+def test_a_removed_leader_has_handed_over(trio):
+    leader = trio.leader()
+    leader.ok("remove-server", leader.id)
+    wait_until(lambda: logged(leader, "handed over"), 5, "the hand-over is logged")
+    wait_until(lambda: leader.status()["state"] == "removed", 5, "it is removed")
+    assert not logged(leader, "the hand-over failed")
+    metrics = leader.get("/metrics").text
+    assert "\nraftd_handovers_total 1\n" in metrics and "\nraftd_handovers_failed_total 0\n" in metrics
+    others = trio.others(leader)
+    wait_until(lambda: {verdict(n) for n in others} == {(1, "2 voters, tolerates no failure")}, 5, "two voters left")
+    code, line = verdict(leader)
+    assert code == 1 and line.startswith("removed from the cluster")
+    assert not logged(leader, "quorum is lost")
+
+
+def test_one_voter_is_reported_as_fragile(single):
+    node = single[1]
+    assert verdict(node) == (1, "1 voter, tolerates no failure")
+    assert node.run("health", "--tolerates", 0).returncode == 0
+    assert node.run("health", "--tolerates", 1).returncode == 1
+    answer = node.ctl("health")
+    assert answer.code == 1 and answer.obj == {
+        "status": "fragile", "summary": "1 voter, tolerates no failure", "tolerates": 0, "told_by": 1, "age_ms": 0}
+
+
+def test_a_raftd_that_does_not_answer_is_unhealthy(single):
+    node = single[1]
+    node.pause()
+    done = node.run("health", timeout="300ms", text=True)
+    assert done.returncode == 1 and done.stderr == "" and done.stdout.startswith("timeout: "), done
+    node.resume()
+    node.stop()
+    answer = node.ctl("health")
+    assert answer.code == 1 and answer.obj["status"] == "unreachable" and answer.obj["tolerates"] == 0
+    assert str(node.sock) in answer.obj["summary"]
+    assert node.run("health", "--nonsense").returncode == 2

@@ -1,0 +1,68 @@
+"""A follower that hears its leader, but cannot apply: it counts as cut off on every entrance."""
+import contextlib
+import os
+
+import pytest
+from api_port import is_cut
+from api_v1 import NDJSON, contestants, ok, send, waiting
+from gateway import Client, Stream, b64, failure, watching
+from harness import Conversation, wait_until
+from inject import Attached
+from key_watches import KeyWatch
+from needs import needs_strace
+from offline import write
+
+
+def health(node):
+    """The status of each health path."""
+    return {Client(node.api).call("/health", method="GET").status, node.get("/readyz").status,
+            node.get("/health/follower").status}
+
+
+def last_error(stream):
+    return next(line["error"] for line in iter(stream.next, None) if "error" in line)
+
+
+def has_said(raftctl, words):
+    os.set_blocking(raftctl.process.stderr.fileno(), False)
+    wait_until(lambda: words in (raftctl.process.stderr.read() or b""), 30, f"raftctl says {words}")
+
+
+@pytest.mark.long
+@needs_strace
+def test_a_follower_whose_disk_hangs(make_cluster):
+    cluster = make_cluster(3, api=True, options={"raft.shutdown_transfer_timeout": "500ms"}).formed()
+    leader = cluster.leader()
+    sick = cluster.others(leader)[0]
+    client = Client(leader.api)
+    held = ok(client, "POST locks/a?ttl=1h")
+    waiters = [waiting(sick, "ttl=1h"), waiting(leader, "ttl=1h")]
+    lease = client.ok("lease/grant", {"TTL": 3600})["ID"]
+    with contextlib.ExitStack() as stack:
+        raftctls = [stack.enter_context(KeyWatch(sick, "last")),
+                    stack.enter_context(Conversation(sick, ["holder", "a", "--watch"], "60s"))]
+        streams = [Stream(send(Client(sick.api, NDJSON), f"GET {path}")) for path in ("changes?key=k", "locks/a?watch")]
+        of_etcd = [watching(Client(sick.api), "k"), Client(sick.api).stream("election/observe", {"name": b64("a")})]
+        assert all(stream.next() for stream in [*streams, of_etcd[1]]) and raftctls[1].line(30)
+        wait_until(lambda: sick.status()["key_watches"] == 7 and health(sick) == {200}, 30, "all clients watch")
+        with Attached(sick, "fdatasync:delay_enter=600000000"):
+            write(leader, 100, "other")
+            leader.ok("put", "last", "v")
+            ok(client, f"DELETE leases/{held['lease']}")
+            wait_until(lambda: health(sick) == {503}, 30, "each health path fails")
+            verdict = sick.ctl("health", "--tolerates", 0)
+            assert verdict.code == 1 and "cannot apply" in sick.status()["health"]["summary"]
+            assert Client(sick.api).ok("maintenance/status")["errors"]
+
+            assert waiters[1].receive().obj["fence"] == held["fence"] + 2
+            with pytest.raises(ConnectionError):
+                waiters[0].receive()
+            assert all("cannot apply" in last_error(stream)["message"] for stream in streams)
+            assert all(map(is_cut, of_etcd))
+            for raftctl in raftctls:
+                has_said(raftctl, b"fallen behind")
+            assert "cannot apply" in sick.run("renew-lease", f"{int(lease):x}", "--timeout", "100ms", text=True).stderr
+            assert failure(Client(sick.api).call("kv/range", {"key": b64("k")})) == (503, "request timed out")
+        assert raftctls[0].take(1) == [("put", "last")]
+        wait_until(lambda: health(sick) == {200}, 30, "the node is healthy again")
+        assert contestants(sick) == 1

@@ -1,0 +1,220 @@
+"""The scripts of the repository: how they configure a build directory, how they work without apt, the commands
+they suggest, and their checks."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+import pytest
+from harness import BUILD, ROOT
+
+PROJECT = """project('sample', default_options: ['buildtype=debug'])
+custom_target('made', output: 'made', command: ['touch', '@OUTPUT@'], build_by_default: true)
+"""
+OPTIONS = """option('mine', type: 'string', value: 'default')
+option('wanted', type: 'string', value: 'no')
+option('tests', type: 'boolean', value: false)
+"""
+
+
+@pytest.fixture
+def project(tmp_path):
+    """A repository with the scripts and little to build."""
+    shutil.copytree(ROOT / "scripts", tmp_path / "scripts")
+    (tmp_path / "meson.build").write_text(PROJECT)
+    (tmp_path / "meson_options.txt").write_text(OPTIONS)
+    return tmp_path
+
+
+def build_in(project, *options):
+    """Build as the scripts do. Returns their output; that of meson is in the directory's log."""
+    (project / "build").mkdir(exist_ok=True)
+    script = '. scripts/common; build_in build build/dev-cluster.log "$@"'
+    done = subprocess.run(["bash", "-c", script, "bash", *options], cwd=project, check=False, capture_output=True,
+                          text=True, timeout=120)
+    assert done.returncode == 0, (done, (project / "build/dev-cluster.log").read_text())
+    assert (project / "build/made").exists()
+    return done.stdout
+
+
+def options_of(project):
+    done = subprocess.run(["meson", "introspect", "--buildoptions", project / "build"], check=True,
+                          capture_output=True, text=True)
+    return {x["name"]: x["value"] for x in json.loads(done.stdout)}
+
+
+def log_of(project):
+    return (project / "build/dev-cluster.log").read_text()
+
+
+@pytest.mark.slow
+def test_a_build_directory_made_by_hand_is_kept(project):
+    subprocess.run(["meson", "setup", "build", "-Dmine=mine", "-Dbuildtype=release"], cwd=project, check=True,
+                   capture_output=True)
+    (project / "build/precious").write_text("of the user")
+    for said in ("was made by hand", ""):
+        assert said in build_in(project, "-Dwanted=yes")
+        found = options_of(project)
+        assert (found["mine"], found["wanted"], found["buildtype"]) == ("mine", "yes", "release")
+    assert build_in(project, "-Dwanted=yes") == "", "it is configured only once"
+    assert "by hand" in build_in(project, "-Dwanted=again"), "other options keep it, too"
+    assert options_of(project)["mine"] == "mine" and (project / "build/precious").exists()
+
+
+@pytest.mark.slow
+def test_a_build_directory_of_the_scripts_is_made_anew_for_other_options(project):
+    assert build_in(project, "-Dmine=theirs", "-Dwanted=yes") == ""
+    (project / "build/test-logs").mkdir()
+    (project / "build/test-logs/earlier.log").write_text("earlier")
+    (project / "build/left-over").write_text("")
+    before = log_of(project)
+    assert "is made anew: other options" in build_in(project, "-Dwanted=again")
+    found = options_of(project)
+    assert (found["mine"], found["wanted"]) == ("default", "again")
+    assert not (project / "build/left-over").exists()
+    assert (project / "build/test-logs/earlier.log").exists(), "logs are kept"
+    assert log_of(project).startswith(before) and len(log_of(project)) > len(before)
+
+
+@pytest.mark.slow
+def test_a_broken_build_directory_is_made_anew(project):
+    subprocess.run(["meson", "setup", "build"], cwd=project, check=True, capture_output=True)
+    (project / "build/meson-private/coredata.dat").write_bytes(b"damaged")
+    (project / "build/meson-private/cmd_line.txt").unlink()
+    said = build_in(project, "-Dwanted=yes")
+    assert "is made anew: meson cannot go on" in said and options_of(project)["wanted"] == "yes"
+
+
+# Stands for the build of raftd: it takes the programs under test, and has one unit test.
+SMALL_RAFTD = f"""project('sample')
+foreach name : ['raftd', 'raftctl']
+  custom_target(name, output: name, command: ['ln', '-sfn', '{BUILD}/daemon', '@OUTDIR@/daemon'],
+    build_by_default: true)
+endforeach
+test('unit', find_program('true'))
+"""
+
+
+class WithoutApt:
+    """Runs the scripts of a project with all programs of this system, except those of apt and dpkg."""
+
+    def __init__(self, project):
+        self.project = project
+        self.bin = project / "bin"
+        self.bin.mkdir()
+        programs = {path.name: path for folder in ("/sbin", "/usr/sbin", "/bin", "/usr/bin")
+                    for path in pathlib.Path(folder).glob("*") if not path.name.startswith(("apt", "dpkg"))}
+        for name, path in programs.items():
+            (self.bin / name).symlink_to(path)
+        self.env = {**os.environ, "PATH": str(self.bin)}
+
+    def run(self, script, *words):
+        return subprocess.run([self.project / "scripts" / script, *words], env=self.env, check=False,
+                              capture_output=True, text=True, timeout=300)
+
+
+@pytest.fixture
+def no_apt(project):
+    (project / "meson.build").write_text(SMALL_RAFTD)
+    return WithoutApt(project)
+
+
+@pytest.mark.slow
+def test_without_apt_the_tests_run(no_apt):
+    for name, text in {"build/tests/sim/sim": "#!/bin/sh\n", "tests/cluster/test_one.py": "def test(): pass\n"}.items():
+        path = no_apt.project / name
+        path.parent.mkdir(parents=True)
+        path.write_text(text)
+        path.chmod(0o755)
+    done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
+    assert done.returncode == 0 and re.search(r"cluster +1 passed, 0 failed", done.stdout), done
+    assert re.search(r"sim +10 passed, 0 failed", done.stdout), done
+    parts, slowest = done.stdout.partition("time of each part:\n")[2].split("slowest tests:\n")
+    assert re.findall(r"\d s  (\S+)", parts) == ["packages", "build", "unit", "cluster", "sim"]
+    assert set(re.findall(r"\d s  (.*)", slowest)) == {"unit: unit", "cluster: tests.cluster.test_one::test"}
+
+
+def missing(done):
+    assert done.returncode == 1 and "this system has no apt" in done.stderr, done
+    return re.findall(r"^  (.*) \(in Debian: \S+\)$", done.stderr, re.M)
+
+
+@pytest.mark.slow
+def test_without_apt_the_scripts_name_what_their_parts_lack(no_apt, tmp_path):
+    for program in ("ninja", "strace", "git", "chromium", "psql", "shellcheck", "clang", "mandoc", "jq"):
+        (no_apt.bin / program).unlink(missing_ok=True)
+    assert missing(no_apt.run("dev-cluster", "--dir", tmp_path / "c")) == ["program ninja"]
+    assert missing(no_apt.run("test", "--quick")) == ["program ninja"]
+    assert missing(no_apt.run("test")) == [f"program {x}" for x in ("jq", "mandoc", "ninja", "shellcheck", "strace")]
+    assert missing(no_apt.run("test", "--only", "upgrade")) == ["program git", "program ninja", "program strace"]
+    assert {"program chromium", "program psql", "program shellcheck"} < set(missing(no_apt.run("test", "--all")))
+    (tmp_path / "xdist.py").write_text("raise ImportError\n")
+    no_apt.env |= {"PKG_CONFIG_LIBDIR": str(tmp_path), "PKG_CONFIG_PATH": "", "PYTHONPATH": str(tmp_path)}
+    assert {"library lmdb", "library openssl", "Python module xdist"} < set(missing(no_apt.run("test")))
+    assert not (tmp_path / "build").exists()
+
+
+@pytest.mark.slow
+def test_dev_cluster_runs_without_apt_and_opens_the_api_ports(no_apt, make_cluster):
+    """The second cluster cannot have the usual port."""
+    directories = [make_cluster(0).dir for _ in range(2)]
+    try:
+        for directory in directories:
+            said = [no_apt.run("dev-cluster", *words, "--dir", directory) for words in (["--detach"], ["add"])]
+            assert [done.returncode for done in said] == [0, 0], said
+            addresses = re.findall(r"\[api\] port(?::| is) (127\.0\.0\.1:\d+)", said[0].stdout + said[1].stdout)
+            assert len(set(addresses)) == 4
+            for address in addresses:
+                answer = subprocess.check_output(["curl", "-fsS", "--noproxy", "*", f"{address}/v1/keys/hello"])
+                assert json.loads(answer)["value"].startswith("world")
+            advice = f"replace 127.0.0.1:2379 by {addresses[0]}."
+            assert (addresses[0] == "127.0.0.1:2379") != (advice in said[0].stdout)
+    finally:
+        for directory in directories:
+            no_apt.run("dev-cluster", "stop", "--dir", directory)
+
+
+def test_soak_refuses_a_misspelt_part_before_it_runs_another():
+    done = subprocess.run([ROOT / "scripts/soak", "--only", "sim", "--only", "power_cuts"], check=False,
+                          capture_output=True, text=True, timeout=60)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "--only power_cuts: no such part" in done.stderr and " power-cuts-1 " in done.stderr
+
+
+def dev_cluster(*words):
+    return subprocess.run([ROOT / "scripts/dev-cluster", *words], check=False, capture_output=True, text=True,
+                          timeout=60)
+
+
+def test_dev_cluster_suggests_commands_for_its_directory(make_cluster, tmp_path):
+    for action in ("status", "add"):
+        assert f"scripts/dev-cluster --dir {tmp_path} starts one" in dev_cluster(action, "--dir", tmp_path).stderr
+    cluster = make_cluster(1).formed()
+    (cluster.dir / "n1/raftd.pid").write_text(f"{cluster[1].pid}\n")
+    done = dev_cluster("start", "--dir", cluster.dir)
+    assert done.returncode == 1 and "runs in" in done.stdout
+    for action in ("status", "stop"):
+        assert f"scripts/dev-cluster {action} --dir {cluster.dir} " in done.stdout.replace("\n", " \n")
+
+
+def check_circles(build, **files):
+    """What scripts/check-circles finds in a room of these C files."""
+    objects = build / "daemon/planted/libplanted.a.p"
+    objects.mkdir(parents=True, exist_ok=True)
+    for name, text in files.items():
+        subprocess.run(["cc", "-c", "-x", "c", "-", "-o", objects / f"{name}.c.o"], input=text, text=True, check=True)
+    done = subprocess.run([ROOT / "scripts/check-circles", build], check=False, capture_output=True, text=True,
+                          timeout=60)
+    found = done.stdout.splitlines()[:-1]
+    assert done.returncode == (1 if found else 0), done
+    return found
+
+
+def test_files_of_a_room_do_not_call_each_other_in_a_circle(tmp_path):
+    assert check_circles(tmp_path, first="void g(void); void f(void) { g(); }",
+                         second="void h(void); void g(void) { h(); }", third="void h(void) {}") == []
+    assert check_circles(tmp_path, third="void f(void); void h(void) { f(); }") == [
+        "planted: 3 files call each other in a circle: first second third",
+        "planted:   first -> second: g", "planted:   second -> third: h", "planted:   third -> first: f"]

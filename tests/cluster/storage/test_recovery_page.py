@@ -1,0 +1,137 @@
+"""The commands of docs/recovery.md, on clusters that were formed by init and join, and by hand."""
+import os
+import re
+import subprocess
+
+import pytest
+from harness import EXIT_DATA, RAFTCTL, ROOT, wait_until
+from new_hosts import SECONDS, found, grow
+from offline import REBUILD_NODE, blank, data_of, write
+
+PAGE = (ROOT / "docs/recovery.md").read_text()
+
+
+def blocks(title):
+    section = re.search(rf"^## {title}\n(.*?)(?=^## |\Z)", PAGE, re.S | re.M)
+    assert section, f"docs/recovery.md has no section {title}"
+    return re.findall(r"^```sh\n(.*?)^```", section.group(1), re.S | re.M)
+
+
+RESET, INVITE, ADD = blocks("Rebuilding a node")
+
+
+def run_command(node, command, line=""):
+    """As it is written, but with the directories, ids and addresses of the test, and without systemctl and ssh."""
+    cluster = node.cluster
+    if remote := re.fullmatch(r"(?:(.*) \| )?ssh web(\d) '?(.*?)'?", command):
+        line = run_command(node, remote[1]) if remote[1] else ""
+        for part in remote[3].split(" && "):
+            run_command(cluster[int(remote[2])], part, line)
+        return ""
+    if command.startswith("systemctl "):
+        if command == "systemctl start raftd":
+            node.start()
+        elif command == "systemctl stop raftd" and node.is_running():
+            node.stop(seconds=20)
+        return ""
+    if "--members 1,2" in command:
+        command = command.replace("1,2", f"{id_of(cluster[1])},{id_of(cluster[2])}")
+    command = re.sub(r"10\.0\.0\.(\d)(:7400)?", lambda m: cluster[int(m[1])].address, command)
+    command = re.sub(r"raftctl (check$|restore|recover|reset|invite|join)", rf"\g<0> --config {node.conf}", command)
+    command = command.replace("/var/lib/raftd", str(node.data)).replace("/var/backups", str(cluster.dir))
+    env = {**os.environ, "RAFTCTL_SOCKET": str(node.sock), "PATH": f"{RAFTCTL.parent}:{os.environ['PATH']}"}
+    done = subprocess.run(["bash", "-o", "pipefail", "-c", command], env=env, input=line, check=False,
+                          capture_output=True, text=True, timeout=SECONDS)
+    is_unforced = " recover " in command and "--force" not in command
+    assert done.returncode == (6 if is_unforced else 0), f"{command}: {done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def id_of(node):
+    return re.search(r"^id = (\d+)", node.conf.read_text(), re.M)[1]
+
+
+def run(cluster, *texts):
+    """The first line of each block names its hosts."""
+    for text in texts:
+        first, *commands = text.splitlines()
+        assert first.startswith("# on web"), first
+        for number in re.findall(r"\d", first):
+            for command in commands:
+                run_command(cluster[int(number)], command)
+
+
+def for_host(number, text):
+    return text.replace("3", str(number))
+
+
+def invited(make_cluster, size):
+    first = found(make_cluster(0))
+    for _ in range(size - 1):
+        grow(first)
+    return first.cluster
+
+
+def assert_whole(cluster, data):
+    for node in cluster:
+        node.ok("wait", "--for", "voter")
+        assert data_of(node) == data
+    wait_until(lambda: len(cluster[1].ok("members")["members"]) == len(cluster.nodes), 15, "no other member is left")
+
+
+@pytest.mark.slow
+def test_quorum_lost(make_cluster):
+    cluster = invited(make_cluster, 5)
+    done = write(cluster[1], 50, "a")
+    for number in (3, 4, 5):
+        cluster[number].kill()
+    run(cluster, *blocks("Quorum lost for good"))
+    for number in (3, 4, 5):
+        run(cluster, for_host(number, RESET), for_host(number, INVITE))
+    assert_whole(cluster, done)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_invited", [True, False], ids=["invited", "by-hand"])
+def test_backup_and_restore(make_cluster, is_invited):
+    cluster = invited(make_cluster, 3) if is_invited else make_cluster(3).formed()
+    done = write(cluster[1], 50, "a")
+    run(cluster, *blocks("Making backups"))
+    cluster[1].ok("put", "later", "lost")
+    run(cluster, *blocks("Restore from a backup"))
+    for number in (2, 3):
+        run(cluster, for_host(number, INVITE if is_invited else ADD.replace("raftctl remove-server 3\n", "")))
+    assert_whole(cluster, done)
+    assert cluster[3].status()["revision"] > 1_000_000_000
+
+
+def test_full_disk(trio):
+    run(trio, *blocks("A full disk"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_invited", [True, False], ids=["invited", "by-hand"])
+def test_damaged_disk(make_cluster, is_invited):
+    cluster = invited(make_cluster, 3) if is_invited else make_cluster(3).formed()
+    done = write(cluster[1], 50, "a")
+    damaged = cluster[3]
+    damaged.ok("wait", "--for", "caught-up")
+    damaged.stop()
+    blank(damaged.data / "log" / "data.mdb")
+    mark = damaged.log_mark()
+    damaged.start(wait=False)
+    assert not damaged.wait_ready_or_ended()
+    damaged.wait_exit(expect=EXIT_DATA)
+    answer = damaged.ctl("check", "--data-dir", damaged.data)
+    assert answer.code == 1
+    for said in (damaged.logged_since(mark), answer.obj["problem"]):
+        assert REBUILD_NODE in said, "raftd and check give the same advice as the page"
+    run(cluster, RESET, INVITE if is_invited else ADD)
+    assert_whole(cluster, done)
+
+
+def test_the_page_names_what_exists():
+    """Each raftctl command on the page exists."""
+    known = subprocess.run([RAFTCTL, "help"], capture_output=True, text=True, check=True).stdout
+    for name in set(re.findall(r"raftctl ([a-z][a-z-]+)", PAGE)):
+        assert re.search(rf"^  {name}\b", known, re.M), name

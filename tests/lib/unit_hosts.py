@@ -1,0 +1,100 @@
+"""Hosts for `raftctl lock --unit`, with a stand-in for systemctl and real control groups."""
+import os
+import subprocess
+
+import cgroups
+from exec_jobs import Exec
+from harness import RAFTCTL, wait_until
+
+SYSTEMCTL = r"""#!/bin/sh
+verb=$1
+while [ $# -gt 0 ] && [ "$1" != -- ]; do shift; done
+[ $# -gt 0 ] && shift
+[ "$verb" = show ] || echo "$verb" "$@" >> "$HOST/log"
+runs() {
+    case $1 in
+    *.mount) [ -e "$HOST/mounted" ] ;;
+    *) grep -q 'populated 1' "$GROUP/cgroup.events" ;;
+    esac
+}
+for unit; do
+    gate=/usr/local/lib/systemd/system/$unit.d/zz-raftd-lock.conf
+    case $verb/$unit in
+    show/*)
+        [ "$unit" = "$1" ] || echo
+        printf 'Id=%s\nSlice=system.slice\nLoadState=loaded\nResult=success\nJob=\n' "$unit"
+        case $unit in *.socket | *.timer) echo "Triggers=${unit%.*}.service" ;; esac
+        [ ! -e "$HOST/properties" ] || cat "$HOST/properties"
+        if runs "$unit"; then echo ActiveState=active; else echo ActiveState=inactive; fi
+        if [ -e "$gate" ] && grep -q daemon-reload "$HOST/log"; then
+            printf 'DropInPaths=%s\n' "$gate" | sed '/\\/{s/\\/&&/g; s/=\(.*\)/="\1"/}'
+        fi
+        ;;
+    start/*.mount) touch "$HOST/mounted" ;;
+    start/*)
+        [ -e "$(sed -n 's/^ConditionPathExists=//p' "$gate")" ] || exit 0
+        cp /run/raftd-lock/m/held "$HOST/environment"
+        sh -c 'echo 0 > "$GROUP/cgroup.procs"; flock -nE 9 "$HOST/../one" sleep 1d
+               [ $? != 9 ] || touch "$HOST/../two"' > /dev/null 2>&1 &
+        until runs "$unit"; do sleep 0.01; done
+        ;;
+    stop/*.mount) [ ! -e "$HOST/busy" ] && rm -f "$HOST/mounted" ;;
+    stop/*)
+        [ -e "$HOST/deaf" ] || kill $(cat "$GROUP/cgroup.procs")
+        while runs "$unit"; do sleep 0.01; done
+        ;;
+    esac
+done
+"""
+ENTER = """mount --bind "$HOST/run" /run && mount --bind "$HOST/lib" /usr/local/lib &&
+    mount --bind "$HOST/init" /proc/1/cgroup && mount --bind "$CGROUPS" /sys/fs/cgroup && exec "$@" """
+UNITS = ("--unit", "data.mount", "--unit", "db.service")
+
+
+class Host:
+    def __init__(self, stack, node, directory):
+        self.stack, self.node, self.dir = stack, node, directory
+        self.root = stack.enter_context(cgroups.Group())
+        self.own = stack.enter_context(cgroups.Group(self.root))
+        self.service = self.root.directory / "system.slice/db.service"
+        self.service.mkdir(parents=True)
+        stack.callback(self.remove_service)
+        for name in ("run/raftd-lock/m", "lib"):
+            (directory / name).mkdir(parents=True)
+        (directory / "log").touch()
+        (directory / "init").write_text(f"0::/{self.root.path}/init.scope\n")
+        (directory / "systemctl").write_text(SYSTEMCTL)
+        (directory / "systemctl").chmod(0o755)
+        self.env = {"HOST": str(directory), "CGROUPS": str(cgroups.MOUNT), "RUNTIME_DIRECTORY": "/run/raftd-lock/m",
+                    "GROUP": f"/sys/fs/cgroup/{self.root.path}/system.slice/db.service",
+                    "PATH": f"{directory}:{os.environ['PATH']}"}
+        self.inside = self.own.command("unshare", "--mount", "sh", "-c", ENTER, "sh")
+
+    def remove_service(self):
+        self.root.kill()
+        self.root.wait_for("populated 0")
+        self.service.rmdir()
+        self.service.parent.rmdir()
+
+    def lock(self, *options):
+        return self.stack.enter_context(Exec(self.node, options=(*UNITS, *options), lock="m", prefix=self.inside,
+                                             env=self.env))
+
+    def clean_up(self):
+        subprocess.run([*self.inside, RAFTCTL, "lock", "m", "--clean-up"], env={**os.environ, **self.env}, check=True)
+
+    def start_stray(self):
+        stray = subprocess.Popen(["sh", "-c", 'echo 0 > "$0" && echo && exec sleep 1d', self.service / "cgroup.procs"],
+                                 stdout=subprocess.PIPE)
+        with stray.stdout:
+            stray.stdout.readline()
+        return stray
+
+    def runs(self):
+        return "populated 1" in (self.service / "cgroup.events").read_text()
+
+    def until_it_runs(self):
+        wait_until(self.runs, 30, f"the service runs on {self.dir.name}")
+
+    def orders(self):
+        return (self.dir / "log").read_text().splitlines()
