@@ -57,6 +57,14 @@ static void refuse_permission(struct admin_conn *c, const struct admin_request *
     admin_conn_reply(c, r->id, -RD_EPERMISSION, text);
 }
 
+static uint32_t timeout_of(const struct admin_request *r)
+{
+    if (r->timeout_ms == 0) {
+        return ADMIN_TIMEOUT_DEFAULT_MS;
+    }
+    return r->timeout_ms < ADMIN_TIMEOUT_MAX_MS ? r->timeout_ms : ADMIN_TIMEOUT_MAX_MS;
+}
+
 /* NULL: the connection may open one more call of this kind. */
 static const char *limit_reached(const struct admin_conn *c, enum admin_kind kind)
 {
@@ -98,9 +106,7 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
         admin_conn_reply(c, request->id, -RD_ETOO_LARGE, limit);
         return;
     }
-    const uint32_t timeout_ms =
-        request->timeout_ms ? request->timeout_ms : ADMIN_TIMEOUT_DEFAULT_MS;
-    request->timeout_ms = (uint32_t)mono_earlier(timeout_ms, ADMIN_TIMEOUT_MAX_MS);
+    request->timeout_ms = timeout_of(request);
     struct admin_call *call = admin_call_open(c, request->id, command->kind);
     call->detail = command->detail;
     if (command->run) {

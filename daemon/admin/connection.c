@@ -253,6 +253,21 @@ static int open_listener(struct admin *a, const struct admin_config *config)
     return 0;
 }
 
+static void set_policy(struct admin *a, const char *group)
+{
+    a->policy.daemon_uid = geteuid();
+    if (!*group) {
+        return;
+    }
+    a->policy.group_set = find_group(group, &a->policy.group);
+    if (!a->policy.group_set) {
+        log_warning("admin",
+                    "the group of [admin] does not exist: only root and raftd's own user may "
+                    "change things",
+                    LOG_STR("group", group));
+    }
+}
+
 int admin_open(struct event_base *base, const struct admin_config *config,
                const struct admin_ops *ops, struct admin **out)
 {
@@ -262,14 +277,7 @@ int admin_open(struct event_base *base, const struct admin_config *config,
     LIST_INIT(&a->conns);
     TAILQ_INIT(&a->dirty);
     TAILQ_INIT(&a->queue);
-    a->policy.daemon_uid = geteuid();
-    a->policy.group_set = *config->group && find_group(config->group, &a->policy.group);
-    if (*config->group && !a->policy.group_set) {
-        log_warning("admin",
-                    "the group of [admin] does not exist: only root and raftd's own user may "
-                    "change things",
-                    LOG_STR("group", config->group));
-    }
+    set_policy(a, config->group);
     int code = open_listener(a, config);
     if (code) {
         admin_close(a);

@@ -77,6 +77,12 @@ static void open_scope(struct jw *j, const char *key, char bracket)
     j->comma = false;
 }
 
+static void close_scope(struct jw *j, char bracket)
+{
+    buf_put_u8(j->out, (uint8_t)bracket);
+    j->comma = true;
+}
+
 void jw_object(struct jw *j, const char *key)
 {
     open_scope(j, key, '{');
@@ -84,8 +90,7 @@ void jw_object(struct jw *j, const char *key)
 
 void jw_object_end(struct jw *j)
 {
-    buf_put_u8(j->out, '}');
-    j->comma = true;
+    close_scope(j, '}');
 }
 
 void jw_array(struct jw *j, const char *key)
@@ -95,8 +100,7 @@ void jw_array(struct jw *j, const char *key)
 
 void jw_array_end(struct jw *j)
 {
-    buf_put_u8(j->out, ']');
-    j->comma = true;
+    close_scope(j, ']');
 }
 
 void jw_u64(struct jw *j, const char *key, uint64_t v)

@@ -207,6 +207,15 @@ static bool is_in_use(char *text, const struct reading *r)
     return size != r->size && access(text, F_OK) == 0 && !is_empty_directory(text);
 }
 
+static void doubt_path(const char *text, const struct reading *r, struct buf *doubt)
+{
+    buf_printf(
+        doubt,
+        "\"%.300s\" exists and is used, quotes and comment included, as in earlier versions; "
+        "stop raftd, rename it to \"%.*s\" and start raftd again",
+        text, (int)(r->size < 300 ? r->size : 300), r->value);
+}
+
 /* ---- Reading and writing ---- */
 
 char *typed_read(char *text, unsigned how, struct buf *doubt)
@@ -219,10 +228,7 @@ char *typed_read(char *text, unsigned how, struct buf *doubt)
 
     if (how & TYPED_PATH && is_in_use(text, &r)) {
         if (doubt) {
-            buf_printf(doubt,
-                       "\"%.300s\" exists and is used, quotes and comment included, as in earlier "
-                       "versions; stop raftd, rename it to \"%.*s\" and start raftd again",
-                       text, (int)(r.size < 300 ? r.size : 300), r.value);
+            doubt_path(text, &r, doubt);
         }
         return text;
     }

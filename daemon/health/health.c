@@ -32,6 +32,17 @@ static const struct {
     {"removed", "this node is no longer a member"},
 };
 
+/* NULL: the node is a member. */
+static const char *outside_text(const char *state)
+{
+    for (size_t i = 0; i < sizeof outside / sizeof outside[0]; i++) {
+        if (strcmp(state, outside[i].state) == 0) {
+            return outside[i].why;
+        }
+    }
+    return NULL;
+}
+
 /* The reason may already begin with the state: "forming: ...", "removed from ...". */
 static void put_state(const char *state, const char *why, struct buf *out)
 {
@@ -130,6 +141,15 @@ static bool is_counted(const struct health_facts *f)
            f->reachable != HEALTH_UNKNOWN;
 }
 
+static void put_tolerated(uint64_t count, struct buf *out)
+{
+    if (count == 0) {
+        buf_put_str(out, "tolerates no failure");
+    } else {
+        buf_printf(out, "tolerates %" PRIu64 " failure%s", count, count == 1 ? "" : "s");
+    }
+}
+
 static void put_counts(const struct health_facts *f, uint64_t tolerates, struct buf *out)
 {
     if (!is_counted(f)) {
@@ -141,11 +161,7 @@ static void put_counts(const struct health_facts *f, uint64_t tolerates, struct 
     } else {
         buf_printf(out, "%" PRIu64 " voter%s, ", f->voters, f->voters == 1 ? "" : "s");
     }
-    if (tolerates == 0) {
-        buf_put_str(out, "tolerates no failure");
-    } else {
-        buf_printf(out, "tolerates %" PRIu64 " failure%s", tolerates, tolerates == 1 ? "" : "s");
-    }
+    put_tolerated(tolerates, out);
 }
 
 /* Returns the reason, unless it was appended. */
@@ -209,13 +225,12 @@ static struct health judge_leaderless(const struct health_facts *f, bool quorum,
 
 struct health health_judge(const struct health_facts *f, struct buf *line)
 {
+    const char *why = outside_text(text_of(f->state));
     bool quorum = !is_counted(f) || f->reachable >= f->need + f->unable;
 
-    for (size_t i = 0; i < sizeof outside / sizeof outside[0]; i++) {
-        if (strcmp(text_of(f->state), outside[i].state) == 0) {
-            put_state(f->state, text_of(f->reason)[0] ? f->reason : outside[i].why, line);
-            return (struct health){.status = HEALTH_NOT_MEMBER};
-        }
+    if (why) {
+        put_state(f->state, text_of(f->reason)[0] ? f->reason : why, line);
+        return (struct health){.status = HEALTH_NOT_MEMBER};
     }
     if (quorum && !f->is_behind && (f->leader_known || f->moves)) {
         return judge_led(f, line);

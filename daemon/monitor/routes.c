@@ -41,11 +41,18 @@ static bool has_flag(const struct monitor_call *call, const char *flag)
     return is_set;
 }
 
-/* The text is for curl, and for health checks without a path. */
-static void run_index(struct monitor *m, struct monitor_call *call)
+static void put_paths(struct buf *out)
 {
     struct http_operation operation;
 
+    for (size_t i = 0; monitor_operation_at(i, &operation); i++) {
+        buf_printf(out, "%s: %s\n", operation.path, operation.help);
+    }
+}
+
+/* The text is for curl, and for health checks without a path. */
+static void run_index(struct monitor *m, struct monitor_call *call)
+{
     http_put_header(call->request, "Vary", "Accept");
     if (http_accepts(call->request, "text/html")) {
         buf_put_str(&m->body, (const char *)monitor_page);
@@ -55,9 +62,7 @@ static void run_index(struct monitor *m, struct monitor_call *call)
         return;
     }
     buf_put_str(&m->body, "raftd is running. Its paths:\n\n");
-    for (size_t i = 0; monitor_operation_at(i, &operation); i++) {
-        buf_printf(&m->body, "%s: %s\n", operation.path, operation.help);
-    }
+    put_paths(&m->body);
     monitor_reply(call, 200, TYPE_TEXT, &m->body);
 }
 
@@ -160,7 +165,12 @@ static bool has_etag(const char *tags, uint64_t etag)
     return true;
 }
 
-/* Returns NULL, or what is wrong with the request. */
+struct wish {      /* of a request to /v1/leader */
+    bool is_known; /* the client knows this state */
+    uint64_t wait_ms;
+};
+
+/* These two return NULL, or what is wrong with the request. */
 static const char *parse_wait(const char *text, uint64_t *ms)
 {
     if (units_parse_duration(text, ms)) {
@@ -169,35 +179,42 @@ static const char *parse_wait(const char *text, uint64_t *ms)
     return *ms > MONITOR_WAIT_MAX_MS ? "wait: at most 10m; then ask again" : NULL;
 }
 
-static void run_leader(struct monitor *m, struct monitor_call *call)
+static const char *parse_wish(const struct monitor_call *call, uint64_t etag, struct wish *out)
 {
     const char *tags = http_header(call->request, "If-None-Match");
     const char *rest = http_query(call->request);
     const char *wrong = NULL;
     struct buf name = BUF_INIT;
     struct buf value = BUF_INIT;
-    bool is_known = tags && has_etag(tags, m->state.etag); /* the client knows this state */
-    uint64_t wait_ms = 0;
 
+    out->is_known = tags && has_etag(tags, etag);
     for (const char *pair = rest; !wrong && http_query_next(&rest, &name, &value); pair = rest) {
         if (name.size == 0 || !memchr(pair, '=', (size_t)(rest - pair))) {
             wrong = "the query is invalid: write name=value, with & between them";
         } else if (strcasecmp(buf_str(&name), "after") == 0) {
-            is_known = has_etag(buf_str(&value), m->state.etag);
+            out->is_known = has_etag(buf_str(&value), etag);
         } else if (strcasecmp(buf_str(&name), "wait") == 0) {
-            wrong = parse_wait(buf_str(&value), &wait_ms);
+            wrong = parse_wait(buf_str(&value), &out->wait_ms);
         }
     }
     buf_done(&name);
     buf_done(&value);
+    return wrong;
+}
+
+static void run_leader(struct monitor *m, struct monitor_call *call)
+{
+    struct wish wish = {.is_known = false};
+    const char *wrong = parse_wish(call, m->state.etag, &wish);
+
     if (wrong) {
         monitor_reply_error(call, 400, "invalid", wrong);
-    } else if (!is_known) {
+    } else if (!wish.is_known) {
         monitor_reply_leader(call);
-    } else if (wait_ms == 0) {
+    } else if (wish.wait_ms == 0) {
         monitor_reply_unchanged(call);
     } else {
-        monitor_watchers_wait(m, call, wait_ms);
+        monitor_watchers_wait(m, call, wish.wait_ms);
     }
 }
 

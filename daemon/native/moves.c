@@ -239,6 +239,16 @@ static void refuse_unsuitable(struct call *call, const struct line *line)
     refuse_for(call, -RD_ENO_TARGET, "the waiting contestant", troubled->lease, rest);
 }
 
+static void refuse_obstacle(struct call *call, uint64_t lease)
+{
+    refuse_for(call, -RD_ENO_TARGET, "a contestant further ahead in the line", lease,
+               own_is_evicted(call_state(call), lease)
+                   ? "is evicted, and keeps its place until it has stopped. Repeat the command "
+                     "after its TTL"
+                   : "cannot be asked to give up its place, because it is no raftctl lock of this "
+                     "version. Stop that client first");
+}
+
 /* A step-down leaves the holder's member if it can. NULL: the call has ended. */
 static const struct state_kv *choose(struct call *call, const struct line *line)
 {
@@ -252,13 +262,7 @@ static const struct state_kv *choose(struct call *call, const struct line *line)
     if (!chosen) {
         refuse_unsuitable(call, line);
     } else if (obstacle) {
-        refuse_for(
-            call, -RD_ENO_TARGET, "a contestant further ahead in the line", obstacle->lease,
-            own_is_evicted(call_state(call), obstacle->lease)
-                ? "is evicted, and keeps its place until it has stopped. Repeat the command "
-                  "after its TTL"
-                : "cannot be asked to give up its place, because it is no raftctl lock of this "
-                  "version. Stop that client first");
+        refuse_obstacle(call, obstacle->lease);
     }
     return obstacle ? NULL : chosen;
 }
@@ -281,6 +285,16 @@ static void begin_passing(const struct line *line, const struct state_kv *chosen
         txn->ops[txn->ops_count++] = (struct state_op){
             .type = STATE_OP_DELETE, .key = passed->key, .key_size = passed->key_size};
     }
+}
+
+static struct blob *move_txn(const struct line *line, const struct state_kv *chosen)
+{
+    struct own_key mark;
+    struct state_txn txn;
+
+    begin_passing(line, chosen, &txn);
+    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, line->holder.lease, &mark);
+    return state_txn_blob(&txn);
 }
 
 /* The answer is made before the write, because the holder may be gone when that is answered. */
@@ -319,17 +333,12 @@ static void moved(struct call *call)
 
 static void ask_holder(struct call *call, const struct line *line, const struct state_kv *chosen)
 {
-    struct own_key mark;
-    struct state_txn txn;
-
     prepare_answer(call, &line->holder, chosen ? chosen : &line->holder);
     if (move_of(call)->drains && !call->calls->is_drained) {
         moved(call);
-        return;
+    } else {
+        call_write(call, move_txn(line, chosen), moved);
     }
-    begin_passing(line, chosen, &txn);
-    txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_ASKED, line->holder.lease, &mark);
-    call_write(call, state_txn_blob(&txn), moved);
 }
 
 static void marked(struct call *call)

@@ -668,9 +668,14 @@ void conn_set_deadline(struct conn *c, uint32_t ms, const char *why)
     }
 }
 
-void conn_trust(struct conn *c, bool is_trusted)
+void conn_trust(struct conn *c)
 {
-    c->frame_max = is_trusted ? FRAME_PEER_MAX : FRAME_HELLO_MAX;
+    c->frame_max = FRAME_PEER_MAX;
+}
+
+void conn_distrust(struct conn *c)
+{
+    c->frame_max = FRAME_HELLO_MAX;
 }
 
 static struct conn *conn_new(struct conn_env *env, int fd, const struct sockaddr *peer,

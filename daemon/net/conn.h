@@ -125,8 +125,10 @@ void conn_be_plain(struct conn *c);
 
 /* Fails the connection with -ETIMEDOUT and `why` (static text) after this time. 0: no deadline. */
 void conn_set_deadline(struct conn *c, uint32_t ms, const char *why);
-/* From now on, frames up to FRAME_PEER_MAX are read; without trust, up to FRAME_HELLO_MAX. */
-void conn_trust(struct conn *c, bool is_trusted);
+/* From now on, frames up to FRAME_PEER_MAX are read; after conn_distrust(), up to
+ * FRAME_HELLO_MAX. */
+void conn_trust(struct conn *c);
+void conn_distrust(struct conn *c);
 
 /* Writes what is queued in c->out with one system call (with TLS one per 16 KiB). The rest is
  * written when the socket can take it. This may fail the connection. */

@@ -108,6 +108,19 @@ static bool inbound_belongs_inside(const struct inbound *in, const struct inboun
     return in->relation == NODE_MEMBER;
 }
 
+static void inbound_go_inside(struct inbound *in, struct inbound *older)
+{
+    if (older) {
+        log_debug("net", "newer connection replaces the older", LOG_U64("peer", in->id),
+                  LOG_STR("address", in->conn->peer));
+        inbound_close(older);
+    }
+    inbound_make_space_inside(in->net);
+    inbound_list_take(in);
+    inbound_list_put(in, true);
+    conn_set_deadline(in->conn, 0, "");
+}
+
 /* Puts the connection into the right list, by its hello and by what this node knows now. */
 static void inbound_settle(struct inbound *in)
 {
@@ -117,22 +130,18 @@ static void inbound_settle(struct inbound *in)
     in->relation = n->ops.relation(n->ops.arg, in->hello);
     bool inside = inbound_belongs_inside(in, older);
     if (inside && !in->inside) {
-        if (older) {
-            log_debug("net", "newer connection replaces the older", LOG_U64("peer", in->id),
-                      LOG_STR("address", in->conn->peer));
-            inbound_close(older);
-        }
-        inbound_make_space_inside(n);
-        inbound_list_take(in);
-        inbound_list_put(in, true);
-        conn_set_deadline(in->conn, 0, "");
+        inbound_go_inside(in, older);
     } else if (!inside && in->inside) {
         inbound_make_space_outside(n);
         inbound_list_take(in);
         inbound_list_put(in, false);
         conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }
-    conn_trust(in->conn, in->relation == NODE_MEMBER);
+    if (in->relation == NODE_MEMBER) {
+        conn_trust(in->conn);
+    } else {
+        conn_distrust(in->conn);
+    }
 }
 
 /* Sends our hello if it has changed since the last one on this connection. False: the connection

@@ -99,17 +99,20 @@ static void net_reap(struct net *n)
     }
 }
 
+static void net_close_inbound(struct inbound_list *list)
+{
+    while (!TAILQ_EMPTY(list)) {
+        inbound_close(TAILQ_FIRST(list));
+    }
+}
+
 void net_close(struct net *n)
 {
     while (!TAILQ_EMPTY(&n->links)) {
         link_close(TAILQ_FIRST(&n->links));
     }
-    while (!TAILQ_EMPTY(&n->strangers)) {
-        inbound_close(TAILQ_FIRST(&n->strangers));
-    }
-    while (!TAILQ_EMPTY(&n->accepted)) {
-        inbound_close(TAILQ_FIRST(&n->accepted));
-    }
+    net_close_inbound(&n->strangers);
+    net_close_inbound(&n->accepted);
     net_reap(n);
     conn_env_done(&n->conns);
     tls_context_unref(n->conns.tls);

@@ -130,6 +130,20 @@ static bool lane_commit(struct queue *q, enum queue_lane lane, struct queue_bloc
     return true;
 }
 
+/* Appends an encoded frame to the bulk lane, or the next part of one. */
+static void lane_add_piece(struct queue *q, const uint8_t *piece, size_t size, bool is_part)
+{
+    struct queue_block *block = lane_tail(q, &q->lanes[QUEUE_BULK]);
+    size_t before = block->bytes.size;
+
+    if (is_part) {
+        peer_encode_part(piece, size, &block->bytes);
+    } else {
+        buf_put(&block->bytes, piece, size);
+    }
+    (void)lane_commit(q, QUEUE_BULK, block, before, UINT64_MAX);
+}
+
 static bool queue_put_cut(struct queue *q, const struct peer_msg *msg, uint64_t bytes_max)
 {
     struct buf whole = BUF_INIT;
@@ -140,14 +154,7 @@ static bool queue_put_cut(struct queue *q, const struct peer_msg *msg, uint64_t 
     size_t step = is_long ? QUEUE_PART_SIZE : whole.size;
     for (size_t at = 0; fits && at < whole.size; at += step) {
         size_t left = whole.size - at;
-        struct queue_block *block = lane_tail(q, &q->lanes[QUEUE_BULK]);
-        size_t before = block->bytes.size;
-        if (is_long) {
-            peer_encode_part(whole.data + at, left < step ? left : step, &block->bytes);
-        } else {
-            buf_put(&block->bytes, whole.data, whole.size);
-        }
-        (void)lane_commit(q, QUEUE_BULK, block, before, UINT64_MAX);
+        lane_add_piece(q, whole.data + at, left < step ? left : step, is_long);
     }
     buf_done(&whole);
     return fits;

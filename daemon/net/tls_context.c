@@ -404,6 +404,15 @@ static void open_web_context(struct tls_context *x)
     rd_assert(SSL_CTX_set1_chain_cert_store(x->web, SSL_CTX_get_cert_store(x->ctx)) == 1);
 }
 
+static int load_client_ca(struct tls_context *x, const char *path, struct buf *why)
+{
+    if (!path || !*path) {
+        return 0;
+    }
+    require_certificate(x->web);
+    return trust(x->web, path, &x->digests[TLS_CLIENT_CA], why);
+}
+
 static int load_all(struct tls_context *x, const struct tls_files *files, enum tls_file *which,
                     struct buf *why)
 {
@@ -423,11 +432,7 @@ static int load_all(struct tls_context *x, const struct tls_files *files, enum t
     }
     open_web_context(x);
     *which = TLS_CLIENT_CA;
-    if (!files->client_ca || !*files->client_ca) {
-        return 0;
-    }
-    require_certificate(x->web);
-    return trust(x->web, files->client_ca, &x->digests[TLS_CLIENT_CA], why);
+    return load_client_ca(x, files->client_ca, why);
 }
 
 static struct tls_context *open_context(const char *cluster, raft_id id)
@@ -479,22 +484,30 @@ static bool use_objects(const struct tls_context *x, const struct tls_objects *f
     return is_used;
 }
 
+static bool take_objects(const struct tls_context *x, const struct tls_objects *from,
+                         struct buf *why)
+{
+    const struct tls_files words = {.cert = "it"};
+
+    if (!use_objects(x, from)) {
+        buf_put_str(why, openssl_reason());
+        return false;
+    }
+    int error = verify(x, false);
+    if (error != X509_V_OK) {
+        buf_put_str(why, X509_verify_cert_error_string(error));
+        return false;
+    }
+    return check_name(x, &words, why) == 0;
+}
+
 struct tls_context *tls_context_from(const struct tls_objects *from, struct buf *why)
 {
     struct tls_context *x = open_context(from->cluster, from->id);
-    const bool is_used = use_objects(x, from);
-    const int error = is_used ? verify(x, false) : X509_V_OK;
-    int code;
+    bool is_taken = take_objects(x, from, why);
 
-    if (!is_used) {
-        code = buf_fail(why, -RD_ECONFIG, "%s", openssl_reason());
-    } else if (error != X509_V_OK) {
-        code = buf_fail(why, -RD_ECONFIG, "%s", X509_verify_cert_error_string(error));
-    } else {
-        code = check_name(x, &(struct tls_files){.cert = "it"}, why);
-    }
     ERR_clear_error();
-    if (code) {
+    if (!is_taken) {
         tls_context_unref(x);
         return NULL;
     }

@@ -367,6 +367,16 @@ static void log_revoked(struct owner *owner, const struct revocation *done)
     buf_done(&name);
 }
 
+static void take_events(struct owners *o)
+{
+    struct epoll_event events[EVENTS_MAX];
+    int count = epoll_wait(o->epoll, events, EVENTS_MAX, 0);
+
+    for (int i = 0; i < count; i++) {
+        examine(events[i].data.ptr);
+    }
+}
+
 /* True: the next turn has to visit it, too. */
 static bool visit(struct group *g, bool is_tick)
 {
@@ -401,12 +411,8 @@ void owners_take(struct owners *o)
     bool is_tick = calls->now >= o->tick_at, is_busy = false;
 
     if (o->is_woken) {
-        struct epoll_event events[EVENTS_MAX];
         o->is_woken = false;
-        int count = epoll_wait(o->epoll, events, EVENTS_MAX, 0);
-        for (int i = 0; i < count; i++) {
-            examine(events[i].data.ptr);
-        }
+        take_events(o);
     }
     if (is_tick) {
         o->tick_at = calls->now + TICK_MS;

@@ -125,7 +125,7 @@ static void hear_from_socket(const uint8_t *data, size_t size, uint8_t mode, str
     struct conn *c =
         conn_accepted(&env, fds[0], (const struct sockaddr *)(const void *)&from, &ops, h);
     if (mode & TRUSTED) {
-        conn_trust(c, true);
+        conn_trust(c);
     }
     for (size_t at = 0; at < size && h->code == 0;) {
         size_t piece = mode & BY_BYTES ? 1 + (size_t)(data[at] & 15) : PIECE_MAX;

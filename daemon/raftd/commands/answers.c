@@ -48,22 +48,29 @@ static void run_answer(struct server *s, struct slot *slot, const struct node_an
 
 /* ---- Requests that the node has finished ---- */
 
+static void answer_one(struct server *s, const struct node_answer *a)
+{
+    struct slot *slot = commands_slot_find(s, a->token);
+
+    if (!slot) {
+        return; /* cancelled while the answer was on its way */
+    }
+    if (a->code && !slot->is_view) {
+        char why[sizeof a->message];
+        refusal_explain(a, why, sizeof why);
+        refuse(s, slot, a->code, a->leader, why);
+        return;
+    }
+    run_answer(s, slot, a);
+}
+
 void commands_answer(struct server *s, struct node_answer *answers, uint32_t answers_count)
 {
     for (uint32_t i = 0; i < answers_count; i++) {
-        struct node_answer *a = &answers[i];
-        if (calls_own(a->token)) {
-            calls_answer(&s->calls, a);
-            continue;
-        }
-        /* NULL: cancelled while the answer was on its way. */
-        struct slot *slot = commands_slot_find(s, a->token);
-        if (slot && a->code && !slot->is_view) {
-            char why[sizeof a->message];
-            refusal_explain(a, why, sizeof why);
-            refuse(s, slot, a->code, a->leader, why);
-        } else if (slot) {
-            run_answer(s, slot, a);
+        if (calls_own(answers[i].token)) {
+            calls_answer(&s->calls, &answers[i]);
+        } else {
+            answer_one(s, &answers[i]);
         }
     }
 }

@@ -130,17 +130,8 @@ static void piece_end(struct server *s, struct slot *slot)
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
-static void open_rows(struct server *s, struct slot *slot)
+static void send_beginning(struct server *s, struct slot *slot)
 {
-    struct backup *b = slot->backup;
-
-    b->snapshot = server_snapshot_open(s, &b->mark);
-    if (!b->snapshot) {
-        commands_reply_error(s, slot, -RD_ENOT_READY, unreadable);
-        return;
-    }
-    b->began = b->moved = s->now;
-
     struct stream_origin origin = {
         .node = s->config->node_id, .created_ms = mono_wall_ms(), .version = RAFTD_VERSION};
     struct stream_head head;
@@ -151,10 +142,23 @@ static void open_rows(struct server *s, struct slot *slot)
     piece_begin(s, STREAM_ORIGIN);
     stream_put_origin(&s->json, &origin);
     piece_end(s, slot);
-    node_mark_head(&b->mark, &head);
+    node_mark_head(&slot->backup->mark, &head);
     piece_begin(s, STREAM_HEAD);
     stream_put_head(&s->json, &head);
     piece_end(s, slot);
+}
+
+static void open_rows(struct server *s, struct slot *slot)
+{
+    struct backup *b = slot->backup;
+
+    b->snapshot = server_snapshot_open(s, &b->mark);
+    if (!b->snapshot) {
+        commands_reply_error(s, slot, -RD_ENOT_READY, unreadable);
+        return;
+    }
+    b->began = b->moved = s->now;
+    send_beginning(s, slot);
 }
 
 static void finish(struct server *s, struct slot *slot)

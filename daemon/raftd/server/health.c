@@ -98,6 +98,16 @@ static void end_silences(struct server *s, const struct node_health *now)
     h->silences_count = kept;
 }
 
+static void log_silence(const struct server *s, const struct server_silence *silence,
+                        const struct node_health *now)
+{
+    log_warning("raft", "a member does not answer", LOG_U64("id", silence->id),
+                LOG_STR("name", node_member_name(s->node, silence->id)),
+                LOG_U64("silent_ms", s->now - silence->since),
+                LOG_U64("voters_reachable", now->tally.reachable), LOG_U64("voters", now->voters),
+                LOG_U64("voters_needed", now->need));
+}
+
 /* Only the leader asks all members regularly, so only the leader logs silent ones. */
 static void note_silences(struct server *s, const struct node_health *now)
 {
@@ -117,11 +127,7 @@ static void note_silences(struct server *s, const struct node_health *now)
         silence->looks++;
         if (!silence->is_logged && silence->looks >= SILENT_LOOKS) {
             silence->is_logged = true;
-            log_warning("raft", "a member does not answer", LOG_U64("id", silence->id),
-                        LOG_STR("name", node_member_name(s->node, silence->id)),
-                        LOG_U64("silent_ms", s->now - silence->since),
-                        LOG_U64("voters_reachable", now->tally.reachable),
-                        LOG_U64("voters", now->voters), LOG_U64("voters_needed", now->need));
+            log_silence(s, silence, now);
         }
     }
 }

@@ -128,7 +128,7 @@ static void bad_bytes(const void *bytes, size_t size, bool trusted, int code)
     world_init(&w);
     end_open(&w, &e);
     if (trusted) {
-        conn_trust(e.conn, true);
+        conn_trust(e.conn);
     }
     raw_send(e.raw, bytes, size);
     until(&w, e.failures == 1);
@@ -178,7 +178,7 @@ static void memory_follows_the_bytes(void **state)
     raw_send(e.raw, head, 3);
     until(&w, e.stats.bytes_in == 3);
     assert_true(e.conn->in.capacity <= FRAME_HELLO_MAX); /* as for a stranger */
-    conn_trust(e.conn, true);
+    conn_trust(e.conn);
     raw_send(e.raw, head + 3, 5);
     until(&w, e.stats.bytes_in == 8);
     assert_int_equal(e.conn->in.capacity, CONN_BUFFER_SIZE);
@@ -197,7 +197,7 @@ static void large_frame_takes_one_frame_and_gives_it_back(void **state)
     (void)state;
     world_init(&w);
     end_open(&w, &e);
-    conn_trust(e.conn, true);
+    conn_trust(e.conn);
     peer_encode(&msg, &bytes);
     mono_ms deadline = mono_now_ms() + 10000;
     for (size_t at = 0; e.messages == 0 && mono_now_ms() < deadline;) {
@@ -290,7 +290,7 @@ static int fate_of_parts(struct world *w, bool trusted, uint32_t size, size_t fi
 
     end_open(w, &e);
     if (trusted) {
-        conn_trust(e.conn, true);
+        conn_trust(e.conn);
     }
     peer_encode(&msg, &whole);
     for (size_t i = 0; i < more; i++) {
