@@ -64,14 +64,14 @@ def make_cluster(request):
 
 @pytest.fixture
 def trio(make_cluster):
-    """Three nodes that formed a cluster."""
-    return make_cluster(3).formed()
+    """Three nodes that formed a cluster. They stand for election only after a long silence."""
+    return make_cluster(3, options=harness.CALM).formed()
 
 
 @pytest.fixture
-def calm(make_cluster):
-    """Three nodes that stand for election only after a long silence."""
-    return make_cluster(3, options=harness.CALM).formed()
+def brisk(make_cluster):
+    """As `trio`, with raftd's default timing: for a test that waits for an election, or for another timeout."""
+    return make_cluster(3).formed()
 
 
 @pytest.fixture
@@ -82,7 +82,13 @@ def single(make_cluster):
 
 @pytest.fixture
 def api_trio(make_cluster):
-    """Three nodes that answer on their [api] ports."""
+    """As `trio`, with [api] ports."""
+    return make_cluster(3, api=True, options=harness.CALM).formed()
+
+
+@pytest.fixture
+def api_brisk(make_cluster):
+    """As `brisk`, with [api] ports."""
     return make_cluster(3, api=True).formed()
 
 
@@ -93,8 +99,8 @@ def api_node(make_cluster):
 
 
 @pytest.fixture
-def steady(calm):
-    yield from unmoved(calm)
+def steady(trio):
+    yield from unmoved(trio)
 
 
 @pytest.fixture

@@ -74,13 +74,13 @@ def test_python_is_of_the_standard_library():
     assert names == {"http", "json", "logging", "os", "ssl", "threading", "time"}
 
 
-def test_hook_of_the_target(calm, tmp_path):
+def test_hook_of_the_target(trio, tmp_path):
     """With a systemctl that records its arguments."""
     asked = tmp_path / "asked"
     systemctl = tmp_path / "systemctl"
     systemctl.write_text(f'#!/bin/sh\necho "$*" >> {asked}\n')
     systemctl.chmod(0o755)
-    leader = calm.leader()
+    leader = trio.leader()
     command = leader.command("follow", "--hook", EXAMPLES / "hooks.d", as_json=False)
 
     def lines():

@@ -9,6 +9,7 @@ Raft, because sanitizers make the programs several times slower.
 import contextlib
 import ctypes
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -340,6 +341,13 @@ class Node:
         self.signal(signal.SIGTERM)
         return self.wait_exit(seconds, expect=0)
 
+    def hurry(self):
+        """Shorten the next stop by a reload. If all nodes stop, the leader waits for a successor in vain."""
+        if self.conf.is_file():
+            others = re.sub(rb"(?m)^\s*shutdown_transfer_timeout\b.*", b"", self.conf.read_bytes())
+            self.conf.write_bytes(others + b"\n[raft]\nshutdown_transfer_timeout = 100ms\n")
+            self.signal(signal.SIGHUP)
+
     def pause(self):
         """Send SIGSTOP and wait until the process is stopped."""
         self.signal(signal.SIGSTOP)
@@ -520,6 +528,18 @@ class Watch(Conversation):
         raise AssertionError(f"watch on n{self.node.id} never showed: {what}; it showed {seen}")
 
 
+def is_leader_of(state, follower):
+    """Of two results of `status`: is the first from the leader that the second names?"""
+    return (state["node"]["id"], state["term"]) == ((follower["leader"] or {}).get("id"), follower["term"])
+
+
+def has_all(state, leader):
+    """Of two results of `status`: has the first node applied and stored each entry of this leader?"""
+    last = leader["last_index"]
+    stored = {m["id"]: m["match_index"] for m in leader["members"]}.get(state["node"]["id"])
+    return is_leader_of(leader, state) and state["applied_index"] == stored == last and state["digest"] == leader["digest"]
+
+
 class Cluster:
     """N nodes with one founding member list (founding=False: without a list), not started yet.
     add_node() makes more, which are on no list. With api=True each node opens its [api] port.
@@ -632,8 +652,7 @@ class Cluster:
     def formed(self):
         """Start all nodes, and wait until all know the leader and have applied what it committed."""
         self.start()
-        wait_until(lambda: all(node.status()["applied_index"] for node in self), 30, "the first entries are applied")
-        wait_until(lambda: all(s["applied_index"] == s["last_index"] for s in self.settled()), 30, "no entry is open")
+        self.settled(seconds=30)
         return self
 
     def others(self, *nodes):
@@ -655,23 +674,19 @@ class Cluster:
         return wait_until(agreed, seconds, "one leader, known to all that run")
 
     def settled(self, among=None, seconds=15):
-        """Wait until all nodes agree on leader, term and membership, and have applied the same
-        entries with the same result. If the leader is among them, each has also stored these entries: a node
-        applies what the others have committed, even if its own disk is behind. Returns their states."""
-        nodes = among or self.running()
-        ids = {n.id for n in nodes}
+        """Wait until these nodes (default: all that run) have applied and stored all that was acknowledged, with the
+        same result, and no write is under way. Returns their states.
 
-        def stored(leader):
-            return all((m["match_index"] or 0) >= leader["commit_index"] for m in leader["members"] if m["id"] in ids)
+        Call it before a test kills a node, copies its data, reads it with --stale, or expects silence. An answer says
+        only that a majority has stored the write, and a node applies it even if its own disk is behind."""
+        nodes = among or self.running()
 
         def same():
             states = [n.status() for n in nodes]
-            facts = {(s["leader"]["id"] if s["leader"] else None, s["term"], s["applied_index"],
-                      s["commit_index"], s["digest"]["index"], s["digest"]["value"])
-                     for s in states}
-            agree = len(facts) == 1 and states[0]["leader"]
-            return states if agree and all(stored(s) for s in states if s["is_leader"]) else None
-        states = wait_until(same, seconds, f"{len(nodes)} nodes agree on everything")
+            others = (n.status() for n in self.running() if n not in nodes)
+            leader = next((s for s in itertools.chain(states, others) if is_leader_of(s, states[0])), None)
+            return states if leader and all(has_all(s, leader) for s in states) else None
+        states = wait_until(same, seconds, f"{len(nodes)} nodes have applied and stored all entries of their leader")
         self.has_led = True
         return states
 
@@ -726,6 +741,7 @@ class Cluster:
                 if node.paused:
                     node.kill()
                 else:
+                    node.hurry()
                     node.signal(signal.SIGTERM)
         for node in self.nodes:
             if node.process:

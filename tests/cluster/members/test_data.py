@@ -11,10 +11,10 @@ KEY_MAX = 4096
 
 
 @pytest.fixture(params=["leader", "follower"])
-def node(calm, request):
+def node(trio, request):
     """Each test with this fixture runs on the leader and on a follower."""
-    leader = calm.leader()
-    return leader if request.param == "leader" else calm.others(leader)[0]
+    leader = trio.leader()
+    return leader if request.param == "leader" else trio.others(leader)[0]
 
 
 def test_put_get_del(node):
@@ -122,9 +122,9 @@ def test_largest_value_and_longest_key(node):
     assert node.ok("del", key)["deleted"] == 1
 
 
-def test_over_limit_is_refused_and_nothing_is_logged(calm):
-    node = calm.leader()
-    before = calm.settled()[0]["last_index"]
+def test_over_limit_is_refused_and_nothing_is_logged(trio):
+    node = trio.leader()
+    before = trio.settled()[0]["last_index"]
     for words, stdin in [(("put", "k" * (KEY_MAX + 1), "v"), None), (("get", "k" * (KEY_MAX + 1)), None),
                          (("del", "k" * (KEY_MAX + 1)), None), (("list", "k" * (KEY_MAX + 1)), None),
                          (("put", "k", "-"), b"v" * (VALUE_MAX + 1))]:
@@ -134,12 +134,12 @@ def test_over_limit_is_refused_and_nothing_is_logged(calm):
     for words in [("put", "", "v"), ("get", ""), ("del", "")]:
         answer = node.ctl(*words)
         assert answer.code == 1 and answer.error == "invalid", answer
-    assert calm.settled()[0]["last_index"] == before
+    assert trio.settled()[0]["last_index"] == before
 
 
-def test_over_limit_in_a_batch_leaves_the_connection_usable(calm):
-    node = calm.leader()
-    before = calm.settled()[0]["last_index"]
+def test_over_limit_in_a_batch_leaves_the_connection_usable(trio):
+    node = trio.leader()
+    before = trio.settled()[0]["last_index"]
     with node.batch() as batch:
         for line in (f"put {'k' * (KEY_MAX + 1)} v", f"put k {'v' * (VALUE_MAX + 1)}",
                      f"put k {'v' * (3 * VALUE_MAX)}", f"get {'k' * (KEY_MAX + 1)}"):

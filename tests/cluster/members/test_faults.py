@@ -41,9 +41,9 @@ def test_leader_killed_and_restarted(trio):
         assert found == done
 
 
-def test_follower_killed_and_restarted(calm):
-    leader = calm.leader()
-    follower = calm.others(leader)[0]
+def test_follower_killed_and_restarted(trio):
+    leader = trio.leader()
+    follower = trio.others(leader)[0]
     term = leader.status()["term"]
     follower.kill()
     done = put_many(leader, "a", 300)
@@ -53,7 +53,7 @@ def test_follower_killed_and_restarted(calm):
     assert not member["connected"] and member["lag"] > 0
     assert "degraded" in leader.run("status", text=True).stdout
     follower.start()
-    states = calm.settled()
+    states = trio.settled()
     assert {s["term"] for s in states} == {term}, "a follower that returns must not cost a term"
     assert read_all(follower, "a") == done
 
@@ -103,9 +103,9 @@ def test_sigint_is_clean(single):
     single[1].wait_exit(expect=0)
 
 
-def test_sigterm_ends_while_nothing_can_be_committed(calm):
-    leader = calm.leader()
-    for node in calm.others(leader):
+def test_sigterm_ends_while_nothing_can_be_committed(trio):
+    leader = trio.leader()
+    for node in trio.others(leader):
         node.kill()
     with leader.batch() as batch:
         batch.send("put k v")
@@ -176,18 +176,18 @@ def test_followers_without_leader_answer_truthfully(trio):
 @pytest.mark.parametrize("words, error", [
     (("put", "k", "v"), "unknown_outcome"), (("del", "k"), "unknown_outcome"), (("get", "k"), "timeout"),
     (("list",), "timeout")])
-def test_leader_that_hangs_for_a_moment(calm, words, error):
+def test_leader_that_hangs_for_a_moment(trio, words, error):
     """The deadline passes while the follower still follows the leader, so the forwarded request may
     be carried out."""
-    leader = calm.leader()
-    follower = calm.others(leader)[0]
+    leader = trio.leader()
+    follower = trio.others(leader)[0]
     leader.ok("put", "k", "old")
-    calm.settled()
+    trio.settled()
     leader.pause()
     answer = follower.ctl(*words, timeout="300ms")
     leader.resume()
     assert (answer.code, answer.error) == (5, error), answer
-    calm.settled()
+    trio.settled()
     leader.pause()
     done = follower.run(*words, timeout="300ms", text=True)
     leader.resume()

@@ -307,10 +307,10 @@ def test_too_few_voters_would_be_left(make_cluster):
 
 
 @pytest.mark.slow
-def test_a_change_that_is_not_committed_is_shown_as_pending(calm):
+def test_a_change_that_is_not_committed_is_shown_as_pending(trio):
     """The leader loses its majority during a change, so the outcome of the change is open."""
-    leader = calm.leader()
-    others = calm.others(leader)
+    leader = trio.leader()
+    others = trio.others(leader)
     before = leader.ok("members")["index"]
     others[1].pause()
     # Without --force, the change would wait for its trial, and never be in the log.
@@ -324,7 +324,7 @@ def test_a_change_that_is_not_committed_is_shown_as_pending(calm):
     assert again.code == 4 and "waits to be committed" in again.message, again
     for node in others:
         node.resume()
-    calm.settled([leader, others[1]], seconds=30)  # the change is decided now, so the other node may be a member or not
+    trio.settled([leader, others[1]], seconds=30)  # the change is decided now, so the other node may be a member or not
 
 
 @pytest.mark.slow

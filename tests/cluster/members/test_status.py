@@ -14,26 +14,26 @@ def members_of(node):
     return {m["id"]: m for m in node.status()["members"]}
 
 
-def test_every_node_shows_what_the_leader_knows(calm):
+def test_every_node_shows_what_the_leader_knows(trio):
     for i in range(20):
-        calm[1 + i % 3].ok("put", f"key{i}", "v")
-    last = calm.settled()[0]["last_index"]
+        trio[1 + i % 3].ok("put", f"key{i}", "v")
+    last = trio.settled()[0]["last_index"]
     for words in (["status"], ["members"]):
-        for node in calm:
+        for node in trio:
             shown = {m["id"]: m for m in node.ok(*words)["members"]}
             assert sorted(shown) == [1, 2, 3]
             for member in shown.values():
                 assert member["match_index"] == last, f"{words} on n{node.id}: {member}"
                 assert member["lag"] == 0
                 assert member["contact_ms"] < 5000
-    text = calm[2].run("status").stdout.decode()
+    text = trio[2].run("status").stdout.decode()
     assert " -  " not in text, "no column is empty on any node"
 
 
-def test_a_follower_shows_the_lag_of_others(calm):
-    leader = calm.leader()
-    victim, other = calm.others(leader)
-    calm.settled()
+def test_a_follower_shows_the_lag_of_others(trio):
+    leader = trio.leader()
+    victim, other = trio.others(leader)
+    trio.settled()
     victim.pause()
     for i in range(10):
         other.ok("put", f"key{i}", "v")
@@ -45,7 +45,7 @@ def test_a_follower_shows_the_lag_of_others(calm):
     wait_until(lambda: members_of(other)[victim.id]["contact_ms"] > 1000, 5,
                "the time without contact grows")
     victim.resume()
-    calm.settled()
+    trio.settled()
 
 
 def test_status_answers_while_the_leader_hangs(trio):

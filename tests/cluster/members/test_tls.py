@@ -277,53 +277,53 @@ def test_a_member_with_a_wrong_configuration(secure, certs, tmp_path, spoil):
     assert node.status()["term"] in (0, before["term"])
 
 
-def test_a_tls_node_among_plain_ones(calm, certs):
-    node = calm[3]
-    if calm.leader() is node:
+def test_a_tls_node_among_plain_ones(trio, certs):
+    node = trio[3]
+    if trio.leader() is node:
         node.ok("step-down")
-    calm.settled()
+    trio.settled()
     node.stop()
     certs.use([node])
-    marks = {n: n.log_mark() for n in calm}
-    before = calm[1].status()
+    marks = {n: n.log_mark() for n in trio}
+    before = trio[1].status()
     node.start()
-    for other in (calm[1], calm[2]):
+    for other in (trio[1], trio[2]):
         said(other, marks[other], 'net: inbound connection refused .*'
              'why="speaks TLS; set .tls. here, or take it away there"')
         said(other, marks[other], 'net: no link .*why="refused by .*this node takes TLS only')
         wait_until(lambda n=other: re.search(f'no link peer={n.id} .*speaks no TLS; set .tls. there, or take it away',
                                              node.logged_since(marks[node])), 5, "the line on the other side")
-    calm[1].ok("put", "k", "v")
-    assert calm[1].status()["term"] == before["term"]
+    trio[1].ok("put", "k", "v")
+    assert trio[1].status()["term"] == before["term"]
     node.stop()
     without(node)
     node.start()
-    calm.settled()
-    wait_linked(calm)
+    trio.settled()
+    wait_linked(trio)
 
 
 @pytest.mark.slow
-def test_switched_on_node_by_node(calm, certs):
+def test_switched_on_node_by_node(trio, certs):
     """The steps of docs/tls.md. Each write works, and all links are up after each step."""
     def each(change):
-        for node in sorted(calm, key=lambda n: n is calm.leader()):
+        for node in sorted(trio, key=lambda n: n is trio.leader()):
             node.stop()
             change(node)
             node.start()
-            calm.settled()
-            wait_linked(calm)
-            calm[1].ok("put", f"k{node.id}", "v")
+            trio.settled()
+            wait_linked(trio)
+            trio[1].ok("put", f"k{node.id}", "v")
 
     def begin(node):
         certs.use([node])
         node.options["tls.optional"] = "yes"
 
     each(begin)
-    assert re.search("tls       optional, cert", calm[1].run("status", text=True).stdout)
+    assert re.search("tls       optional, cert", trio[1].run("status", text=True).stdout)
     each(lambda node: node.options.pop("tls.optional"))
-    assert calm[1].status()["tls"]["optional"] is False
-    with connect(calm[1]) as s:
-        s.sendall(hello(2, store_of(calm[2]), cluster_id(calm[1]), incarnation=1 << 40, empty=False))
+    assert trio[1].status()["tls"]["optional"] is False
+    with connect(trio[1]) as s:
+        s.sendall(hello(2, store_of(trio[2]), cluster_id(trio[1]), incarnation=1 << 40, empty=False))
         assert receive(s)[0] == REFUSAL, "a member without TLS is refused again"
 
 

@@ -18,9 +18,9 @@ def test_leader_is_the_same_everywhere(make_cluster):
         assert str(leader.id) in node.run("leader", text=True).stdout
 
 
-def test_is_leader_says_yes_to_one(calm):
-    leader = calm.leader()
-    for node in calm:
+def test_is_leader_says_yes_to_one(trio):
+    leader = trio.leader()
+    for node in trio:
         answer = node.ctl("is-leader")
         assert answer.code == (0 if node is leader else 1)
         assert answer.obj["is_leader"] is (node is leader)
@@ -177,9 +177,9 @@ def test_watch_shows_that_a_claim_expired(trio):
         assert line["lease_remaining_ms"] == 0 and line["reason"]
 
 
-def test_quiet_watch_is_quiet(calm):
+def test_quiet_watch_is_quiet(trio):
     """Without a change there is no output, although the lease is renewed all the time."""
-    with calm.leader().watch() as watch:
+    with trio.leader().watch() as watch:
         assert watch.line(5)
         assert watch.line(2 / SLOWDOWN) is None
 

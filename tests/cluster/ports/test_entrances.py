@@ -229,10 +229,10 @@ def pipelined(node, requests):
 
 
 @pytest.mark.parametrize("on_leader", [True, False], ids=["leader", "follower"])
-def test_pipelined_writes_keep_their_order(calm, on_leader):
+def test_pipelined_writes_keep_their_order(trio, on_leader):
     """More than a turn takes. On the port, revocations would go first."""
-    leader = calm.leader()
-    node = leader if on_leader else calm.others(leader)[0]
+    leader = trio.leader()
+    node = leader if on_leader else trio.others(leader)[0]
     leases = [int(reply[2]["lease"], 16) for reply in pipelined(node, [("add-lease", {"ttl_ms": 3600000})] * 150)]
     requests = [request for lease in leases for request in (
         ("put", {"key": "k", "value": b"plain"}), ("put-leased", {"key": "k", "value": b"", "lease": lease}),
@@ -244,10 +244,10 @@ def test_pipelined_writes_keep_their_order(calm, on_leader):
     assert [answer["revision"] for _, _, answer in replies] == list(range(first, first + len(requests)))
 
 
-def test_a_write_that_needs_a_read_is_not_overtaken(calm):
+def test_a_write_that_needs_a_read_is_not_overtaken(trio):
     """The follower gets both writes before it has applied the entry of the holder."""
-    leader = calm.leader()
-    node = calm.others(leader)[0]
+    leader = trio.leader()
+    node = trio.others(leader)[0]
     lease = int(leader.ok("add-lease", "--ttl", "1h")["lease"], 16)
     with AdminSocket(node.sock) as socket:
         socket.send(("list", {}))

@@ -128,16 +128,16 @@ def flood(address, seconds):
 def test_floods_cost_bounded_memory_and_no_election(api_trio):
     leader = api_trio.leader()
     term = leader.status()["term"]
-    with Cost([leader], memory=224 * MIB, space=320 * MIB) as cost, Connection(leader.api) as calm:
-        calm.ok("KV/Put", field(1, b"large") + field(2, bytes(500_000)))
-        calm.ok("Lease/LeaseGrant", field(1, 60) + field(2, 7))
-        renewals = calm.open("Lease/LeaseKeepAlive", field(1, 7))
+    with Cost([leader], memory=224 * MIB, space=320 * MIB) as cost, Connection(leader.api) as trio:
+        trio.ok("KV/Put", field(1, b"large") + field(2, bytes(500_000)))
+        trio.ok("Lease/LeaseGrant", field(1, 60) + field(2, 7))
+        renewals = trio.open("Lease/LeaseKeepAlive", field(1, 7))
         with concurrent.futures.ThreadPoolExecutor() as pool:
             flooding = pool.submit(flood, leader.api, 4)
             while not concurrent.futures.wait([flooding], 0.05).done:
-                assert fields(calm.next(renewals))[3] == [60]
-                calm.send(data(renewals, prefixed(field(1, 7))))
-                calm.ok("KV/Put", field(1, b"calm"))
+                assert fields(trio.next(renewals))[3] == [60]
+                trio.send(data(renewals, prefixed(field(1, 7))))
+                trio.ok("KV/Put", field(1, b"calm"))
                 cost.sample()
             flooding.result()
     assert api_trio.leader() is leader and leader.status()["term"] == term

@@ -14,8 +14,8 @@ LEADER_FIELDS = {"schema", "cluster_id", "node", "state", "is_leader", "leader",
 
 
 @pytest.fixture(name="three")
-def _three(calm):
-    cluster, leader = calm, calm.leader()
+def _three(trio):
+    cluster, leader = trio, trio.leader()
     for node in cluster:
         wait_until(lambda n=node: n.get("/readyz").status == 200, 10, f"n{node.id} is ready")
     wait_until(lambda: leader.get("/health/leader").status == 200, 10, "the leader may act")

@@ -64,10 +64,10 @@ class Watchman(threading.Thread):
 
 
 @pytest.fixture(name="leader")
-def _leader(calm, request):
+def _leader(trio, request):
     """A leader under attack, while one client writes and another asks for the leader. At the end it
     leads in the same term, and no request of these clients has failed."""
-    leader = calm.leader()
+    leader = trio.leader()
     wait_until(lambda: leader.get("/health/leader").status == 200, 10, "the leader may act")
     term, fds, memory = leader.status()["term"], descriptors(leader), anonymous_bytes(leader)
     watchman = Watchman(leader)

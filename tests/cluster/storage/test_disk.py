@@ -149,17 +149,17 @@ def test_follower_with_a_smaller_map_ends_and_says_why(make_cluster):
     cluster.settled()
 
 
-def test_slow_disk_of_a_follower_slows_no_other_node(calm):
-    leader = calm.leader()
-    victim = calm.others(leader)[0]
+def test_slow_disk_of_a_follower_slows_no_other_node(trio):
+    leader = trio.leader()
+    victim = trio.others(leader)[0]
     victim.stop()
     with Injected(victim, "fdatasync:delay_enter=300000") as node:
         node.start()
         with leader.batch() as batch:
             for i in range(100):
                 assert "revision" in batch.ask(f"put k{i} v", seconds=5)
-        assert calm.leader(among=calm.others(victim)) is leader
-        committed = calm.settled(seconds=60)[0]["commit_index"]
+        assert trio.leader(among=trio.others(victim)) is leader
+        committed = trio.settled(seconds=60)[0]["commit_index"]
         kill_traced(node)
     assert node.ok("check", "--data-dir", node.data)["last_index"] >= committed, "a settled node has stored all"
 

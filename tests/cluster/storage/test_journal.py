@@ -63,14 +63,14 @@ def test_check_counts_the_journal_and_changes_nothing(single):
 
 
 @pytest.mark.slow
-def test_recover_keeps_the_entries_and_the_term_of_the_journal(calm):
-    node, other = calm.others(calm.leader())
+def test_recover_keeps_the_entries_and_the_term_of_the_journal(trio):
+    node, other = trio.others(trio.leader())
     with crash_after(node):
         other.ok("transfer", other.id, timeout="30s")
         done = write(other, 20, "late")
         wait_until_stored(node)
         state = other.status()
-    for lost in calm.others(node):
+    for lost in trio.others(node):
         lost.kill()
     assert check(node)["journal_entries"] > 20
     answer = recover(node, node.id).obj
@@ -220,19 +220,19 @@ def test_a_hung_journal_acknowledges_nothing(single):
 
 
 @pytest.mark.long
-def test_if_only_lmdb_hangs_the_journal_fills_and_the_leader_hands_over(calm):
-    node = calm.leader()
-    other = calm.others(node)[0]
+def test_if_only_lmdb_hangs_the_journal_fills_and_the_leader_hands_over(trio):
+    node = trio.leader()
+    other = trio.others(node)[0]
     with crash_after(node):
         write(node, 20, "late")
         wait_until_stored(node)
         for _ in range(17):
             put(other, "k", LARGE)
         wait_until(lambda: disk_state(node) == "stalled", 30, "the node sees that its disk hangs")
-        calm.leader(among=calm.others(node), seconds=30).ok("put", "k", "v")
+        trio.leader(among=trio.others(node), seconds=30).ok("put", "k", "v")
     assert check(node)["journal_entries"] >= 20, "no page was used again"
     node.start()
-    calm.settled(seconds=30)
+    trio.settled(seconds=30)
 
 
 def test_a_stop_while_lmdb_hangs_loses_nothing(single):

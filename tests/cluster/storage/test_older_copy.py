@@ -93,25 +93,25 @@ def test_an_older_copy_of_a_follower_is_refused(trio):
 
 
 @pytest.mark.slow
-def test_an_older_copy_of_a_leader_is_refused(calm):
+def test_an_older_copy_of_a_leader_is_refused(trio):
     """It led all the time, so no other node has acknowledgements from it. But each heartbeat says
     what the leader has durably. That may be less than what is committed, because two other disks
     are enough for a commit. The copy has the same term."""
-    victim = calm[2]
-    make_leader(calm, victim)
+    victim = trio[2]
+    make_leader(trio, victim)
     fill(victim, "early", 20)
     copy = copy_of(victim, "copy")
     term = victim.status()["term"]
     fill(victim, "late", 20)
-    states = calm.settled()
+    states = trio.settled()
     assert {s["term"] for s in states} == {term}, "there was no election"
     victim.kill()
     put_back(victim, copy)
-    calm.leader(among=calm.others(victim)).ok("put", "k", "v")
+    trio.leader(among=trio.others(victim)).ok("put", "k", "v")
     _, seen, index, had_term, had_index = map(int, refused(victim).groups())
     assert seen == had_term == term
     assert had_index < index <= states[0]["commit_index"]
-    add_again(calm, victim)
+    add_again(trio, victim)
 
 
 def test_a_copy_from_before_the_cluster_is_refused(make_cluster):
