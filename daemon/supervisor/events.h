@@ -72,11 +72,19 @@ struct trouble {
     enum ending ending;
 };
 
+/* Could this host hold the resources? Of several verdicts, the one that is later here counts. */
+enum fitness_verdict { FITNESS_FIT, FITNESS_UNKNOWN, FITNESS_UNFIT };
+
+struct fitness {
+    enum fitness_verdict verdict;
+    const char *why; /* NULL unless the verdict is FITNESS_UNFIT */
+};
+
 enum event_type {
     EVENT_TIMER,    /* all other events that had come are handled */
     EVENT_SIGNAL,   /* `signal` ends raftctl before the program has started */
     EVENT_ORPHANED, /* raftctl has died, and none of its processes is left. This is a guardian's copy, or `answer` has the lease and the revision */
-    EVENT_FITNESS, /* trouble.text says why this host could not hold the resources. NULL: it could; "": that is not known yet */
+    EVENT_FITNESS,  /* `fitness` */
 
     EVENT_LINK_UP,
     EVENT_LINK_DOWN, /* or it was not made: `trouble` */
@@ -97,6 +105,7 @@ struct supervisor_event {
     enum event_type type;
     struct answer answer;
     struct trouble trouble;
+    struct fitness fitness;
     int signal;
     uint32_t resource;
     const char *doubt; /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */

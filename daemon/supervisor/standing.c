@@ -37,17 +37,19 @@ static void take_doubt(const struct step *x)
     }
 }
 
-const char *standing_take_fitness(const struct step *x)
+struct fitness standing_take_fitness(const struct step *x)
 {
     struct supervisor *s = x->s;
-    const char *why = x->in->trouble.text;
 
     take_doubt(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
     if (s->is_drained) {
-        return standing_drained;
+        return (struct fitness){FITNESS_UNFIT, standing_drained};
     }
-    return (!why || !why[0]) && s->pause.at ? s->unfit : why;
+    if (x->in->fitness.verdict != FITNESS_UNFIT && s->pause.at) {
+        return (struct fitness){FITNESS_UNFIT, s->unfit};
+    }
+    return x->in->fitness;
 }
 
 /* It asks again after the same time, because raftd may refuse. */

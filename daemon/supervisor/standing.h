@@ -6,8 +6,9 @@
 
 extern const char standing_drained[]; /* a reason */
 
-/* Takes an EVENT_FITNESS. Returns why this host stays outside. NULL: it need not; "": not known yet. */
-const char *standing_take_fitness(const struct step *x);
+/* Takes an EVENT_FITNESS. A host is also unfit while it is drained, and in the pause after a
+ * failure. */
+struct fitness standing_take_fitness(const struct step *x);
 /* Takes an answer to `hold-lock`. A preferred contestant may ask for the lock. */
 void standing_take_answer(const struct step *x);
 /* Has this host to give way to another one, because a check that began at this time has failed? */

@@ -133,14 +133,15 @@ static void on_orphaned(const struct step *x)
 static void on_fitness(const struct step *x)
 {
     rd_assert(x->s->phase <= PHASE_WAITING);
-    const char *why = standing_take_fitness(x);
+    const struct fitness fitness = standing_take_fitness(x);
 
-    if (why && why[0] && strncmp(why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
-        standing_step_outside(x, why);
+    if (fitness.verdict == FITNESS_UNFIT &&
+        strncmp(fitness.why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
+        standing_step_outside(x, fitness.why);
         if (x->s->phase == PHASE_WAITING) {
             (void)stop(x);
         }
-    } else if (!why && x->s->phase == PHASE_OUTSIDE) {
+    } else if (fitness.verdict == FITNESS_FIT && x->s->phase == PHASE_OUTSIDE) {
         x->s->unfit[0] = x->s->where[0] = 0;
         deadline_wake(&x->t->deadline);
         enter(x, PHASE_WAITING);

@@ -198,6 +198,7 @@ static void report(struct copy *c, uint32_t number)
 
 static void take_turn(struct copy *c)
 {
+    static const struct fitness fit = {.verdict = FITNESS_FIT}, unfit = {FITNESS_UNFIT, "unfit"};
     const struct tenure *t = &c->supervisor.tenure;
     const struct parcel *p;
 
@@ -210,7 +211,7 @@ static void take_turn(struct copy *c)
         tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
                                            .doubt = c->fails_check ? "it fails" : NULL,
                                            .has_passed = !c->fails_check,
-                                           .trouble.text = is_unfit ? "unfit" : NULL});
+                                           .fitness = is_unfit ? unfit : fit});
     }
     for (uint32_t i = COPY_PARTS; i-- > 0;) {
         if (t->resources[i] != RESOURCE_DOWN) {

@@ -53,10 +53,12 @@ static int find(struct address *a, struct ctl_error *e)
     return code;
 }
 
-static const char *why_unfit(struct resource *r, struct scene *c)
+static struct fitness judge(struct resource *r, struct scene *c)
 {
+    const char *why = find(r->self, &r->error) ? r->error.message : why_down(r->self);
+
     (void)c;
-    return find(r->self, &r->error) ? r->error.message : why_down(r->self);
+    return (struct fitness){why ? FITNESS_UNFIT : FITNESS_FIT, why};
 }
 
 /* ---- Putting and removing ---- */
@@ -359,7 +361,7 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
                    struct ctl_error *e)
 {
     static const struct resource_kind kind = {
-        .why_unfit = why_unfit, .start = start, .turn = turn, .renew = renew, .stop = stop};
+        .judge = judge, .start = start, .turn = turn, .renew = renew, .stop = stop};
 
     if (!inv->addresses.count) {
         return 0;

@@ -44,7 +44,7 @@ static void report_taken(struct addresses *all, const struct address *a,
     vacancy_shun(&all->vacancy, mono_now_ms());
 }
 
-static const char *why_taken(struct resource *r, struct scene *c)
+static struct fitness judge(struct resource *r, struct scene *c)
 {
     struct addresses *all = r->self;
     struct mac_text other;
@@ -52,13 +52,13 @@ static const char *why_taken(struct resource *r, struct scene *c)
 
     (void)c;
     if (!vacancy_is_shunned(&all->vacancy, take_answers(all, &other) != NULL, now)) {
-        return NULL;
+        return (struct fitness){.verdict = FITNESS_FIT};
     }
     if (now >= all->probe_at) {
         send_probes(all);
         all->probe_at = now + SHUNNED_MS;
     }
-    return r->error.message;
+    return (struct fitness){FITNESS_UNFIT, r->error.message};
 }
 
 static void start(struct resource *r, struct scene *c)
@@ -113,7 +113,7 @@ static void stop(struct resource *r, struct scene *c)
 }
 
 const struct resource_kind others_probe = {
-    .why_unfit = why_taken, .start = start, .turn = turn, .stop = stop};
+    .judge = judge, .start = start, .turn = turn, .stop = stop};
 
 /* The puts make turns frequent enough. An answer before the first probe may be from the previous
  * holder. */

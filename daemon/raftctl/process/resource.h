@@ -23,17 +23,16 @@ struct scene { /* what the resources and the link share */
     struct job job;
     struct client *client;             /* of the link; NULL: it is closed */
     char cgroup[ADMIN_CGROUP_MAX + 1]; /* of raftctl when it got the claim; "": it has none */
-    struct supervisor_event fitness;   /* `why_unfit` may add what a standby's check says */
+    struct supervisor_event fitness;   /* `judge` may add what a standby's check says */
     uint64_t restarts;                 /* grows while a unit restarts */
 };
 
 struct resource;
 
-struct resource_kind { /* `why_unfit`, `turn` and `renew` may be NULL */
-    /* While raftctl waits: several times a second, and when a descriptor is readable. If it returns a
-     * reason why this host could not have the resource, raftctl stays out of the line. NULL: it could.
-     * "": that is not known yet. */
-    const char *(*why_unfit)(struct resource *r, struct scene *c);
+struct resource_kind { /* `judge`, `turn` and `renew` may be NULL */
+    /* While raftctl waits: several times a second, and when a descriptor is readable. Could this
+     * host have the resource? raftctl enters the line only if the host is fit. */
+    struct fitness (*judge)(struct resource *r, struct scene *c);
     void (*start)(struct resource *r, struct scene *c);
     /* Until it is down: when a descriptor is readable, at `due`, and after each change of the claim. */
     void (*turn)(struct resource *r, struct scene *c);
@@ -53,6 +52,18 @@ struct resource {
     struct supervisor_event report;
     struct ctl_error error; /* of the report */
 };
+
+/* From the last report of an aide. A report has no reason until the aide has its first result. */
+static inline struct fitness resource_fitness(bool is_fit, const char *why)
+{
+    if (is_fit) {
+        return (struct fitness){.verdict = FITNESS_FIT};
+    }
+    if (!why[0]) {
+        return (struct fitness){.verdict = FITNESS_UNKNOWN};
+    }
+    return (struct fitness){FITNESS_UNFIT, why};
+}
 
 static inline struct supervisor_event *resource_report(struct resource *r, enum event_type type)
 {

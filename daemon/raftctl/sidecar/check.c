@@ -129,8 +129,7 @@ static void fail_standby(struct check *c, const char *why)
     (void)snprintf(c->last.why, sizeof c->last.why, "%.500s", why);
 }
 
-/* NULL: it passes. "": there is no result yet. */
-static const char *result_of(struct check *c, const struct scene *scene)
+static struct fitness result_of(struct check *c, const struct scene *scene)
 {
     int code = 0;
 
@@ -143,24 +142,25 @@ static const char *result_of(struct check *c, const struct scene *scene)
         (void)await_end(c);
         fail_standby(c, has_died);
     }
-    return c->last.began && c->last.news == CHECKER_PASSED ? NULL : c->last.why;
+    return resource_fitness(c->last.began && c->last.news == CHECKER_PASSED, c->last.why);
 }
 
-static const char *why_unfit(struct resource *r, struct scene *scene)
+static struct fitness judge(struct resource *r, struct scene *scene)
 {
     struct check *c = r->self;
-    const char *why = result_of(c, scene);
+    const struct fitness result = result_of(c, scene);
+    const bool is_unknown = result.verdict == FITNESS_UNKNOWN;
 
     if (c->task.mode == CHECKER_OF_READINESS) {
-        return why;
+        return result;
     }
-    if (why && !why[0] && mono_now_ms() < c->started_at + FIRST_MS) {
-        return why;
+    if (is_unknown && mono_now_ms() < c->started_at + FIRST_MS) {
+        return result;
     }
-    scene->fitness.doubt = why && !why[0] ? "the check has not ended yet" : why;
+    scene->fitness.doubt = is_unknown ? "the check has not ended yet" : result.why;
     /* A check that only a holder can pass may still pass for a moment on the previous one. */
-    scene->fitness.has_passed = !why && !c->last.is_first;
-    return NULL;
+    scene->fitness.has_passed = result.verdict == FITNESS_FIT && !c->last.is_first;
+    return (struct fitness){.verdict = FITNESS_FIT};
 }
 
 static void start_standby(struct resource *r, struct scene *scene)
@@ -189,7 +189,7 @@ int check_open(struct check *c, enum checker_mode mode, const struct invocation 
 {
     static const struct resource_kind of_holder = {.start = start, .turn = turn, .stop = stop};
     static const struct resource_kind of_standby = {
-        .why_unfit = why_unfit, .start = start_standby, .turn = turn_standby, .stop = stop};
+        .judge = judge, .start = start_standby, .turn = turn_standby, .stop = stop};
     const struct {
         uint64_t *value;
         enum option_id id;

@@ -16,7 +16,7 @@
 
 enum {
     POLL_MS_MAX = 60000,
-    FITNESS_MS = 250, /* between two calls of `why_unfit` */
+    FITNESS_MS = 250, /* between two calls of `judge` */
 };
 
 struct loop {
@@ -139,15 +139,18 @@ static void look_at_fitness(struct loop *l)
     if (l->supervisor.phase > PHASE_WAITING) {
         return;
     }
-    *event = (struct supervisor_event){.type = EVENT_FITNESS};
+    *event = (struct supervisor_event){.type = EVENT_FITNESS, .fitness.verdict = FITNESS_FIT};
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         struct resource *r = l->plan.resources[i];
-        const char *why = r->kind->why_unfit ? r->kind->why_unfit(r, &l->scene) : NULL;
 
-        if (why && (!event->trouble.text || !event->trouble.text[0])) {
-            event->trouble.text = why;
+        if (!r->kind->judge) {
+            continue;
         }
-        l->fitness_at = r->kind->why_unfit ? ctl_deadline(FITNESS_MS) : l->fitness_at;
+        const struct fitness fitness = r->kind->judge(r, &l->scene);
+        if (fitness.verdict > event->fitness.verdict) {
+            event->fitness = fitness;
+        }
+        l->fitness_at = ctl_deadline(FITNESS_MS);
     }
     tell(l, event);
 }

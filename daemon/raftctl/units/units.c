@@ -54,7 +54,7 @@ static void give_order(struct units *u, enum steward_order order)
     }
 }
 
-static const char *why_unfit(struct resource *r, struct scene *c)
+static struct fitness judge(struct resource *r, struct scene *c)
 {
     struct units *u = r->self;
     int code;
@@ -64,7 +64,7 @@ static const char *why_unfit(struct resource *r, struct scene *c)
     if (code < 0) {
         remember(u, STEWARD_UNFIT, has_died);
     }
-    return u->last.news == STEWARD_FIT ? NULL : u->last.why;
+    return resource_fitness(u->last.news == STEWARD_FIT, u->last.why);
 }
 
 /* ---- The enforcer (U5) ---- */
@@ -118,12 +118,15 @@ static void fail(struct resource *r, const char *what, const char *why)
 static void start(struct resource *r, struct scene *c)
 {
     struct units *u = r->self;
-    const char *why = why_unfit(r, c);
-    const int code = why ? 0 : start_guardian(u, c);
 
     u->stuck_at = UINT64_MAX;
-    if (why || code) {
-        fail(r, why ? "" : "cannot guard the units: ", why ? why : err_text(code));
+    if (judge(r, c).verdict != FITNESS_FIT) {
+        fail(r, "", u->last.why);
+        return;
+    }
+    const int code = start_guardian(u, c);
+    if (code) {
+        fail(r, "cannot guard the units: ", err_text(code));
     } else {
         give_order(u, STEWARD_START);
     }
@@ -283,7 +286,7 @@ int units_open(struct units *u, const struct invocation *inv, const char *dir, u
                struct ctl_error *e)
 {
     static const struct resource_kind kind = {
-        .why_unfit = why_unfit, .start = start, .turn = turn, .renew = renew, .stop = stop};
+        .judge = judge, .start = start, .turn = turn, .renew = renew, .stop = stop};
     const int code = check_names(inv, e);
 
     *u = (struct units){

@@ -99,6 +99,14 @@ static void begin(const char *line)
     supervisor_init(&s, &settings, EPOCH);
 }
 
+static struct fitness fitness_of(const char *line, const char *text)
+{
+    if (text) {
+        return (struct fitness){FITNESS_UNFIT, text};
+    }
+    return (struct fitness){.verdict = has(line, "unknown") ? FITNESS_UNKNOWN : FITNESS_FIT};
+}
+
 static struct supervisor_event event_of(const char *line, const char *text)
 {
     const int code = has(line, "no-lease")  ? -RD_ENO_LEASE
@@ -110,6 +118,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .type = choice(line, events, COUNT(events)),
         .resource = choice(line, resources, s.settings.resources_count),
         .signal = 15,
+        .fitness = fitness_of(line, text),
         .doubt = has(line, "doubtful") ? "the check fails" : NULL,
         .has_passed = has(line, "passed"),
         .began = EPOCH + number(line, "began=", 0),
