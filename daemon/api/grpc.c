@@ -58,8 +58,14 @@ static mono_ms waited(struct rpc *r, enum flow flow, bool waits)
 {
     mono_ms now = r->session->grpc->calls->now, *since = &r->waits_since[flow];
 
-    *since = !waits ? 0 : *since ? *since : now;
-    return waits ? now - *since : 0;
+    if (!waits) {
+        *since = 0;
+        return 0;
+    }
+    if (!*since) {
+        *since = now;
+    }
+    return now - *since;
 }
 
 /* A stream may keep its window closed for ever, unless its memory is needed. */
@@ -137,7 +143,11 @@ void grpc_turn(struct grpc *g)
     g->sweep_at = g->calls->now + SWEEP_MS;
     for (struct session *s = LIST_FIRST(&g->timed), *next; s; s = next) {
         next = LIST_NEXT(s, timed);
-        (s->conn ? sweep : session_release)(s);
+        if (s->conn) {
+            sweep(s);
+        } else {
+            session_release(s);
+        }
     }
 }
 
@@ -148,5 +158,8 @@ mono_ms grpc_due(const struct grpc *g)
     for (enum lane lane = 0; lane < LANES; lane++) {
         is_idle = is_idle && TAILQ_EMPTY(&g->unread[lane]) && TAILQ_EMPTY(&g->ready[lane]);
     }
-    return !is_idle ? g->calls->now : LIST_EMPTY(&g->timed) ? UINT64_MAX : g->sweep_at;
+    if (!is_idle) {
+        return g->calls->now;
+    }
+    return LIST_EMPTY(&g->timed) ? UINT64_MAX : g->sweep_at;
 }

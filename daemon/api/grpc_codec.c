@@ -255,7 +255,11 @@ static const char *check_enums(const ProtobufCFieldDescriptor *f, struct value v
 
     while (!why && v.bytes.left > 0) {
         why = check_enum(f, read_varint(&v.bytes));
-        why = v.bytes.bad ? broken : ++*values > TRANSCODE_VALUES_MAX ? too_many : why;
+        if (v.bytes.bad) {
+            why = broken;
+        } else if (++*values > TRANSCODE_VALUES_MAX) {
+            why = too_many;
+        }
     }
     return why;
 }

@@ -274,5 +274,8 @@ int scan_value(struct scan *s)
     while (is_valid && n.depth > 0) {
         is_valid = go_on(s, &n);
     }
-    return is_valid ? 0 : s->problem ? -RD_EINVALID : -RD_ETOO_LARGE;
+    if (is_valid) {
+        return 0;
+    }
+    return s->problem ? -RD_EINVALID : -RD_ETOO_LARGE;
 }

@@ -202,7 +202,11 @@ void transcoder_begin(struct transcoder *t, const ProtobufCMessage *message)
 bool transcoder_write(struct transcoder *t, struct buf *out, size_t room)
 {
     while (t->depth > 0 && out->size < room) {
-        (t->bytes.left ? write_piece : write_next)(t, out);
+        if (t->bytes.left) {
+            write_piece(t, out);
+        } else {
+            write_next(t, out);
+        }
     }
     return t->depth == 0;
 }

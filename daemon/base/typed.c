@@ -123,8 +123,12 @@ static struct reading read_bare(const char *text, unsigned how)
             }
             r.unclear = r.unclear ? r.unclear : at;
         }
-        at += blank ? blank : how & TYPED_TEXT ? enclosed_size(text, at) : 1;
-        r.size = blank ? r.size : (size_t)(at - text);
+        if (blank) {
+            at += blank;
+        } else {
+            at += how & TYPED_TEXT ? enclosed_size(text, at) : 1;
+            r.size = (size_t)(at - text);
+        }
         after_blank = blank > 0;
     }
     return r;

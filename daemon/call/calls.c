@@ -289,8 +289,11 @@ static void ask_node(struct node *node, struct call *call)
         blob_unref(blob_take(&call->txn));
         node_refuse(node, call->token, call->ask == ASK_WRITE);
     } else if (call->ask == ASK_WRITE) {
-        (call->entrance->keeps_order ? node_write : node_transact)(
-            node, call->token, blob_take(&call->txn), call->deadline);
+        if (call->entrance->keeps_order) {
+            node_write(node, call->token, blob_take(&call->txn), call->deadline);
+        } else {
+            node_transact(node, call->token, blob_take(&call->txn), call->deadline);
+        }
     } else if (call->ask == ASK_READ) {
         node_read(node, call->token, call->deadline);
     } else if (call->ask == ASK_RENEW) {

@@ -218,7 +218,15 @@ static int set_list(const struct option *o, const char *value, struct config *c,
         list->count = 0;
         return 0;
     }
-    if ((is_group ? parse_cgroup : is_unix ? parse_unix : parse_listen)(value, text, why)) {
+    int code;
+    if (is_group) {
+        code = parse_cgroup(value, text, why);
+    } else if (is_unix) {
+        code = parse_unix(value, text, why);
+    } else {
+        code = parse_listen(value, text, why);
+    }
+    if (code) {
         return -RD_EINVALID;
     }
     for (uint32_t i = 0; i < list->count; i++) {

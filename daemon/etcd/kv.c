@@ -352,7 +352,11 @@ static void compile_and_run(struct call *call)
     } else {
         own->read = pool_dup(call_request_pool(call), in.txn->data, in.txn->size);
         own->read_size = in.txn->size;
-        (compiled.is_serializable ? read_now : read_when_current)(call);
+        if (compiled.is_serializable) {
+            read_now(call);
+        } else {
+            read_when_current(call);
+        }
     }
 }
 

@@ -276,9 +276,11 @@ static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRe
     struct stream *s = call->own;
 
     for (size_t i = 0; i < request->n_filters; i++) {
-        bool is_no_put = request->filters[i] == ETCD__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
-
-        *(is_no_put ? &wish.no_puts : &wish.no_deletes) = true;
+        if (request->filters[i] == ETCD__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT) {
+            wish.no_puts = true;
+        } else {
+            wish.no_deletes = true;
+        }
     }
     wish.start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
     s->has_new_watch |= wish.start == 0;
@@ -448,7 +450,11 @@ static void begin(struct call *call)
         first && first->request_union_case == ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
 
     if (call->is_held || call_hold(call, creates && waits_for_lock(call, first->create_request))) {
-        (first ? take_request : serve)(call);
+        if (first) {
+            take_request(call);
+        } else {
+            serve(call);
+        }
     } else {
         call_refuse_held(call, begin);
     }

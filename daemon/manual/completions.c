@@ -70,7 +70,11 @@ static void put_action(struct buf *out, const struct shell *shell, enum value_ki
         return;
     }
     buf_put_str(out, shell->words_begin);
-    (kind == VALUE_COMMAND ? put_names : put_levels)(out);
+    if (kind == VALUE_COMMAND) {
+        put_names(out);
+    } else {
+        put_levels(out);
+    }
     buf_put_str(out, shell->words_end);
 }
 

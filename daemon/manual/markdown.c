@@ -15,7 +15,11 @@ static void end_block(struct page *p)
 {
     if (p->text.size) {
         buf_put_str(p->out, p->needs_break ? ".Pp\n" : "");
-        (p->is_fenced ? roff_put_display : roff_put_text)(p->out, buf_str(&p->text));
+        if (p->is_fenced) {
+            roff_put_display(p->out, buf_str(&p->text));
+        } else {
+            roff_put_text(p->out, buf_str(&p->text));
+        }
         p->text.size = 0;
         p->needs_break = true;
     }

@@ -21,7 +21,11 @@ static bool may_use_keys(struct call *call, bool is_prefix)
 static void read_then(struct call *call, bool is_prefix, call_step *next)
 {
     if (may_use_keys(call, is_prefix)) {
-        (native_request(call)->stale ? call_yield : call_read)(call, next);
+        if (native_request(call)->stale) {
+            call_yield(call, next);
+        } else {
+            call_read(call, next);
+        }
     }
 }
 

@@ -106,6 +106,6 @@ enum period_verdict period_judge(const struct run_times *last, uint64_t every_ms
     if (!last) {
         return PERIOD_DUE;
     }
-    return (is_other_clock(last, every_ms, fired) ? judge_by_age : judge_by_period)(last, every_ms,
-                                                                                    fired, next);
+    return is_other_clock(last, every_ms, fired) ? judge_by_age(last, every_ms, fired, next)
+                                                 : judge_by_period(last, every_ms, fired, next);
 }

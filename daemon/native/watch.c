@@ -141,5 +141,9 @@ void native_watch(struct call *call)
     if (r->after_set) {
         open_watch(call);
     }
-    (needs_read ? call_read : call_yield)(call, begin);
+    if (needs_read) {
+        call_read(call, begin);
+    } else {
+        call_yield(call, begin);
+    }
 }

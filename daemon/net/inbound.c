@@ -12,16 +12,26 @@ static void inbound_list_put(struct inbound *in, bool inside)
     struct net *n = in->net;
 
     in->inside = inside;
-    TAILQ_INSERT_TAIL(inside ? &n->accepted : &n->strangers, in, entry);
-    *(inside ? &n->accepted_count : &n->strangers_count) += 1;
+    if (inside) {
+        TAILQ_INSERT_TAIL(&n->accepted, in, entry);
+        n->accepted_count++;
+    } else {
+        TAILQ_INSERT_TAIL(&n->strangers, in, entry);
+        n->strangers_count++;
+    }
 }
 
 static void inbound_list_take(struct inbound *in)
 {
     struct net *n = in->net;
 
-    TAILQ_REMOVE(in->inside ? &n->accepted : &n->strangers, in, entry);
-    *(in->inside ? &n->accepted_count : &n->strangers_count) -= 1;
+    if (in->inside) {
+        TAILQ_REMOVE(&n->accepted, in, entry);
+        n->accepted_count--;
+    } else {
+        TAILQ_REMOVE(&n->strangers, in, entry);
+        n->strangers_count--;
+    }
 }
 
 /* The connection is closed, or has no owner any more. */

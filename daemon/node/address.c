@@ -58,7 +58,10 @@ static const char *said_address(const struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
-    return id == n->config.raft.id ? n->config.address : peer ? peer->hello.address : "";
+    if (id == n->config.raft.id) {
+        return n->config.address;
+    }
+    return peer ? peer->hello.address : "";
 }
 
 /* Where the sender of this hello reaches the member; "": it does not say. */

@@ -160,8 +160,11 @@ static void hand_on_effects(struct node *n)
 
     fx->snapshot = NULL;
     if (snapshot) {
-        (snapshot->type == RAFT_MSG_SNAPSHOT ? snapshot_receive_take
-                                             : snapshot_send_answered)(n, snapshot);
+        if (snapshot->type == RAFT_MSG_SNAPSHOT) {
+            snapshot_receive_take(n, snapshot);
+        } else {
+            snapshot_send_answered(n, snapshot);
+        }
     }
     for (uint32_t i = 0; i < fx->reads_count; i++) {
         reads_on_index(n, &fx->reads[i]);

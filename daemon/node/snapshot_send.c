@@ -229,7 +229,11 @@ static void fill_window(struct node *n, struct node_outgoing *o)
 {
     while (!o->all_sent && o->count < NODE_PIECES_MAX && o->sent - o->acked < WINDOW_BYTES) {
         if (!o->snapshot) {
-            (o->history_sent < o->history.size ? add_history : add_tail)(n, o);
+            if (o->history_sent < o->history.size) {
+                add_history(n, o);
+            } else {
+                add_tail(n, o);
+            }
         } else if (!read_piece(n, o)) {
             fail(n, o, NODE_SNAPSHOT_GIVEN_UP);
             return;

@@ -116,7 +116,7 @@ static json_t *object_of(const struct fields *all, const char *parent)
         }
         if (name) {
             json_t *type =
-                nullable((f->type & F_LIST ? list_of : type_of)(all, f), f->type & F_NULL);
+                nullable(f->type & F_LIST ? list_of(all, f) : type_of(all, f), f->type & F_NULL);
 
             set(properties, name, join(json_pack("{s:s}", "description", f->help), type));
         }

@@ -100,7 +100,10 @@ static enum state move(struct drain *d, const json_t *lock, struct buf *name, js
     }
     const bool has_left =
         code == -RD_ENOT_FOUND || code == -RD_ESTALE_FENCE || code == -RD_ETRANSFER;
-    return code == -RD_ECONFLICT ? JOB : code == 0 || has_left ? STOPPING : HELD;
+    if (code == -RD_ECONFLICT) {
+        return JOB;
+    }
+    return code == 0 || has_left ? STOPPING : HELD;
 }
 
 static bool waits_here(const struct drain *d, const json_t *lock)

@@ -38,5 +38,5 @@ int once_run_or_show(struct ctl *ctl, const struct invocation *inv, struct ctl_e
         ctl_warn("once", "--every %s is minutes, but for systemd M is a month: write m or month",
                  every);
     }
-    return (inv->rest[0] ? once_run : runs_show)(ctl, inv, e);
+    return inv->rest[0] ? once_run(ctl, inv, e) : runs_show(ctl, inv, e);
 }

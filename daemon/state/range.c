@@ -209,9 +209,9 @@ static int find_present(struct run *r, const struct state_op *op, const struct s
     if (oldest && !kv_is_own(oldest)) { /* if it has changed since, find_replaced() has found it */
         return consider(r, op, oldest, step, 0);
     }
-    for (struct kv_item *item = (is_backwards ? kv_last_in : kv_first_in)(map, page);
+    for (struct kv_item *item = is_backwards ? kv_last_in(map, page) : kv_first_in(map, page);
          item && code == 0 && (!is_by_key || is_within(keys_found(r) - first, 0, op->query.limit));
-         item = (is_backwards ? kv_previous_in : kv_next_in)(item, page)) {
+         item = is_backwards ? kv_previous_in(item, page) : kv_next_in(item, page)) {
         code = consider(r, op, item, step, 0);
     }
     return code;

@@ -41,7 +41,11 @@ void walk_choose(struct walk *w, bool compares_hold)
 {
     struct walk_level *level = &w->levels[w->depth - 1];
 
-    *(compares_hold ? &level->end : &level->next) = level->txn->ops_count;
+    if (compares_hold) {
+        level->end = level->txn->ops_count;
+    } else {
+        level->next = level->txn->ops_count;
+    }
 }
 
 const struct state_op *walk_next(struct walk *w)

@@ -553,7 +553,7 @@ static int open_there(const char *data_dir, bool to_change, struct store_dir *ou
                   LOG_STR("missing", path), LOG_STR("do", "name the data_dir of a raftd.conf"));
         return -RD_ECONFIG;
     }
-    return (to_change ? store_dir_open : store_dir_open_to_look)(data_dir, out);
+    return to_change ? store_dir_open(data_dir, out) : store_dir_open_to_look(data_dir, out);
 }
 
 /* LMDB would fill an empty file, or report an error that does not help. */

@@ -102,7 +102,7 @@ static int judge(const struct store_journal *j, const uint8_t *bytes, size_t siz
     bool has_size = size == bytes_of(r->position.pages);
     const struct store_ring ring = {
         j->store, bytes, is_needed && !has_size ? 0 : (uint32_t)(size / STORE_RING_PAGE)};
-    const char *why = (is_needed ? store_ring_replay : store_ring_check_unneeded)(&ring, r);
+    const char *why = is_needed ? store_ring_replay(&ring, r) : store_ring_check_unneeded(&ring, r);
 
     r->is_sound = r->is_sound && has_size;
     if (why) {

@@ -78,7 +78,11 @@ void standing_take_answer(const struct step *x)
     struct tenure *t = x->t;
 
     x->s->is_drained = a->is_drained;
-    t->outdone_at = !a->is_outdone ? 0 : t->outdone_at && t->started ? t->outdone_at : x->now;
+    if (!a->is_outdone) {
+        t->outdone_at = 0;
+    } else if (!t->outdone_at || !t->started) {
+        t->outdone_at = x->now;
+    }
     if (a->holds && x->s->doubt[0] && !t->runs) {
         deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
     }

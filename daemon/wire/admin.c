@@ -154,7 +154,11 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     m.lock = blob_view(r->lock);
     m.linger_ms = r->linger_ms;
     /* A raftd that does not know `linger_ms` must not learn of the group. */
-    *(r->linger_ms ? &m.lingering_cgroup : &m.cgroup) = blob_view(r->cgroup);
+    if (r->linger_ms) {
+        m.lingering_cgroup = blob_view(r->cgroup);
+    } else {
+        m.cgroup = blob_view(r->cgroup);
+    }
     int err = request_check(&m, value_size, &(struct admin_request){0});
     if (err < 0) {
         return err == -RD_EPROTOCOL ? -RD_EINVALID : err;

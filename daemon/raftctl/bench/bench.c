@@ -156,7 +156,9 @@ int bench_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     int code = load_open(&b.config, &b.load, e);
     code = code || b.phase.op != LOAD_GET ? code : go_through(&b, LOAD_PUT, e);
     code = code ? code : measure(&b, inv->set[OPT_KEEP], e);
-    code = code ? code : (ctl->json ? print_json : print_text)(&b, e);
+    if (code == 0) {
+        code = ctl->json ? print_json(&b, e) : print_text(&b, e);
+    }
     load_close(b.load);
     return code;
 }

@@ -259,7 +259,7 @@ int command_call(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                  struct ctl_error *e)
 {
     call_fn *call = inv->set[OPT_PREFIX] ? inv->command->call_prefix : inv->command->call;
-    int code = (call ? call : ask_once)(ctl, inv, out, e);
+    int code = call ? call(ctl, inv, out, e) : ask_once(ctl, inv, out, e);
 
     return code == 0 && inv->command->judge ? judge(ctl, inv, out, e) : code;
 }

@@ -552,7 +552,11 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
         } else if (is_option) {
             take_letters(&p, word);
         } else {
-            (out->command ? take_argument : take_command)(&p, word);
+            if (out->command) {
+                take_argument(&p, word);
+            } else {
+                take_command(&p, word);
+            }
         }
     }
     check_complete(&p);

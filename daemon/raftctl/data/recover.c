@@ -258,7 +258,7 @@ static int entry_cb(void *arg, const struct raft_entry *entry)
     if (entry->index <= state_index(r->state) || entry->type == RAFT_ENTRY_NOOP) {
         return 0;
     }
-    if (!entry->data || (is_command ? apply_command : apply_membership)(r, entry)) {
+    if (!entry->data || (is_command ? apply_command(r, entry) : apply_membership(r, entry))) {
         return ctl_fail(r->error, -RD_EINVALID,
                         "this raftctl cannot read entry %" PRIu64
                         ": use the version that wrote it, or a later one",

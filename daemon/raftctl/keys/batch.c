@@ -266,5 +266,8 @@ int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     bool lost = b.lost || pipeline_lost(b.pipeline);
     pipeline_free(b.pipeline);
     buf_done(&b.lines.in);
-    return code ? code : lost ? err_exit_ctl(-RD_EDAEMON) : b.failed;
+    if (code) {
+        return code;
+    }
+    return lost ? err_exit_ctl(-RD_EDAEMON) : b.failed;
 }

@@ -136,7 +136,8 @@ static int read_file(const char *path, struct key_list *out, struct ctl_error *e
         code = ctl_fail(e, -RD_EINVALID,
                         "%s is empty: check that the command that wrote it has succeeded", path);
     } else {
-        code = (key_json_is(text, in.size) ? key_json_read : read_lines)(text, in.size, out, e);
+        code = key_json_is(text, in.size) ? key_json_read(text, in.size, out, e)
+                                          : read_lines(text, in.size, out, e);
     }
     buf_done(&in);
     return code;

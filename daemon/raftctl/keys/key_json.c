@@ -98,7 +98,7 @@ static int take_key(struct reader *r, const json_t *kv, bool is_etcd)
     char what[100];
 
     r->keys++;
-    if (!(is_etcd ? read_as_etcd : read_as_raftd)(r, kv)) {
+    if (!(is_etcd ? read_as_etcd(r, kv) : read_as_raftd(r, kv))) {
         (void)snprintf(what, sizeof what, "key number %" PRIu64 " lacks a key or a value%s",
                        r->keys, is_etcd ? " in base64" : "");
         return refuse(r, r->line, what,

@@ -77,7 +77,8 @@ int watch_key_run(struct ctl *ctl, const struct invocation *inv, struct ctl_erro
                                          .progress = true,
                                          .after_set = inv->set[OPT_AFTER],
                                          .after = inv->number[OPT_AFTER]}};
-    int code = (stream.request.prefix ? fill_list : fill_with_key)(inv, &stream.request, e);
+    int code = stream.request.prefix ? fill_list(inv, &stream.request, e)
+                                     : fill_with_key(inv, &stream.request, e);
 
     code = code ? code : resumed_run(&stream, e);
     buf_done(&w.lines);

@@ -54,7 +54,10 @@ int aide_next(const struct aide *a, void *message, size_t size)
 {
     const ssize_t n = a->pid ? recv(a->socket, message, size, MSG_DONTWAIT) : 0;
 
-    return n > 0 ? 1 : n < 0 && errno == EAGAIN ? 0 : -EPIPE;
+    if (n > 0) {
+        return 1;
+    }
+    return n < 0 && errno == EAGAIN ? 0 : -EPIPE;
 }
 
 void aide_dismiss(const struct aide *a)

@@ -325,6 +325,10 @@ void checker_run(void *task)
     c.children = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
     if (c.children >= 0 && family_open(&c.family) == 0 && (!is_holder || await_program())) {
         check_plan_init(&c.plan, &c.task.rules, mono_now_ms());
-        (is_holder ? check_holder : check_standby)(&c);
+        if (is_holder) {
+            check_holder(&c);
+        } else {
+            check_standby(&c);
+        }
     }
 }

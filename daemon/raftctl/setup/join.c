@@ -359,8 +359,15 @@ static int join_site(struct join *j, struct ctl_error *e)
     (void)site_read(s->files[SITE_CA], &j->ca, NULL, e);
     const bool has_joined = site_is_member(s) && is_prepared(j);
     const struct next_step next = {&j->node, !has_joined && !is_up_to_date(j), NULL};
-    int code = has_joined ? check_joined(j, e) : next.is_changed ? prepare(j, e) : confirm(j, e);
+    int code;
 
+    if (has_joined) {
+        code = check_joined(j, e);
+    } else if (next.is_changed) {
+        code = prepare(j, e);
+    } else {
+        code = confirm(j, e);
+    }
     code = code ? code : next_step_print(j->ctl, s, &next, e);
     secret_done(&j->cert);
     secret_done(&j->ca);
@@ -392,7 +399,7 @@ int join_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 
     code = code ? code : line_input_read(&in, e);
     if (code == 0) {
-        code = (in.is_renewal ? renewal_take : take_invitation)(ctl, inv, &in, e);
+        code = in.is_renewal ? renewal_take(ctl, inv, &in, e) : take_invitation(ctl, inv, &in, e);
     }
     invitation_done(&in);
     return code;

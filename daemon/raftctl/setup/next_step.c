@@ -117,6 +117,10 @@ int next_step_print(const struct ctl *ctl, const struct site *s, const struct ne
 {
     struct buf out = BUF_INIT;
 
-    (ctl->json ? put_json : put_text)(s, n, &out);
+    if (ctl->json) {
+        put_json(s, n, &out);
+    } else {
+        put_text(s, n, &out);
+    }
     return ctl_print_line(&out, e);
 }

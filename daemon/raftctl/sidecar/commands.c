@@ -99,7 +99,11 @@ struct blob *lock_value(const struct invocation *inv, const char *value)
     char host[HOST_NAME_MAX + 1] = "";
 
     (void)gethostname(host, sizeof host);
-    value = inv->set[OPT_VALUE] ? inv->text[OPT_VALUE] : value ? value : host;
+    if (inv->set[OPT_VALUE]) {
+        value = inv->text[OPT_VALUE];
+    } else if (!value) {
+        value = host;
+    }
     return blob_copy(value, strlen(value));
 }
 

@@ -146,7 +146,11 @@ static void turn(struct resource *resource, struct scene *c)
 
     if (r->request != RECORD_IDLE && exchange(r, c, &answer)) {
         r->request = RECORD_IDLE;
-        (begins ? take_start : take_end)(r, c, answer);
+        if (begins) {
+            take_start(r, c, answer);
+        } else {
+            take_end(r, c, answer);
+        }
         resource->due = r->request == RECORD_IDLE ? UINT64_MAX : 0;
         json_decref(answer);
     }

@@ -316,7 +316,11 @@ static bool judge(struct steward *s, const struct unit *u, struct life *life)
     const bool is_empty = is_active && u->group.text[0] && !unit_has_processes(u);
     const mono_ms now = mono_now_ms();
 
-    life->empty_since = !is_empty ? 0 : life->empty_since ? life->empty_since : now;
+    if (!is_empty) {
+        life->empty_since = 0;
+    } else if (!life->empty_since) {
+        life->empty_since = now;
+    }
     if (unit_is_down(u)) {
         report(s, STEWARD_FAILED, "%s is %s (%s): see systemctl status %s", u->id, u->active,
                u->result, u->id);

@@ -199,7 +199,11 @@ static void go_on(struct server *s, struct slot *slot)
     const struct backup *b = slot->backup;
 
     if (b->snapshot && has_space(slot)) {
-        (b->all_read ? finish : send_rows)(s, slot);
+        if (b->all_read) {
+            finish(s, slot);
+        } else {
+            send_rows(s, slot);
+        }
     } else if (!b->snapshot && node_checkpointed_to(s->node) >= b->wanted) {
         open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */
     } else if (!b->snapshot && b->checkpoint_failures != s->checkpoint_failures) {

@@ -100,7 +100,10 @@ static mono_ms first_due(const struct shared_read *c)
 {
     const struct shared_read_waiter *w = STAILQ_FIRST(&c->waiters);
 
-    return !w ? UINT64_MAX : w->read <= c->ended ? 0 : w->until;
+    if (!w) {
+        return UINT64_MAX;
+    }
+    return w->read <= c->ended ? 0 : w->until;
 }
 
 void shared_read_answer(struct shared_read *c)
