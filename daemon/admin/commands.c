@@ -5,6 +5,7 @@
 #include "admin/internal.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/minmax.h"
 
 static const struct admin_command *find(const struct admin_ops *ops, const char *name)
 {
@@ -62,7 +63,7 @@ static uint32_t timeout_of(const struct admin_request *r)
     if (r->timeout_ms == 0) {
         return ADMIN_TIMEOUT_DEFAULT_MS;
     }
-    return r->timeout_ms < ADMIN_TIMEOUT_MAX_MS ? r->timeout_ms : ADMIN_TIMEOUT_MAX_MS;
+    return min_u32(r->timeout_ms, ADMIN_TIMEOUT_MAX_MS);
 }
 
 /* NULL: the connection may open one more call of this kind. */

@@ -7,6 +7,7 @@
 
 #include "admin/internal.h"
 #include "base/err.h"
+#include "base/minmax.h"
 
 /* ---- Pauses ---- */
 
@@ -149,7 +150,7 @@ void admin_take(struct admin *a)
     }
     uint32_t share = left / a->conns_queued;
     for (; c && left > 0; c = TAILQ_FIRST(&a->queue)) {
-        left -= conn_visit(c, share < left ? share : left);
+        left -= conn_visit(c, min_u32(share, left));
     }
     TAILQ_FOREACH (c, &a->queue, queue_link) {
         conn_set_paused(c, true);

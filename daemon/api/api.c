@@ -2,12 +2,12 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "api/exchange.h"
 #include "api/grpc.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "call/calls.h"
 
 /* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
@@ -152,13 +152,12 @@ static uint32_t set_limits(struct api_limit limits[LIMITS], const struct api_con
 {
     static const char raise[] = "raise [api] max_streams";
     const uint64_t wanted = port->streams_max + CONNECTIONS_SPARE;
-    const uint64_t sockets =
-        port->descriptors - MIN(port->descriptors / 8, (uint64_t)DESCRIPTORS_KEPT);
-    const uint32_t guests = (uint32_t)MIN(sockets / 8, (uint64_t)GUESTS_MAX);
+    const uint64_t sockets = port->descriptors - min_u64(port->descriptors / 8, DESCRIPTORS_KEPT);
+    const uint32_t guests = (uint32_t)min_u64(sockets / 8, GUESTS_MAX);
 
     limits[LIMIT_CONNECTIONS] = (struct api_limit){
         "connections", wanted + guests <= sockets ? raise : "raise LimitNOFILE of the service",
-        MIN(wanted, sockets - guests), 0};
+        min_u64(wanted, sockets - guests), 0};
     limits[LIMIT_STREAMS] = (struct api_limit){"streams", raise, port->streams_max, 0};
     limits[LIMIT_WATCHES] = (struct api_limit){"watches", raise, watches, 0};
     limits[LIMIT_MEMORY] = (struct api_limit){
@@ -236,7 +235,7 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
     struct api *a = mem_alloc(sizeof *a);
     const struct entrance entrance = {
         .held.max = config->streams_max,
-        .watches.max = MAX(WATCHES_PER_STREAM * config->streams_max, (uint32_t)WATCHES_MIN),
+        .watches.max = max_u32(WATCHES_PER_STREAM * config->streams_max, WATCHES_MIN),
         .too_many = "too many streams are open: try again, or raise [api] max_streams",
         .context = &a->etcd};
 
@@ -338,7 +337,7 @@ void api_turn(struct api *a)
     if (!a->shared.entrance->is_resting) {
         mono_ms end = mono_now_ms();
 
-        a->rest_ends = end + mono_earlier(end - now, REST_MAX_MS);
+        a->rest_ends = end + min_u64(end - now, REST_MAX_MS);
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "api/json.h"
 #include "base/jw.h"
+#include "base/minmax.h"
 #include "call/calls.h"
 
 #define JSON_RESULT_BEGIN "{\"result\":" /* around a message of a stream */
@@ -191,7 +192,7 @@ static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, 
         .is_stream = is_stream};
     item->pool.spare = NULL; /* it may outlive the engine */
     transcoder_begin(&item->json, keep(&item->pool, message));
-    item->memory = item->pool.size + (size < VALUES_COUNTED ? size : VALUES_COUNTED);
+    item->memory = item->pool.size + min_u64(size, VALUES_COUNTED);
     STAILQ_INSERT_TAIL(&x->backlog, item, link);
     x->backlog_memory += item->memory;
     http_set_backlog(x->request, x->backlog_memory);
@@ -351,8 +352,9 @@ static void v3_end(void *exchange, const void *answer, const struct call_error *
 
     if (error) {
         exchange_count(x->shared->stats, error);
-        x->status = (is_stream(x) ? put_stream_error : exchange_put_error)(
-            etcd_status_of(x->method, x->call, error), x->body);
+        x->status = is_stream(x)
+                        ? put_stream_error(etcd_status_of(x->method, x->call, error), x->body)
+                        : exchange_put_error(etcd_status_of(x->method, x->call, error), x->body);
     } else if (answer) {
         (void)encode(x, answer, false);
     }

@@ -1,5 +1,6 @@
 /* The transport's share of a turn, and the time limits of its clients. */
 #include "api/grpc_internal.h"
+#include "base/minmax.h"
 #include "call/calls.h"
 
 enum { SWEEP_MS = 100 };
@@ -11,7 +12,7 @@ struct grpc *grpc_open(const struct grpc_config *config)
 
     *g = (struct grpc){.config = *config,
                        .calls = config->entrance->calls,
-                       .streams_max = streams > GRPC_STREAMS_MIN ? streams : GRPC_STREAMS_MIN};
+                       .streams_max = max_u32(streams, GRPC_STREAMS_MIN)};
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&g->unread[lane]);
         TAILQ_INIT(&g->ready[lane]);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 
 enum { VARINT_BITS = 7, VARINT_MORE = 0x80, TYPE_BITS = 3, HEADER_MAX = 16 };
 
@@ -174,11 +175,11 @@ struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, ui
 
 size_t parcel_read(struct parcel *p, uint8_t *to, size_t room)
 {
-    size_t wanted = room < p->left ? room : p->left;
+    size_t wanted = min_u64(room, p->left);
 
     for (size_t done = 0, size; done < wanted; done += size) {
         p->ready = p->ready.left ? p->ready : next_bytes(p->walk);
-        size = p->ready.left < wanted - done ? p->ready.left : wanted - done;
+        size = min_u64(p->ready.left, wanted - done);
         memcpy(to + done, cursor_bytes(&p->ready, size), size);
     }
     p->left -= wanted;

@@ -1,7 +1,7 @@
 /* The life of an rpc, and the memory that it takes. */
-#include <sys/param.h>
 
 #include "api/grpc_internal.h"
+#include "base/minmax.h"
 #include "call/calls.h"
 
 void session_time(struct session *s, bool is_timed)
@@ -24,7 +24,7 @@ void session_wake(struct session *s)
 
 bool grpc_is_crowded(const struct grpc *g, enum flow flow)
 {
-    size_t streams = MIN(GRPC_STREAMS_MIN + g->lasting, g->streams_max);
+    size_t streams = min_u64(GRPC_STREAMS_MIN + g->lasting, g->streams_max);
 
     return g->memory[flow] > HTTP_MEMORY_MAX + (flow == FLOW_IN ? streams * RPC_MEMORY : 0);
 }
@@ -91,7 +91,7 @@ void rpc_set_lasting(struct rpc *r)
     r->is_lasting = true;
     s->grpc->lasting++;
     if (++s->lasting > s->streams_max / 2 && s->streams_max < s->grpc->streams_max) {
-        s->streams_max = MIN(2 * s->streams_max, s->grpc->streams_max);
+        s->streams_max = min_u32(2 * s->streams_max, s->grpc->streams_max);
         nghttp2_settings_entry more = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, s->streams_max};
         (void)nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, &more, 1);
         session_wake(s);

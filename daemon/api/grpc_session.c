@@ -6,6 +6,7 @@
 
 #include "api/grpc_internal.h"
 #include "base/check.h"
+#include "base/minmax.h"
 
 enum { SLICE = 4 << 10, QUEUED_FRAMES_MAX = 256, URGENT_BYTES_MAX = 1 << 10 };
 
@@ -203,7 +204,7 @@ static void on_read(void *session, const uint8_t *data, size_t size)
 
 void session_read(struct session *s)
 {
-    size_t size = s->in.size < SLICE ? s->in.size : SLICE;
+    size_t size = min_u64(s->in.size, SLICE);
 
     leave_line(s);
     s->is_broken = s->is_broken || nghttp2_session_mem_recv(s->h2, s->in.data, size) < 0;

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/jw.h"
+#include "base/minmax.h"
 
 enum {
     STEP_MAX = 128,         /* bytes of a name, a number and their signs */
@@ -65,7 +66,7 @@ static void write_number(const field *f, const void *from, struct buf *out)
 
 static void write_piece(struct transcoder *t, struct buf *out)
 {
-    size_t size = t->bytes.left < PIECE_BYTES ? t->bytes.left : PIECE_BYTES;
+    size_t size = min_u64(t->bytes.left, PIECE_BYTES);
 
     base64_encode(cursor_bytes(&t->bytes, size), size, out);
     if (t->bytes.left == 0) {

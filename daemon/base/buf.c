@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 
 void buf_done(struct buf *b)
@@ -20,7 +21,7 @@ static __attribute__((noinline)) void grow(struct buf *b, size_t more)
     size_t capacity = b->capacity ? b->capacity * 2 : 64;
 
     rd_assert(need >= more);
-    b->capacity = capacity < need ? need : capacity;
+    b->capacity = max_u64(capacity, need);
     b->data = mem_realloc(b->data, b->capacity);
 }
 

@@ -2,7 +2,8 @@
 
 #include <stddef.h>
 #include <string.h>
-#include <sys/param.h>
+
+#include "base/minmax.h"
 
 uint32_t similar_distance(const char *a, const char *b)
 {
@@ -17,9 +18,10 @@ uint32_t similar_distance(const char *a, const char *b)
                 continue;
             }
             uint32_t differ = a[i - 1] != b[j - 1];
-            cost[i][j] = MIN(cost[i - 1][j - 1] + differ, MIN(cost[i - 1][j], cost[i][j - 1]) + 1);
+            cost[i][j] =
+                min_u32(cost[i - 1][j - 1] + differ, min_u32(cost[i - 1][j], cost[i][j - 1]) + 1);
             if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
-                cost[i][j] = MIN(cost[i][j], cost[i - 2][j - 2] + 1);
+                cost[i][j] = min_u32(cost[i][j], cost[i - 2][j - 2] + 1);
             }
         }
     }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "base/minmax.h"
 #include "base/units.h"
 
 /* A path, or '@' and the name of an abstract socket. */
@@ -58,7 +59,7 @@ void systemd_init(struct systemd *s)
     *s = (struct systemd){.fd = name ? connect_to(name) : -1};
     if (s->fd >= 0 && (pid == 0 || pid == (uint64_t)getpid())) {
         uint64_t half_ms = number_from("WATCHDOG_USEC", UINT64_MAX) / 2 / 1000;
-        s->watchdog_ms = half_ms < UINT32_MAX ? (uint32_t)half_ms : UINT32_MAX;
+        s->watchdog_ms = (uint32_t)min_u64(half_ms, UINT32_MAX);
     }
 }
 

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+
 struct quotes {
     const char *open, *close;
 };
@@ -217,7 +219,7 @@ static void doubt_path(const char *text, const struct reading *r, struct buf *do
         doubt,
         "\"%.300s\" exists and is used, quotes and comment included, as in earlier versions; "
         "stop raftd, rename it to \"%.*s\" and start raftd again",
-        text, (int)(r->size < 300 ? r->size : 300), r->value);
+        text, (int)min_u64(r->size, 300), r->value);
 }
 
 /* ---- Reading and writing ---- */

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "base/ttl.h"
 
 /* ---- All calls ---- */
@@ -311,7 +312,7 @@ mono_ms call_patience(const struct call *call)
 {
     mono_ms election = (mono_ms)CALL_LEADERLESS_T * call->calls->config.election_timeout_ms;
 
-    return election > CALL_PATIENCE_MS ? election : CALL_PATIENCE_MS;
+    return max_u64(election, CALL_PATIENCE_MS);
 }
 
 mono_ms call_deadline(const struct call *call)

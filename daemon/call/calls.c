@@ -140,7 +140,7 @@ static mono_ms isolated_at(const struct call *call)
     if (!since || !is_endless || !call->client || outlasts || is_beginning) {
         return UINT64_MAX;
     }
-    return (since > call->began ? since : call->began) +
+    return mono_later(since, call->began) +
            (mono_ms)(call->wants_leader ? CALL_IMPATIENT_T : CALL_ISOLATED_T) *
                call->calls->config.election_timeout_ms;
 }

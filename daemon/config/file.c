@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "base/typed.h"
 #include "config/load.h"
 
@@ -151,7 +152,7 @@ static void split_pair(struct reader *r, char *out, size_t out_size)
 {
     char *separator = r->text + strcspn(r->text, "=:");
     /* If a line fills the buffer, inih expects more of it. */
-    const size_t most = out_size - 3 < KEY_BYTES_MAX ? out_size - 3 : KEY_BYTES_MAX;
+    const size_t most = min_u64(out_size - 3, KEY_BYTES_MAX);
 
     *separator = 0;
     r->value = load_trim(separator + 1, SPACES);

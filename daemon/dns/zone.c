@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/minmax.h"
 #include "dns/internal.h"
 
 #define ZONE "raftd"
@@ -117,7 +118,7 @@ static void add_txt(struct answer *a, struct cursor text)
         return;
     }
     while (text.left) {
-        size_t size = text.left < STRING_MAX ? text.left : STRING_MAX;
+        size_t size = min_u64(text.left, STRING_MAX);
 
         buf_put_u8(&a->data, (uint8_t)size);
         buf_put(&a->data, cursor_bytes(&text, size), size);

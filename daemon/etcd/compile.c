@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "state/answer.h"
 #include "state/own.h"
 
@@ -55,7 +56,7 @@ enum etcd_failure compile_span(ProtobufCBinaryData key, ProtobufCBinaryData end,
 
 static ProtobufCBinaryData at_most(ProtobufCBinaryData bytes, size_t size)
 {
-    return (ProtobufCBinaryData){bytes.len < size ? bytes.len : size, bytes.data};
+    return (ProtobufCBinaryData){min_u64(bytes.len, size), bytes.data};
 }
 
 /* The span with the same keys, if no key is longer than `key_max`. None begins with that many bytes of

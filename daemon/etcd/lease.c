@@ -1,5 +1,6 @@
 /* Calls on leases. */
 #include "base/err.h"
+#include "base/minmax.h"
 #include "call/access.h"
 #include "etcd/handlers.h"
 
@@ -75,7 +76,7 @@ static mono_ms hold_ends(const struct call *call)
         return 0;
     }
     mono_ms ttl = lease->ttl_s * 1000;
-    return (known ? known : call->began + ttl / 3 * 2) - mono_earlier(MARGIN_MS, ttl / MARGIN_PART);
+    return (known ? known : call->began + ttl / 3 * 2) - min_u64(MARGIN_MS, ttl / MARGIN_PART);
 }
 
 /* Even a late client gets an election timeout for the answer. */

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "http/internal.h"
 #include "net/tunnel.h"
 
@@ -111,7 +112,7 @@ void http_conn_buffer_little(struct http_conn *c)
 
 ssize_t http_conn_send(struct http_conn *c)
 {
-    size_t size = http_conn_unsent(c) < HTTP_WRITE_MAX ? http_conn_unsent(c) : HTTP_WRITE_MAX;
+    size_t size = min_u64(http_conn_unsent(c), HTTP_WRITE_MAX);
     const uint8_t *data = c->out.data + c->sent;
     ssize_t n =
         c->tunnel ? tunnel_write(c->tunnel, data, size) : send(c->fd, data, size, MSG_NOSIGNAL);

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 
 /* ---- The library ---- */
@@ -376,7 +377,7 @@ static enum http_problem read_line(struct http_message *m, struct cursor *in, si
 
 static enum http_problem read_data(struct http_message *m, struct cursor *in)
 {
-    size_t size = m->left < in->left ? (size_t)m->left : in->left;
+    size_t size = min_u64(m->left, in->left);
     const char *data = (const char *)cursor_bytes(in, size);
 
     buf_put(&m->body, data, size);

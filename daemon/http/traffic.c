@@ -2,12 +2,12 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "http/internal.h"
 #include "net/tunnel.h"
 
@@ -31,7 +31,8 @@ static size_t appetite(const struct http_conn *c)
         return HTTP_READ_MAX;
     }
     uint64_t body = c->phase == CONN_ASKS && c->request ? c->request->message.left : 0;
-    return body > HTTP_READ_AHEAD_MAX ? MIN(body, HTTP_READ_MAX) : HTTP_READ_AHEAD_MAX - c->in.size;
+    return body > HTTP_READ_AHEAD_MAX ? min_u64(body, HTTP_READ_MAX)
+                                      : HTTP_READ_AHEAD_MAX - c->in.size;
 }
 
 static void set_event(struct event *e, bool *is_added, bool is_wanted)
@@ -88,7 +89,7 @@ static void readable_cb(evutil_socket_t fd, short what, void *conn)
 {
     struct http_conn *c = conn;
     struct http_server *h = c->http;
-    size_t size = MIN(appetite(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
+    size_t size = min_u64(appetite(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
 
     (void)fd;
     (void)what;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "call/access.h"
 #include "call/calls.h"
 #include "call/contestant.h"
@@ -113,7 +114,7 @@ static void revoked(struct call *call)
     if (!call_failed(call)) {
         uint32_t marks = native_of(call)->marks;
 
-        call->result.deleted -= marks < call->result.deleted ? marks : call->result.deleted;
+        call->result.deleted -= min_u32(marks, call->result.deleted);
         native_report_revoked(call_text(call), call->lease, &call->result);
         native_reply_released(call);
     }

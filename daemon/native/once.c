@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "native/handlers.h"
 #include "native/lock.h"
 #include "native/period.h"
@@ -88,8 +89,7 @@ static bool choose(void *list, const struct run_record *r)
         l->count += l->count < l->limit;
         memmove(&l->rows[place + 1], &l->rows[place], (l->count - place - 1) * sizeof *r);
         l->rows[place] = *r;
-        l->rows[place].host_size =
-            r->host_size < RUN_LIST_HOST_MAX ? r->host_size : RUN_LIST_HOST_MAX;
+        l->rows[place].host_size = (uint8_t)min_u64(r->host_size, RUN_LIST_HOST_MAX);
     }
     return true;
 }
@@ -271,7 +271,7 @@ static void begin(struct call *call, struct run_record record)
         record.earlier_failures = earlier.failures;
     }
     record.host = host.data;
-    record.host_size = (uint8_t)(host.left < RUNS_HOST_MAX ? host.left : RUNS_HOST_MAX);
+    record.host_size = (uint8_t)min_u64(host.left, RUNS_HOST_MAX);
     record.phase = r->fence_set ? RUN_BEGUN : RUN_NOT_STARTED;
     record.status = r->run.status;
     record.took_ms = 0;

@@ -1,5 +1,6 @@
 #include "native/period.h"
 
+#include "base/minmax.h"
 #include "base/mono.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -33,7 +34,7 @@ static uint64_t period_end(uint64_t every_ms, uint64_t time)
 
 static uint64_t slack_of(uint64_t every_ms)
 {
-    return mono_earlier(SHORTEST(every_ms) / 4, SLACK_MS_MAX);
+    return min_u64(SHORTEST(every_ms) / 4, SLACK_MS_MAX);
 }
 
 /* The least time between the timers of two periods. */

@@ -1,4 +1,5 @@
 /* The note of a contestant (state/notes.h), and what it is told about the others. */
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "native/handlers.h"
 #include "native/lock.h"
@@ -33,7 +34,7 @@ bool native_is_drained(const struct call *call)
 
 static struct cursor printable(struct blob *why)
 {
-    size_t size = why ? mono_earlier(why->size, NOTE_WHY_MAX) : 0;
+    size_t size = why ? min_u64(why->size, NOTE_WHY_MAX) : 0;
 
     while (size > NOTE_WHY_MAX - 4 && !utf8_is_valid(why->data, size)) {
         size--; /* a character was cut */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "call/access.h"
 #include "native/handlers.h"
 #include "native/report.h"
@@ -54,7 +55,7 @@ static enum watch_found send_changes(struct call *call)
     }
     if (last) {
         news.revision = watch_revision(w);
-        native_of(call)->told = news.revision < last ? news.revision : last;
+        native_of(call)->told = min_u64(news.revision, last);
         call_send(call, &news);
     } else if (found == WATCH_IDLE && !native_of(call)->options.beat_ms) {
         tell_revision(call);

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "wire/peer.h"
 
 /* ---- Ends ---- */
@@ -146,7 +147,7 @@ static void conn_fill_record(struct conn *c, size_t bulk_max)
 
     for (int i = 0; i < count && c->record.size < TLS_RECORD_MAX; i++) {
         size_t space = TLS_RECORD_MAX - c->record.size;
-        buf_put(&c->record, iov[i].iov_base, iov[i].iov_len < space ? iov[i].iov_len : space);
+        buf_put(&c->record, iov[i].iov_base, min_u64(iov[i].iov_len, space));
     }
     c->env->stats->frames_out += queue_written(&c->out, c->record.size);
 }
@@ -498,7 +499,7 @@ static int conn_parse(struct conn *c)
  * arrives. */
 static void conn_make_space(struct conn *c)
 {
-    size_t least = c->frame_max < CONN_BUFFER_SIZE ? c->frame_max : CONN_BUFFER_SIZE;
+    size_t least = min_u64(c->frame_max, CONN_BUFFER_SIZE);
     size_t target = c->in.capacity;
 
     if (c->in.size == target) {
@@ -579,7 +580,7 @@ static void conn_read(struct conn *c)
         c->in.size += (size_t)n;
         c->env->stats->bytes_in += (uint64_t)n;
         more = conn_has_more(c, (size_t)n, space, budget);
-        budget -= (size_t)n < budget ? (size_t)n : budget;
+        budget -= min_u64((size_t)n, budget);
         int code = conn_parse(c);
         if (code) {
             conn_bad_frame(c, code);

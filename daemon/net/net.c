@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "net/internal.h"
 
 /* ---- Callbacks ---- */
@@ -64,7 +65,7 @@ int net_open(struct event_base *base, const struct net_config *config, const str
     }
     n->base = base;
     n->config = *config;
-    n->config.backoff_max_ms = (uint32_t)mono_later(config->backoff_max_ms, NET_BACKOFF_MIN_MS);
+    n->config.backoff_max_ms = max_u32(config->backoff_max_ms, NET_BACKOFF_MIN_MS);
     n->ops = *ops;
     conn_env_init(&n->conns, base, &n->stats);
     n->conns.tls = config->tls ? tls_context_ref(config->tls) : NULL;

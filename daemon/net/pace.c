@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "base/minmax.h"
 #include "base/mono.h"
 
 enum {
@@ -32,7 +33,7 @@ void pace_wrote(struct pace *p, size_t size)
 
 static size_t within(size_t value, size_t least, size_t most)
 {
-    return value < least ? least : (value > most ? most : value);
+    return value < least ? least : min_u64(value, most);
 }
 
 /* Were enough bytes acknowledged to measure the speed, over at least one round trip? */
@@ -46,7 +47,7 @@ static bool is_sample(const struct pace *p, uint64_t bytes, uint64_t took_us, ui
  * grows by this much in each. */
 static uint64_t slack_us(uint32_t trip_us)
 {
-    return mono_later(trip_us / 2, PACE_DELAY_MS * (uint64_t)1000);
+    return max_u64(trip_us / 2, PACE_DELAY_MS * (uint64_t)1000);
 }
 
 /* More bytes waited all the time since the last sample, so the acknowledged bytes show the speed

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "wire/peer.h"
 
 enum {
@@ -154,7 +155,7 @@ static bool queue_put_cut(struct queue *q, const struct peer_msg *msg, uint64_t 
     size_t step = is_long ? QUEUE_PART_SIZE : whole.size;
     for (size_t at = 0; fits && at < whole.size; at += step) {
         size_t left = whole.size - at;
-        lane_add_piece(q, whole.data + at, left < step ? left : step, is_long);
+        lane_add_piece(q, whole.data + at, min_u64(left, step), is_long);
     }
     buf_done(&whole);
     return fits;
@@ -203,7 +204,7 @@ static int iov_put_lane(struct iovec *iov, int count, const struct queue_lane_st
     TAILQ_FOREACH (block, &lane->blocks, next) {
         size_t from = block->at + skip;
         size_t size = block->bytes.size - from;
-        size = size < bytes_max ? size : bytes_max;
+        size = min_u64(size, bytes_max);
         count = iov_put(iov, count, block, from, from + size);
         bytes_max -= size;
         skip = 0; /* only the first block has the frame that is partly written */
@@ -215,8 +216,8 @@ int queue_iov(const struct queue *q, size_t bulk_max, struct iovec iov[QUEUE_IOV
 {
     const struct queue_lane_state *bulk = &q->lanes[QUEUE_BULK];
     const struct queue_block *block = TAILQ_FIRST(&bulk->blocks);
-    size_t rest_max = bulk_max < QUEUE_BEGUN_MAX ? QUEUE_BEGUN_MAX : bulk_max;
-    size_t begun = bulk->frame_left < rest_max ? bulk->frame_left : rest_max;
+    size_t rest_max = max_u64(bulk_max, QUEUE_BEGUN_MAX);
+    size_t begun = min_u64(bulk->frame_left, rest_max);
     int count = 0;
 
     if (begun) {
@@ -248,7 +249,7 @@ static uint64_t lane_written(struct queue *q, struct queue_lane_state *lane, siz
         if (lane->frame_left == 0) {
             lane->frame_left = frame_size(block);
         }
-        size_t step = size < lane->frame_left ? size : lane->frame_left;
+        size_t step = min_u64(size, lane->frame_left);
         rd_assert(step <= block->bytes.size - block->at);
         block->at += step;
         lane->frame_left -= step;
@@ -266,11 +267,11 @@ uint64_t queue_written(struct queue *q, size_t size)
 {
     struct queue_lane_state *urgent = &q->lanes[QUEUE_URGENT];
     struct queue_lane_state *bulk = &q->lanes[QUEUE_BULK];
-    size_t begun = size < bulk->frame_left ? size : bulk->frame_left;
+    size_t begun = min_u64(size, bulk->frame_left);
     uint64_t frames = lane_written(q, bulk, begun);
 
     size -= begun;
-    size_t overtaking = size < urgent->bytes ? size : urgent->bytes;
+    size_t overtaking = min_u64(size, urgent->bytes);
     frames += lane_written(q, urgent, overtaking);
     return frames + lane_written(q, bulk, size - overtaking);
 }

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 /* The requests of a removed member are forgotten, because a new data directory with this id
@@ -97,8 +98,8 @@ void apply_turn(struct node *n)
     const struct raft_view view = view_of(n);
     while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {
         raft_index behind = view.commit - state_index(n->state);
-        uint32_t count = behind < APPLY_ENTRIES ? (uint32_t)behind : APPLY_ENTRIES;
-        count = count < left ? count : left;
+        uint32_t count = (uint32_t)min_u64(behind, APPLY_ENTRIES);
+        count = min_u32(count, left);
         count = raft_entries(n->raft, state_index(n->state) + 1, count, APPLY_BYTES, entries);
         for (uint32_t i = 0; i < count; i++) {
             if (keys < STATE_DELETES_MAX && n->out.fatal == 0) {

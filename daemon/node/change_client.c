@@ -441,7 +441,7 @@ mono_ms change_client_deadline(const struct node *n)
         mono_ms at = waits && s->retry_at < s->deadline ? s->retry_at : s->deadline;
         /* If this time has passed, that leader is gone again, and the next one causes a turn. */
         at = s->over_at > n->now && s->over_at < at ? s->over_at : at;
-        deadline = at < deadline ? at : deadline;
+        deadline = mono_earlier(at, deadline);
     }
     return deadline;
 }

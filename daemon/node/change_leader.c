@@ -110,7 +110,7 @@ static bool progress(struct node *n, struct node_task *t, enum peer_change_step 
 
 static void task_retry(struct node_task *t, mono_ms at)
 {
-    t->retry_at = t->retry_at < at ? t->retry_at : at;
+    t->retry_at = mono_earlier(t->retry_at, at);
 }
 
 static void task_retry_soon(const struct node *n, struct node_task *t)
@@ -780,7 +780,7 @@ mono_ms change_leader_deadline(const struct node *n)
     mono_ms deadline = UINT64_MAX;
 
     for (uint32_t i = 0; i < n->tasks.count; i++) {
-        deadline = n->tasks.items[i].retry_at < deadline ? n->tasks.items[i].retry_at : deadline;
+        deadline = mono_earlier(n->tasks.items[i].retry_at, deadline);
     }
     return deadline;
 }

@@ -1,6 +1,7 @@
 /* The changed rows of the state, until the caller has stored them. */
 #include "node/internal.h"
 
+#include "base/minmax.h"
 #include "state/saved.h"
 
 /* ---- Restart ---- */
@@ -65,9 +66,7 @@ struct state_rows *checkpoint_rows(struct node *n)
     /* Many changes of the same keys on a slow disk must not fill the memory. */
     if (n->checkpoint.rows.bytes.size > n->checkpoint.rows_limit) {
         state_rows_compact(&n->checkpoint.rows);
-        n->checkpoint.rows_limit = 2 * n->checkpoint.rows.bytes.size > ROWS_BYTES
-                                       ? 2 * n->checkpoint.rows.bytes.size
-                                       : ROWS_BYTES;
+        n->checkpoint.rows_limit = max_u64(2 * n->checkpoint.rows.bytes.size, ROWS_BYTES);
     }
     return n->config.keeps_rows ? &n->checkpoint.rows : NULL;
 }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 /* Election timeouts between two hand-overs for lack of disk space, so that two low disks do not
@@ -15,7 +16,7 @@ static mono_ms patience(const struct node *n)
     mono_ms timeout = n->config.raft.election_timeout_ms;
     const struct raft_view view = view_of(n);
 
-    return timeout + (view.takeover_ms > timeout ? view.takeover_ms : timeout);
+    return timeout + max_u64(view.takeover_ms, timeout);
 }
 
 static void follow(struct node *n, raft_term term, raft_id target)
@@ -290,7 +291,7 @@ mono_ms handover_deadline(const struct node *n)
         bool tries = leads_voters(n) && n->handover.current.phase == NODE_HANDOVER_NONE;
         retiring = tries ? n->handover.retry_at : n->handover.retire_deadline;
     }
-    mono_ms deadline = given < retiring ? given : retiring;
+    mono_ms deadline = mono_earlier(given, retiring);
     bool waits = n->disk.space.low && n->now < n->handover.space_retry_at && leads_voters(n);
     return waits && n->handover.space_retry_at < deadline ? n->handover.space_retry_at : deadline;
 }

@@ -1,5 +1,6 @@
 /* Which members answer and can write, and the state of their disks: by the leader's report, which
  * all members get, or without a leader by this node's own links. */
+#include "base/minmax.h"
 #include "node/internal.h"
 
 /* ---- By the leader's report ---- */
@@ -8,7 +9,7 @@
 static uint64_t told_silent_ms(const struct node *n, uint64_t silent_ms, raft_id id, mono_ms now)
 {
     if (silent_ms || id == n->config.raft.id) { /* a node has no record of its own answers */
-        return mono_later(1, silent_ms + (now - n->report.told_at));
+        return max_u64(1, silent_ms + (now - n->report.told_at));
     }
     return contact_since_answer(n, id, now);
 }

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 struct node_peer *known_find(const struct node *n, raft_id id)
@@ -95,7 +96,7 @@ struct known_timeouts known_timeouts(const struct node *n)
         const struct peer_hello *hello = &n->known.items[i].hello;
         uint32_t theirs = membership_find(m, hello->id) ? hello->election_timeout_ms : 0;
         shortest = theirs && theirs < shortest ? theirs : shortest;
-        longest = theirs > longest ? theirs : longest;
+        longest = max_u32(theirs, longest);
     }
     return (struct known_timeouts){shortest, longest};
 }

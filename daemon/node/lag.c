@@ -1,13 +1,9 @@
+#include "base/minmax.h"
 #include "node/internal.h"
 
 const char node_behind_text[] =
     "this node hears the leader, but cannot apply its changes in time: check the disk of this "
     "node and that it can connect to the leader, and ask another member";
-
-static raft_index higher(raft_index a, raft_index b)
-{
-    return a > b ? a : b;
-}
 
 void lag_note(struct node *n, const struct raft_msg *m)
 {
@@ -25,8 +21,8 @@ void lag_note(struct node *n, const struct raft_msg *m)
         l->heard = (struct lag_mark){m->commit, m->hint};
         l->awaited = l->is_long ? l->heard : (struct lag_mark){0};
     }
-    l->heard.commit = higher(l->heard.commit, m->commit);
-    l->heard.saved = higher(l->heard.saved, m->hint);
+    l->heard.commit = max_u64(l->heard.commit, m->commit);
+    l->heard.saved = max_u64(l->heard.saved, m->hint);
 }
 
 static bool has_reached(const struct node *n, const struct raft_view *view, struct lag_mark mark)

@@ -1,6 +1,7 @@
 #include "node/leader_history.h"
 
 #include "base/crc.h"
+#include "base/minmax.h"
 #include "raft/raft.h"
 
 enum {
@@ -101,7 +102,7 @@ static struct leader_history_change vacancy(const struct leader_history *c,
 static void push_since(struct leader_history *c, const struct leader_history_facts *f,
                        enum leader_history_cause cause, mono_ms since)
 {
-    uint64_t at_ms = f->wall_ms - mono_earlier(f->now - since, f->wall_ms);
+    uint64_t at_ms = f->wall_ms - min_u64(f->now - since, f->wall_ms);
 
     if (at_ms < newest(c)->at_ms && newest(c)->at_ms <= f->wall_ms) {
         at_ms = newest(c)->at_ms;

@@ -51,7 +51,7 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
     } else if (raft_peer_view(n->raft, id, &peer)) {
         out->members[at].match = peer.match;
         out->members[at].contact_ms =
-            peer.contact ? n->now - (peer.contact < n->now ? peer.contact : n->now) : UINT64_MAX;
+            peer.contact ? n->now - mono_earlier(peer.contact, n->now) : UINT64_MAX;
     } else {
         return;
     }
@@ -229,7 +229,7 @@ mono_ms report_deadline(const struct node *n)
 
     for (uint32_t i = 0; i < n->report.count; i++) {
         const struct node_ask_slot *s = &n->report.asks[i];
-        deadline = s->deadline < deadline ? s->deadline : deadline;
+        deadline = mono_earlier(s->deadline, deadline);
         peer = s->asked ? known_find(n, s->asked) : NULL;
         if (peer && peer->up && s->retry_at < deadline) {
             deadline = s->retry_at;

@@ -1,3 +1,4 @@
+#include "base/minmax.h"
 #include "base/ttl.h"
 #include "node/internal.h"
 #include "state/own.h"
@@ -19,7 +20,7 @@ uint64_t node_lease_ttl_s(const struct node *n, uint64_t wanted_ms)
 {
     const uint64_t timeout_ms =
         ttl_is_short(wanted_ms) ? known_timeouts(n).longest : n->config.raft.election_timeout_ms;
-    const uint64_t ms = mono_later(TTL_MIN_TIMEOUTS * timeout_ms, wanted_ms);
+    const uint64_t ms = max_u64(TTL_MIN_TIMEOUTS * timeout_ms, wanted_ms);
 
     return (ms - 1) / 1000 + 1;
 }
@@ -49,7 +50,7 @@ static mono_ms inherited_expiry(const struct node *n, const struct state_lease *
 {
     mono_ms grace = GRACE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
     mono_ms idle = stopwatch_shows(n, lease, n->leases.watched);
-    mono_ms used = mono_earlier(idle > grace ? idle - grace : 0, lease->ttl_s * 1000);
+    mono_ms used = min_u64(idle > grace ? idle - grace : 0, lease->ttl_s * 1000);
 
     return expiry_from(lease, n->leases.since) - (lease->ended ? 0 : used);
 }
@@ -161,7 +162,7 @@ static mono_ms revocation_due(const struct leases *l)
         (l->asks_count > 0 && l->asks[0].arrived <= first->at)) {
         return UINT64_MAX;
     }
-    return first->at > l->retry_at ? first->at : l->retry_at;
+    return mono_later(first->at, l->retry_at);
 }
 
 static void revoke_expired(struct node *n)
@@ -301,7 +302,7 @@ static void log_readings(struct node *n)
     }
     if (l->unread == 0) {
         l->read_at = lease_clock(n);
-        l->read_to = mono_later(l->logged, state_index(n->state));
+        l->read_to = max_u64(l->logged, state_index(n->state));
     }
 }
 
@@ -428,7 +429,7 @@ void leases_serve(struct node *n)
         ask.items = answer(n, &ask);
         if (ask.items && kept < ASKS_MAX / 2) {
             l->has_to_log = l->logged <= applied && !view_of(n).transfer_holds;
-            ask.index = l->logged > applied ? l->logged : applied;
+            ask.index = max_u64(l->logged, applied);
             l->asks[kept++] = ask;
         } else {
             mem_free(ask.items);

@@ -465,5 +465,5 @@ mono_ms node_deadline(const struct node *n)
     deadline = mono_earlier(deadline, bootstrap_deadline(n));
     deadline = mono_earlier(deadline, disk_probe_deadline(n));
     deadline = mono_earlier(deadline, public_deadline(n));
-    return deadline > n->now ? deadline : n->now;
+    return mono_later(deadline, n->now);
 }

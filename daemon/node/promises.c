@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 /* ---- Remembering promises of others ---- */
@@ -73,8 +74,8 @@ void promises_note(struct node *n, const struct raft_msg *m)
     }
     raft_term log_term = acknowledged_term(n, &view, m);
     seen->process = peer->hello.process;
-    seen->index = index > seen->index ? index : seen->index;
-    seen->log_term = log_term > seen->log_term ? log_term : seen->log_term;
+    seen->index = max_u64(index, seen->index);
+    seen->log_term = max_u64(log_term, seen->log_term);
     seen->voted = seen->voted || (m->type == RAFT_MSG_VOTE_REPLY && !m->reject);
 }
 

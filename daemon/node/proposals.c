@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/units.h"
 #include "node/internal.h"
 #include "state/walk.h"
@@ -190,7 +191,7 @@ void proposals_applied(struct node *n, const struct raft_entry *e, const struct 
     if (e->term != p->open_term) {
         return;
     }
-    p->open_bytes -= e->data->size < p->open_bytes ? e->data->size : p->open_bytes;
+    p->open_bytes -= min_u64(e->data->size, p->open_bytes);
     p->committed_at = n->now;
     p->has_new_commit = true;
     if (c->request.node == 0 || c->request.node == n->config.raft.id) {

@@ -1,4 +1,5 @@
 #include "base/human.h"
+#include "base/minmax.h"
 #include "node/internal.h"
 #include "state/walk.h"
 
@@ -24,7 +25,7 @@ static uint64_t limit_of(uint64_t quota, enum state_growth growth)
                                        [STATE_GROWS_BY_SESSION] = 2,
                                        [STATE_GROWS_FOR_LONG] = 1,
                                        [STATE_GROWS_BY_KEY] = 0};
-    uint64_t reserve = quota / RESERVE_SHARE > RESERVE_MIN ? quota / RESERVE_SHARE : RESERVE_MIN;
+    uint64_t reserve = max_u64(quota / RESERVE_SHARE, RESERVE_MIN);
 
     return growth == STATE_GROWS_BY_MARKS ? UINT64_MAX : quota + reserve / 4 * quarters[growth];
 }
@@ -48,7 +49,7 @@ uint64_t quota_applied(struct node *n, raft_term term, const struct state_comman
 
 static bool is_full(uint64_t used, uint64_t limit)
 {
-    return used + (limit / FULL_SHARE > FULL_BYTES ? limit / FULL_SHARE : FULL_BYTES) > limit;
+    return used + max_u64(limit / FULL_SHARE, FULL_BYTES) > limit;
 }
 
 bool node_quota_is_full(const struct node *n, struct buf *why)

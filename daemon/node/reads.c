@@ -86,8 +86,8 @@ void reads_serve(struct node *n)
             requests_time_out(n, s->token, requests_not_read);
             continue;
         }
-        mono_ms alarm = s->retry_at < s->deadline ? s->retry_at : s->deadline;
-        n->reads.alarm = alarm < n->reads.alarm ? alarm : n->reads.alarm;
+        mono_ms alarm = mono_earlier(s->retry_at, s->deadline);
+        n->reads.alarm = mono_earlier(alarm, n->reads.alarm);
         n->reads.slots[kept++] = *s;
     }
     n->reads.count = kept;

@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 #define ADVICE "raise raft.election_timeout (%" PRIu32 " ms)"
@@ -22,7 +23,7 @@ void slowness_note(struct node *n, const struct raft_msg *m)
         s->last_ms = took_ms;
         s->measured_at = n->now;
     }
-    s->last_ms = mono_earlier(s->last_ms, took_ms);
+    s->last_ms = min_u64(s->last_ms, took_ms);
     s->vote_ms = m->type == RAFT_MSG_VOTE_REPLY ? took_ms : s->vote_ms;
 }
 
@@ -39,7 +40,7 @@ static uint64_t answer_ms(const struct node *n, raft_id id, bool of_votes, mono_
     }
     const struct slowness *s = &peer->slowness;
     uint64_t vote_ms = of_votes && peer->hello.disk == PEER_DISK_SLOW ? s->vote_ms : 0;
-    uint64_t ms = mono_later(mono_earlier(s->last_ms, s->before_ms), vote_ms);
+    uint64_t ms = max_u64(min_u64(s->last_ms, s->before_ms), vote_ms);
 
     return now < peer->heard + 2 * (n->config.raft.election_timeout_ms + ms) ? ms : UINT64_MAX;
 }
@@ -90,7 +91,7 @@ bool slowness_of_votes(const struct node *n, mono_ms now, char *text, size_t siz
     if (!view.votes_are_slow || ms == UINT64_MAX) {
         return false;
     }
-    ms = mono_earlier(ms, view.reply_ms);
+    ms = min_u64(ms, view.reply_ms);
     if (2 * (uint64_t)view.save_ms + ms <= timeout_ms) {
         return false;
     }

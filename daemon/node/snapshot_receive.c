@@ -4,6 +4,7 @@
  * The state thread writes them in one transaction, and only then the log starts again after the
  * snapshot. Until then this node's own data is unchanged, so an incomplete snapshot can be
  * dropped at any time (traps 39 to 42). */
+#include "base/minmax.h"
 #include "node/internal.h"
 #include "state/saved.h"
 #include "state/stream.h"
@@ -160,7 +161,7 @@ static uint64_t held_to(const struct snapshot_receive *in)
 
     for (uint32_t i = 0; i < in->held_count; i++) {
         uint64_t to = in->held[i].offset + in->held[i].data->size;
-        end = to > end ? to : end;
+        end = max_u64(to, end);
     }
     return end;
 }

@@ -10,6 +10,7 @@
  * or if it cannot use the snapshot. Only the last one makes the next attempt wait longer. */
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 #include "state/saved.h"
 
@@ -92,8 +93,7 @@ static void fail(struct node *n, struct node_outgoing *o, enum node_snapshot_end
     end(n, o, how);
     /* The receiver's disk has no space, or our rows are damaged. Both take time to repair. */
     o->refused += how == NODE_SNAPSHOT_REFUSED;
-    o->again_at =
-        n->now + (wait << (o->refused < AGAIN_DOUBLED_MAX ? o->refused : AGAIN_DOUBLED_MAX));
+    o->again_at = n->now + (wait << min_u64(o->refused, AGAIN_DOUBLED_MAX));
 }
 
 /* ---- Pieces ---- */
@@ -117,8 +117,8 @@ static void set_patience(const struct node *n, struct node_outgoing *o, mono_ms 
 {
     mono_ms beat = n->config.raft.heartbeat_ms;
 
-    ms = ms > ASK_BEATS * beat ? ms : ASK_BEATS * beat;
-    o->patience_ms = ms < ASK_BEATS_MAX * beat ? ms : ASK_BEATS_MAX * beat;
+    ms = max_u64(ms, ASK_BEATS * beat);
+    o->patience_ms = min_u64(ms, ASK_BEATS_MAX * beat);
     o->heard = n->now;
 }
 
@@ -207,7 +207,7 @@ static void prepare_history(const struct node *n, struct node_outgoing *o)
 
 static void add_history(struct node *n, struct node_outgoing *o)
 {
-    size_t size = mono_earlier(o->history.size - o->history_sent, HISTORY_PIECE_BYTES);
+    size_t size = min_u64(o->history.size - o->history_sent, HISTORY_PIECE_BYTES);
     const uint8_t key = STREAM_HISTORY;
 
     n->scratch.size = 0;
@@ -390,7 +390,7 @@ void snapshot_send_answered(struct node *n, const struct raft_msg *m)
         return;
     }
     /* It may have more than was sent in this attempt, from an earlier one. */
-    uint64_t acked = m->offset < o->sent ? m->offset : o->sent;
+    uint64_t acked = min_u64(m->offset, o->sent);
     if (acked < o->acked) {
         /* it had more when this message was sent, so it has lost some: start again */
         if (m->seq > o->acked_seq) {
@@ -436,7 +436,7 @@ mono_ms snapshot_send_deadline(const struct node *n)
         mono_ms at = !o->begun    ? o->again_at
                      : o->lost_at ? overdue_at(n, o)
                                   : o->heard + o->patience_ms;
-        deadline = at < deadline ? at : deadline;
+        deadline = mono_earlier(at, deadline);
     }
     return deadline;
 }

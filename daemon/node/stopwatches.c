@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 enum {
@@ -56,7 +57,7 @@ static mono_ms reading_of(const struct node *n, const struct state_lease *lease)
     const struct stopwatch_start *start = stopwatch_of(n, lease);
     mono_ms clock = n->stopwatches.clock;
 
-    return mono_later(start ? (clock - start->at) * 4 / 5 : 0, time_read(n, lease, clock));
+    return max_u64(start ? (clock - start->at) * 4 / 5 : 0, time_read(n, lease, clock));
 }
 
 /* Both count up to the same moment, so their sum would count time twice. */
@@ -64,7 +65,7 @@ mono_ms stopwatch_shows(const struct node *n, const struct state_lease *lease, m
 {
     const struct stopwatch_start *start = stopwatch_of(n, lease);
 
-    return mono_later(start ? clock - start->at : 0, time_read(n, lease, clock));
+    return max_u64(start ? clock - start->at : 0, time_read(n, lease, clock));
 }
 
 uint64_t stopwatches_first_unread(const struct node *n)

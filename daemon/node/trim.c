@@ -1,5 +1,6 @@
 /* How many applied entries stay in the log. They are counted in segments. The oldest segment is
  * dropped when the others are enough. */
+#include "base/minmax.h"
 #include "node/internal.h"
 
 enum {
@@ -91,7 +92,7 @@ static raft_index limit(const struct node *n)
     raft_index needed = raft_needed(n->raft);
     raft_index after_snapshots = snapshot_send_needed(n);
 
-    needed = needed < after_snapshots ? needed : after_snapshots;
+    needed = min_u64(needed, after_snapshots);
     return needed < n->checkpoint.index && !node_log_is_long(n) ? needed : n->checkpoint.index;
 }
 

@@ -1,9 +1,10 @@
 #include "node/types.h"
 
+#include "base/minmax.h"
+
 uint16_t peer_protocol(const struct peer_hello *theirs)
 {
-    uint16_t highest =
-        theirs->protocol_max < PEER_PROTOCOL_MAX ? theirs->protocol_max : PEER_PROTOCOL_MAX;
+    uint16_t highest = (uint16_t)min_u64(theirs->protocol_max, PEER_PROTOCOL_MAX);
 
     return highest >= PEER_PROTOCOL_MIN && highest >= theirs->protocol_min ? highest : 0;
 }

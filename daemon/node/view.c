@@ -61,13 +61,13 @@ static enum node_state_name state_name(const struct node *n, const struct raft_v
 /* When this node last knew a leader, itself included; 0: never. */
 static mono_ms led_last(const struct node *n, const struct raft_view *view)
 {
-    return view->leader_contact > n->led_at ? view->leader_contact : n->led_at;
+    return mono_later(view->leader_contact, n->led_at);
 }
 
 /* A quorum that is missing for longer than an election takes may be lost for good. */
 static bool misses_quorum(const struct node *n, mono_ms last, mono_ms now)
 {
-    mono_ms since = last > n->started ? last : n->started;
+    mono_ms since = mono_later(last, n->started);
     mono_ms patience = 3 * (mono_ms)n->config.raft.election_timeout_ms;
 
     return now >= since + patience &&

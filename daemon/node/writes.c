@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 #include "state/walk.h"
 
@@ -43,7 +44,7 @@ static struct node_write_slot *find_open(struct node *n, uint64_t seq)
 
 static void alarm_by(struct node *n, mono_ms when)
 {
-    n->writes.alarm = when < n->writes.alarm ? when : n->writes.alarm;
+    n->writes.alarm = mono_earlier(when, n->writes.alarm);
 }
 
 /* The write is no longer on its way to the leader, so another one may be. */
@@ -143,8 +144,8 @@ static unsigned level_of(const struct node_write_slot *w)
 static bool refuse_if_lacking(struct node *n, struct node_write_slot *w,
                               const struct peer_lacking *lacking)
 {
-    mono_ms patience = mono_earlier(LEVEL_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms,
-                                    (w->deadline - w->began) / 2);
+    mono_ms patience = min_u64(LEVEL_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms,
+                               (w->deadline - w->began) / 2);
     bool may_retry =
         n->now < w->began + patience && n->now + n->config.raft.heartbeat_ms < w->deadline;
 

@@ -12,6 +12,7 @@
 
 #include "base/fd.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "call/revocations.h"
 #include "owners/cgroup.h"
 
@@ -257,7 +258,7 @@ void owners_check_named(struct owners *o, struct call *call, struct origin *orig
     buf_done(&text);
     if (g) {
         origin->number = g->number;
-        g->linger_ms = mono_later(g->linger_ms, linger_ms);
+        g->linger_ms = max_u64(g->linger_ms, linger_ms);
         call_set_owner(call, &g->owner);
     }
 }

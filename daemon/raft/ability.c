@@ -1,5 +1,6 @@
 /* The one rule for "this member can acknowledge a write now". Changes of the membership, the choice
  * of a successor and all reports use it. */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* A shorter lag is a slow disk or a burst of writes. */
@@ -7,7 +8,7 @@ enum { LAG_MS = 2000, LAG_TIMEOUTS = 4 };
 
 mono_ms raft_lag_limit(uint32_t election_timeout_ms)
 {
-    return mono_later(LAG_MS, LAG_TIMEOUTS * (mono_ms)election_timeout_ms);
+    return max_u64(LAG_MS, LAG_TIMEOUTS * (mono_ms)election_timeout_ms);
 }
 
 void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk)
@@ -26,7 +27,7 @@ void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk)
 static bool is_behind(const struct raft *r, const struct progress *p, mono_ms now)
 {
     mono_ms limit =
-        mono_later(raft_lag_limit(r->config.election_timeout_ms), 2 * patience_for_entries(r));
+        max_u64(raft_lag_limit(r->config.election_timeout_ms), 2 * patience_for_entries(r));
     mono_ms since = mono_later(p->round_began, r->leader_since);
 
     return p->match < p->round_last && (now >= since + limit || p->round_took >= limit);

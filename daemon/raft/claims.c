@@ -3,6 +3,7 @@
  * leader tells the new one how long its claims are valid, and the new leader waits for them to
  * expire (trap 51). If clients report that they no longer act on their claims, the wait is
  * shortened. The winner of an early election waits as long as its votes demand. */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* ---- The leader ---- */
@@ -36,7 +37,7 @@ static uint32_t claims_left(const struct raft *r)
     mono_ms youngest = mono_later(r->claim_told, r->claim_held);
     mono_ms ours = (left_until(r, youngest) * 10 + 7) / 8;
     mono_ms handed = left_until(r, claims_after(r));
-    mono_ms longest = mono_later(ours, handed);
+    mono_ms longest = max_u64(ours, handed);
 
     return longest ? (uint32_t)mono_after(0, longest) : 0;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* Entries that one save removes from the disk. More would delay acknowledgements. */
@@ -43,7 +44,7 @@ void raft_point_get(struct raft *r, raft_index index, struct raft_point *out)
 void raft_trim(struct raft *r, raft_index index)
 {
     rd_assert(index <= r->commit && index <= r->saved);
-    r->trim_to = index > r->trim_to ? index : r->trim_to;
+    r->trim_to = max_u64(index, r->trim_to);
 }
 
 bool compaction_save_wanted(const struct raft *r)

@@ -1,5 +1,6 @@
 /* Elections: pre-votes and votes (thesis 3.4, 4.2.3, 9.6). */
 
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* A failed pre-vote is repeated sooner than after T. This is safe, because a living leader is
@@ -8,7 +9,7 @@ static void pre_vote_timer_set(struct raft *r)
 {
     uint32_t timeout = r->config.election_timeout_ms;
     uint32_t answers = (uint32_t)patience_for_answers(r);
-    uint32_t low = answers > timeout / 4 ? answers : timeout / 4;
+    uint32_t low = max_u32(answers, timeout / 4);
 
     role_timer_set(r, low, low > timeout / 2 ? low * 2 : timeout);
 }

@@ -1,6 +1,7 @@
 /* The log together with the memberships in it, and the commit index. */
 #include <string.h>
 
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* ---- Membership in force: the newest in the log, committed or not (thesis 4.1) ---- */
@@ -86,8 +87,8 @@ void raft_log_truncate(struct raft *r, raft_index from)
         r->changes_count--;
     }
     rlog_truncate(&r->log, from);
-    r->untaken = r->untaken < from ? r->untaken : from;
-    r->saved = r->saved < from - 1 ? r->saved : from - 1;
+    r->untaken = min_u64(r->untaken, from);
+    r->saved = min_u64(r->saved, from - 1);
 }
 
 void raft_set_commit(struct raft *r, raft_index commit)

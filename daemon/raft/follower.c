@@ -1,4 +1,5 @@
 /* The follower's side of replication (thesis 3.5). */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 static struct raft_msg *append_reply(struct raft *r, const struct raft_msg *m)
@@ -20,7 +21,7 @@ void follower_refuse_append(struct raft *r, const struct raft_msg *m)
     reply->reject = true;
     reply->index = m->index;
     reply->hint = rlog_agree(&r->log, m->index, m->log_term);
-    reply->hint = reply->hint > r->log.base.index ? reply->hint : r->log.base.index;
+    reply->hint = max_u64(reply->hint, r->log.base.index);
     reply->log_term = rlog_term(&r->log, reply->hint);
     effects_send(r, !save_hard_is_durable(r));
 }
@@ -105,8 +106,8 @@ void follower_on_append(struct raft *r, const struct raft_msg *m)
         return;
     }
     raft_index acked = m->index + m->entries_count; /* only what was compared (trap 14) */
-    raft_index commit = m->commit < acked ? m->commit : acked; /* (trap 15) */
-    if (commit > r->commit) { /* all of it is in this log, or was trimmed */
+    raft_index commit = min_u64(m->commit, acked);  /* (trap 15) */
+    if (commit > r->commit) {                       /* all of it is in this log, or was trimmed */
         raft_set_commit(r, commit);
     }
     struct raft_msg *reply = append_reply(r, m);

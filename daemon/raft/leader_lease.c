@@ -1,5 +1,6 @@
 /* The leases of a leader (thesis 6.4.1). While the one for reads lasts, no other node can be
  * elected. While the long one lasts, no other node can claim to lead. */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 static uint64_t value_stamp(const struct raft *r, raft_id voter, mono_ms now)
@@ -25,7 +26,7 @@ static mono_ms lease_by(uint32_t timeout_ms)
 {
     mono_ms refused = mono_left(0, timeout_ms);
 
-    return mono_earlier((mono_ms)timeout_ms * 8 / 10, refused * 9 / 11);
+    return min_u64((mono_ms)timeout_ms * 8 / 10, refused * 9 / 11);
 }
 
 uint32_t lease_ms(const struct raft *r)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* Memory per entry in addition to its payload: ring slot, reference count, allocator. */
@@ -221,7 +222,7 @@ uint32_t rlog_read(const struct rlog *l, raft_index first, uint32_t count_max, u
     rd_assert(first > l->base.index && first <= l->last && count_max > 0);
     if (first < cached_first(l)) {
         raft_index missing = cached_first(l) - first;
-        uint32_t count = missing < count_max ? (uint32_t)missing : count_max;
+        uint32_t count = (uint32_t)min_u64(missing, count_max);
         uint32_t got = l->load(l->load_arg, first, count, bytes_max, out);
         rd_assert(got > 0 && got <= count && out[0].index == first);
         return got;
@@ -243,7 +244,7 @@ uint32_t rlog_read(const struct rlog *l, raft_index first, uint32_t count_max, u
 
 raft_index rlog_agree(const struct rlog *l, raft_index index, raft_term term)
 {
-    raft_index i = index < l->last ? index : l->last;
+    raft_index i = min_u64(index, l->last);
 
     while (i > l->base.index) {
         const struct term_run *run = &l->runs[run_of(l, i)];

@@ -2,13 +2,14 @@
  * reads. For T it votes only for a node that delays its claims, which protects claims. It uses this
  * freedom only after a hint that the leader is gone, and nothing here assumes that the hint is
  * true. */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 enum { R_PER_T = 25, R_MIN_MS = 2 }; /* with less, a lease for reads would have no length */
 
 uint32_t loyalty_short_ms(uint32_t timeout_ms)
 {
-    return timeout_ms / R_PER_T > R_MIN_MS ? timeout_ms / R_PER_T : R_MIN_MS;
+    return max_u32(timeout_ms / R_PER_T, R_MIN_MS);
 }
 
 void loyalty_heard(struct raft *r, const struct raft_msg *m)

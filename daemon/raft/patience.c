@@ -1,6 +1,7 @@
 /* How long a vote may take. If disks and links are fast, an election timeout is enough. A vote
  * needs a commit of the candidate, one of the voter, and a round trip. So the time follows
  * recent measurements of these, and it doubles with each further term without a leader. */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* Votes and hand-overs get no more, or one election timeout if that is longer. */
@@ -10,7 +11,7 @@ enum { YIELDED_ROUNDS = 4 }; /* of pre-votes by other nodes */
 /* A longer time counts at once, a shorter one gradually, because one fast commit proves little. */
 uint32_t patience_learn(uint32_t known_ms, mono_ms took)
 {
-    uint32_t ms = took < PATIENCE_MS_MAX ? (uint32_t)took : PATIENCE_MS_MAX;
+    uint32_t ms = (uint32_t)min_u64(took, PATIENCE_MS_MAX);
 
     return ms >= known_ms ? ms : (known_ms * 3 + ms) / 4;
 }
@@ -44,7 +45,7 @@ void patience_paused(struct raft *r)
 void patience_answered(struct raft *r, const struct raft_msg *m)
 {
     struct patience *p = &r->patience;
-    mono_ms asked = m->stamp > p->asked_at ? m->stamp : p->asked_at;
+    mono_ms asked = mono_later(m->stamp, p->asked_at);
 
     if (r->leader || m->stamp == 0 || asked > r->now || m->seq > r->seq) {
         return;
@@ -139,16 +140,15 @@ static mono_ms for_votes(const struct raft *r)
 
     /* One term without a leader is an ordinary split vote. */
     uint32_t doubled = p->leaderless > 1 ? p->leaderless - 1 : 0;
-    return patience_within(r, patience_for_entries(r)
-                                  << (doubled < DOUBLED_MAX ? doubled : DOUBLED_MAX));
+    return patience_within(r, patience_for_entries(r) << min_u64(doubled, DOUBLED_MAX));
 }
 
 mono_ms patience_within(const struct raft *r, mono_ms time)
 {
     mono_ms timeout = r->config.election_timeout_ms;
 
-    time = time < PATIENCE_MS_MAX ? time : PATIENCE_MS_MAX;
-    return time > timeout ? time : timeout;
+    time = min_u64(time, PATIENCE_MS_MAX);
+    return max_u64(time, timeout);
 }
 
 /* This node has asked for votes, or given one. If a vote takes longer than an election timeout,

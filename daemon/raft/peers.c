@@ -1,6 +1,7 @@
 /* The followers of a leader: its members, and removed ones that do not know it yet. */
 #include <string.h>
 
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* A removed member gets the log for at most this many election timeouts. */
@@ -97,8 +98,8 @@ struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
     }
     p->contact = r->now;
     p->beats = 0;
-    p->ack_seq = m->seq > p->ack_seq ? m->seq : p->ack_seq;
-    p->ack_stamp = m->stamp > p->ack_stamp ? m->stamp : p->ack_stamp;
+    p->ack_seq = max_u64(m->seq, p->ack_seq);
+    p->ack_stamp = mono_later(m->stamp, p->ack_stamp);
     p->answer_ms = r->now - p->ack_stamp;
     return p;
 }

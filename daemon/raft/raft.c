@@ -1,6 +1,7 @@
 /* The core from outside: its life, the tables of events and messages, and the view. */
 #include "raft/raft.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 struct raft *raft_new(const struct raft_config *config, raft_load_cb *load, void *load_arg)
@@ -90,7 +91,7 @@ void raft_start(struct raft *r, mono_ms now)
     if (r->term > 0 && r->loyal_ms < timeout) {
         save_mark_hard(r); /* before anything is acknowledged with the longer timeout */
     }
-    r->loyal_ms = r->loyal_ms > timeout ? r->loyal_ms : timeout;
+    r->loyal_ms = max_u32(r->loyal_ms, timeout);
     r->refuse_until = r->term > 0 ? now + r->loyal_ms : 0;
     role_timer_reset(r);
     if (was_always_alone(r)) {
@@ -99,7 +100,7 @@ void raft_start(struct raft *r, mono_ms now)
         raft_claim_told(r, now + (mono_ms)r->loyal_ms * 8 / 10);
     }
     raft_index base = r->log.base.index;
-    raft_set_commit(r, r->applied_before > base ? r->applied_before : base);
+    raft_set_commit(r, max_u64(r->applied_before, base));
 }
 
 /* ---- Messages ---- */
@@ -453,7 +454,7 @@ int raft_step(struct raft *r, mono_ms now, const struct raft_event *event, struc
         return -RD_EINVALID;
     }
     rd_assert(!r->fx); /* the core is never called during a step (trap 49) */
-    r->now = now > r->now ? now : r->now;
+    r->now = mono_later(now, r->now);
     r->fx = fx;
     int rc = event_table[event->type](r, event);
     r->fx = NULL;

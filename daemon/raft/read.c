@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* Reads that wait for a round. If there are more, the oldest has to ask again. */
@@ -100,7 +101,7 @@ static void leader_read(struct raft *r, struct pending_read *read)
 {
     /* Until an entry of our own term is committed, our commit index may be lower than what was
      * acknowledged before. Our no-op comes after all of that (trap 38). */
-    read->index = r->commit > r->term_start ? r->commit : r->term_start;
+    read->index = max_u64(r->commit, r->term_start);
     uint32_t lease = raft_read_lease_remaining(r, r->now);
     if (lease > 0) {
         answer(r, read, 0);

@@ -1,4 +1,5 @@
 /* The leader's side of replication (thesis 3.5, 3.6): append, send, count the answers, commit. */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* A new commit index waits this long for an append that carries it. */
@@ -79,7 +80,7 @@ static void send_heartbeat(struct raft *r, struct progress *p)
     raft_index prev = p->match >= r->log.base.index ? p->match : 0;
     struct raft_msg *m = append_message(r, p, prev);
 
-    m->commit = r->commit < prev ? r->commit : prev;
+    m->commit = min_u64(r->commit, prev);
     commit_told(r, p, m->commit);
     p->commit_urgent = p->commit_urgent && m->commit < r->commit;
     effects_send(r, false);
@@ -153,8 +154,7 @@ static void send_entries(struct raft *r, struct progress *p)
 {
     struct raft_msg *m = append_message(r, p, p->next - 1);
     raft_index left = sendable(r, p) - p->next + 1;
-    uint32_t count_max =
-        left < r->config.append_entries_max ? (uint32_t)left : r->config.append_entries_max;
+    uint32_t count_max = (uint32_t)min_u64(left, r->config.append_entries_max);
     uint32_t bytes = 0;
 
     m->entries = mem_alloc(count_max * sizeof *m->entries);
@@ -171,7 +171,7 @@ static void send_entries(struct raft *r, struct progress *p)
  * trimmed here. */
 static bool commit_is_news(const struct raft *r, const struct progress *p)
 {
-    raft_index known = r->commit < p->match ? r->commit : p->match;
+    raft_index known = min_u64(r->commit, p->match);
 
     return p->match >= r->log.base.index && p->commit_sent < known;
 }
@@ -215,7 +215,7 @@ static void on_rejected(struct raft *r, struct progress *p, const struct raft_ms
     raft_index agree = rlog_agree(&r->log, m->hint, m->log_term);
 
     agree = agree < m->index ? agree : m->index - 1;
-    progress_probe_from(p, (agree > p->match ? agree : p->match) + 1);
+    progress_probe_from(p, max_u64(agree, p->match) + 1);
     p->probed_seq = r->seq + 1;
 }
 
@@ -239,7 +239,7 @@ void replication_on_reply(struct raft *r, const struct raft_msg *m)
         p->leaving_told = 0; /* it did not accept that message */
         on_rejected(r, p, m);
     } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
-        mono_ms sent = m->stamp > r->leader_since ? m->stamp : r->leader_since;
+        mono_ms sent = mono_later(m->stamp, r->leader_since);
         p->append_ms = patience_learn(p->append_ms, r->now - sent);
         replication_commit(r);
     }

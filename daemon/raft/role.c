@@ -48,7 +48,7 @@ static void stop_leading(struct raft *r)
     mono_ms end = lease_end(r, r->config.election_timeout_ms, r->now);
 
     end_hand_over(r);
-    r->refuse_until = r->refuse_until > end ? r->refuse_until : end;
+    r->refuse_until = mono_later(r->refuse_until, end);
     peers_free(r);
     r->commit_notice_deadline = UINT64_MAX;
     r->led_until = r->now;

@@ -1,4 +1,5 @@
 /* When a leader gives way because it commits nothing, although a majority answers. */
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 /* the slowest link that is supported: 2 Mbit/s */
@@ -14,9 +15,9 @@ void raft_set_stall_timeout(struct raft *r, uint32_t ms)
 static uint64_t next_bytes_max(const struct raft *r, const struct progress *p)
 {
     uint64_t first = p->window_count ? p->window[p->window_head].bytes : 0;
-    uint64_t most = first > r->config.append_bytes_max ? first : r->config.append_bytes_max;
+    uint64_t most = max_u64(first, r->config.append_bytes_max);
 
-    return p->window_bytes < most ? p->window_bytes : most;
+    return min_u64(p->window_bytes, most);
 }
 
 /* Unacknowledged messages need time on a slow link, which the followers may share. */
@@ -51,7 +52,7 @@ mono_ms stall_deadline(const struct raft *r)
         return UINT64_MAX;
     }
     mono_ms usual = 2 * patience_for_entries(r);
-    return r->commit_moved + (usual > r->stall_ms ? usual : r->stall_ms) + time_on_the_way(r);
+    return r->commit_moved + max_u64(usual, r->stall_ms) + time_on_the_way(r);
 }
 
 bool stall_timed_out(const struct raft *r)

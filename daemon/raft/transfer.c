@@ -4,6 +4,7 @@
  * the hand-over fails, the old lease does not continue: a new term begins (trap 50). */
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "raft/internal.h"
 
 enum {
@@ -129,7 +130,7 @@ static mono_ms time_to_store(const struct raft *r, const struct progress *p)
 {
     mono_ms waits = p->window_count ? r->now - p->moved : 0;
 
-    return waits > p->append_ms ? waits : p->append_ms;
+    return max_u64(waits, p->append_ms);
 }
 
 /* The time to catch up and to store an entry, in steps, so that small differences do not count. */
@@ -161,7 +162,7 @@ static mono_ms takeover_time(const struct raft *r, const struct progress *p)
     mono_ms known = patience_within(r, 3 * (mono_ms)p->append_ms);
     mono_ms own = patience_for_entries(r);
 
-    return known > own ? known : own;
+    return max_u64(known, own);
 }
 
 static int choose_target(const struct raft *r, raft_id *out, struct raft_reason *why)
@@ -236,7 +237,7 @@ bool transfer_give_way(struct raft *r, const char *reason, uint64_t number)
     }
     if (r->transfer.phase != TRANSFER_SENT) {
         r->transfer.phase = TRANSFER_HOLD;
-        r->transfer.deadline = r->transfer.deadline < deadline ? r->transfer.deadline : deadline;
+        r->transfer.deadline = mono_earlier(r->transfer.deadline, deadline);
     }
     effects_reason(r, reason, number);
     return true;

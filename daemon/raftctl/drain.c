@@ -4,6 +4,7 @@
 
 #include <poll.h>
 
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/output.h"
@@ -204,7 +205,7 @@ static int empty(struct drain *d, struct ctl_error *e)
         return code;
     }
     code = order(d, (struct admin_request){.command = "drain", .force = insists}, e);
-    d->noticed_at = mono_now_ms() + mono_earlier(NOTICE_MS, command_timeout(d->ctl, d->inv) / 2);
+    d->noticed_at = mono_now_ms() + min_u64(NOTICE_MS, command_timeout(d->ctl, d->inv) / 2);
     d->is_set = d->is_set || code == 0;
     return code ? code : await_empty(d, e);
 }

@@ -1,10 +1,10 @@
 /* The state on disk. It is read at the start. Checkpoints write it while the node runs, and once
  * more at a clean stop. What it lacks is in the log. */
 #include <poll.h>
-#include <sys/param.h>
 
 #include "base/err.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "raftd/internal.h"
 
 enum {
@@ -230,7 +230,6 @@ void raftd_key_history_save(struct server *s)
 {
     struct buf saved = BUF_INIT;
 
-    node_save_history(s->node, (size_t)MIN(s->config->history_bytes, (uint64_t)SAVED_BYTES_MAX),
-                      &saved);
+    node_save_history(s->node, min_u64(s->config->history_bytes, SAVED_BYTES_MAX), &saved);
     store_leave_history(s->store, &saved);
 }

@@ -11,6 +11,7 @@
 #include "base/entropy.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "openapi/documents.h"
 #include "raftd/internal.h"
 #include "raftd/stop.h"
@@ -156,9 +157,7 @@ static void node_config_from(const struct server *s, struct node_config *out)
         .log_keep_entries = c->log_keep_entries,
         .log_away_entries = c->log_keep_entries * (AWAY_TIMES - 1),
         .log_keep_bytes = c->log_keep_bytes,
-        .log_hold_bytes = c->log_keep_bytes * HOLD_TIMES > HOLD_BYTES
-                              ? c->log_keep_bytes * HOLD_TIMES
-                              : HOLD_BYTES,
+        .log_hold_bytes = max_u64(c->log_keep_bytes * HOLD_TIMES, HOLD_BYTES),
         .piece_bytes_max = SERVER_PIECE_BYTES,
     };
     entropy_fill(&out->raft.seed, sizeof out->raft.seed);
@@ -312,8 +311,7 @@ static int open_net(struct server *s)
     const struct net_config config = {
         .listen = c->listen,
         .backoff_max_ms = timeout_ms,
-        .user_timeout_ms =
-            timeout_ms * 4 > USER_TIMEOUT_MIN_MS ? timeout_ms * 4 : USER_TIMEOUT_MIN_MS,
+        .user_timeout_ms = max_u32(timeout_ms * 4, USER_TIMEOUT_MIN_MS),
         .queue_bytes_max = PEER_QUEUE_BYTES,
         .tls = s->certs,
         .plain_too = c->tls_optional,

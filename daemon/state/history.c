@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 enum { PREFETCH_AHEAD = 4 };
 
@@ -98,7 +99,7 @@ void history_add(struct history *h, const struct change *change)
 void history_drop_before(struct history *h, uint64_t revision)
 {
     rd_assert(revision <= h->newest);
-    h->oldest = revision > h->oldest ? revision : h->oldest;
+    h->oldest = max_u64(revision, h->oldest);
     while (h->first < h->end && history_at(h, h->first)->revision < h->oldest) {
         change_summarize(history_at(h, h->first), &h->dropped);
         drop_first(h);

@@ -6,6 +6,7 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "state/own.h"
 
 static const uint64_t KEY_SEED = 0x6b65792d726f7731U; /* never change it: the digest is stored */
@@ -36,7 +37,7 @@ static uint64_t hash_of(const struct state_kv *kv)
 struct kv_item *kv_item_new(const struct state_kv *kv)
 {
     size_t size = offsetof(struct kv_item, key) + kv->key_size + kv->value_size;
-    struct kv_item *item = mem_alloc(size > sizeof *item ? size : sizeof *item);
+    struct kv_item *item = mem_alloc(max_u64(size, sizeof *item));
 
     *item = (struct kv_item){.create_revision = kv->create_revision,
                              .mod_revision = kv->mod_revision,
@@ -137,7 +138,7 @@ static struct sum sum_with(struct sum sum, const struct kv_item *item, const str
     uint64_t oldest = tree && tree->tree_oldest < item->create_revision ? tree->tree_oldest
                                                                         : item->create_revision;
 
-    return (struct sum){.oldest = oldest < sum.oldest ? oldest : sum.oldest,
+    return (struct sum){.oldest = min_u64(oldest, sum.oldest),
                         .count = sum.count + 1 + (tree ? tree->tree_count : 0)};
 }
 

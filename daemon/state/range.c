@@ -6,6 +6,7 @@
  * The map counts the keys of a span without a visit, so a range visits only those that it may return.
  * An entry still counts all of them as examined: every version of raftd has to refuse the same
  * entries. In a read without an entry, a key counts in full only if it is among the first ones so far. */
+#include "base/minmax.h"
 #include "state/internal.h"
 
 enum { PREFETCH_AHEAD = 8 }; /* changes; their keys are all over the memory */
@@ -67,7 +68,7 @@ static int sort_first(struct run *r, const struct state_op *op, struct answer_ke
 
         if (is_before(op, key.item, keys[0].item)) {
             keys[i] = keys[0];
-            sift(op, keys, i < wanted ? i : wanted, 0, key);
+            sift(op, keys, min_u32(i, wanted), 0, key);
             code = pass(r, i < wanted ? 0 : STATE_EXAMINED_PASSED - 1); /* the rest of its cost */
         }
     }

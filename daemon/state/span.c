@@ -2,9 +2,11 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
+
 int span_order(const void *a, size_t a_size, const void *b, size_t b_size)
 {
-    size_t common = a_size < b_size ? a_size : b_size;
+    size_t common = min_u64(a_size, b_size);
     int order = common ? memcmp(a, b, common) : 0;
 
     if (order != 0) {

@@ -7,6 +7,7 @@
 
 #include "base/crc.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 struct span_row {
     struct span *span;
@@ -113,7 +114,7 @@ void span_index_add(struct span_index *index, struct span *span)
     list->rows = mem_grow(list->rows, list->count, &list->capacity, sizeof *list->rows);
     memmove(&list->rows[at + 1], &list->rows[at], (list->count++ - at) * sizeof *list->rows);
     list->rows[at] = row_of(span);
-    list->linked = at < list->linked ? at : list->linked;
+    list->linked = min_u32(at, list->linked);
 }
 
 void span_index_remove(struct span_index *index, struct span *span)
@@ -122,7 +123,7 @@ void span_index_remove(struct span_index *index, struct span *span)
     uint32_t at = last_up_to(list, row_of(span)) - 1;
 
     memmove(&list->rows[at], &list->rows[at + 1], (--list->count - at) * sizeof *list->rows);
-    list->linked = at < list->linked ? at : list->linked;
+    list->linked = min_u32(at, list->linked);
 }
 
 static void link_rows(struct span_list *list, uint32_t count)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/minmax.h"
 #include "state/internal.h"
 #include "state/rows.h"
 #include "state/watch.h"
@@ -50,7 +51,7 @@ void state_compact(struct state *s, uint64_t revision)
     struct history *h = s->history;
 
     history_drop_before(h, revision);
-    h->compacted = revision > h->compacted ? revision : h->compacted;
+    h->compacted = max_u64(revision, h->compacted);
 }
 
 void state_succeed(struct state *s, struct state *old)

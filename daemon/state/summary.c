@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 
 enum { WORDS = SUMMARY_KEY_SIZE / 8, HINT_BITS = 12, MERGES_MIN = SUMMARY_PARTS_MAX / 4 };
 
@@ -35,7 +36,7 @@ static inline void cut_set(struct cut *cut, const uint8_t *key, size_t size)
     uint8_t *to = (uint8_t *)cut;
 
     *cut = (struct cut){0};
-    size = size < sizeof *cut ? size : sizeof *cut;
+    size = min_u64(size, sizeof *cut);
     if (size >= 16) {
         memcpy(to, key, 16);
         memcpy(to + size / 2 - 8, key + size / 2 - 8, 16);
@@ -142,8 +143,8 @@ static uint32_t seek(const struct summary *s, const struct cut *key)
 
 static void absorb(struct part *part, const struct part *next, uint8_t common)
 {
-    part->size = common < part->size ? common : part->size;
-    part->revision = next->revision > part->revision ? next->revision : part->revision;
+    part->size = (uint8_t)min_u64(common, part->size);
+    part->revision = max_u64(next->revision, part->revision);
     memset((uint8_t *)&part->prefix + part->size, 0, sizeof part->prefix - part->size);
 }
 

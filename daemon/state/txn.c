@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 
 _Static_assert(STATE_END_MAX <= UINT16_MAX && STATE_OPS_MAX <= UINT16_MAX, "sizes of the fields");
 
@@ -132,11 +133,6 @@ static bool counts_fit(uint32_t compares, uint32_t ops, uint32_t else_ops)
 
 /* ---- The lowest version that can express a valid element ---- */
 
-static unsigned higher(unsigned a, unsigned b)
-{
-    return a > b ? a : b;
-}
-
 static bool is_long(uint16_t key_size, uint16_t end_size)
 {
     return key_size > STATE_SHORT_KEY_MAX || end_size > STATE_SHORT_KEY_MAX + 1;
@@ -171,11 +167,11 @@ static int txn_check(const struct state_txn *txn, unsigned *version)
     *version = txn->is_version_2 ? 2 : 1;
     for (uint32_t i = 0; err == 0 && i < txn->compares_count; i++) {
         err = compare_check(&txn->compares[i]);
-        *version = higher(*version, compare_version(&txn->compares[i]));
+        *version = max_u32(*version, compare_version(&txn->compares[i]));
     }
     for (uint32_t i = 0; err == 0 && i < txn->ops_count + txn->else_count; i++) {
         err = op_check(state_txn_op(txn, i));
-        *version = err ? 0 : higher(*version, op_version(state_txn_op(txn, i)));
+        *version = err ? 0 : max_u32(*version, op_version(state_txn_op(txn, i)));
     }
     return err;
 }
@@ -351,13 +347,13 @@ int state_txn_decode(const void *data, size_t size, struct state_txn *txn)
     int err = size <= STATE_REQUEST_MAX && counts_fit(compares, ops, else_ops) ? 0 : -RD_ETOO_LARGE;
     for (uint32_t i = 0; i < compares && err == 0; i++) {
         err = compare_decode(&c, is_version_2, &txn->compares[i]);
-        needed = higher(needed, compare_version(&txn->compares[i]));
+        needed = max_u32(needed, compare_version(&txn->compares[i]));
     }
     for (uint32_t i = 0; i < ops + else_ops && err == 0; i++) {
         struct state_op *op = i < ops ? &txn->ops[i] : &txn->else_ops[i - ops];
 
         err = op_decode(&c, is_version_2, op);
-        needed = err || c.bad ? needed : higher(needed, op_version(op));
+        needed = err || c.bad ? needed : max_u32(needed, op_version(op));
     }
     err = !err && needed > version ? -RD_ETOO_LARGE : err;
     if (err || c.bad || c.left > 0 || (version == 3 && needed < 3)) {

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "base/minmax.h"
 #include "state/internal.h"
 #include "state/own.h"
 #include "state/span_index.h"
@@ -297,7 +298,7 @@ static bool take_missed(struct watch *w, const struct kv_item *first, struct wat
     }
     *event = (struct watch_event){.kv = kv_view(first)};
     w->next = first->mod_revision + 1;
-    w->at = w->at > w->set->history->first ? w->at : w->set->history->first;
+    w->at = max_u64(w->at, w->set->history->first);
     if (w->at >= w->group->quiet) {
         enqueue(w, &w->group->idle);
     }

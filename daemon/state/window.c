@@ -6,6 +6,7 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 #define SLOTS_MIN 16U
 
@@ -173,7 +174,7 @@ static void window_raise_floor(struct window_set *set, struct window *w, uint64_
         return;
     }
     /* All remembered results are within slots_count above the old floor. */
-    uint64_t steps = floor - w->floor < w->slots_count ? floor - w->floor : w->slots_count;
+    uint64_t steps = min_u64(floor - w->floor, w->slots_count);
     for (uint64_t i = 0; i < steps; i++) {
         struct window_slot *slot = slot_at(w, w->floor + i);
 

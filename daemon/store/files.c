@@ -8,6 +8,7 @@
 #include "base/entropy.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "store/fault.h"
 #include "store/journal.h"
 #include "store/rlog.h"
@@ -346,7 +347,7 @@ static int join_identity(struct store_files *f, const struct store_identity *sta
     if (!store_record_same_identity(state, &c->identity)) {
         return refuse_half(f, "log/ and state/ belong to different stores");
     }
-    c->identity.format = state->format > c->identity.format ? state->format : c->identity.format;
+    c->identity.format = max_u32(state->format, c->identity.format);
     return 0;
 }
 

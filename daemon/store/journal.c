@@ -8,6 +8,7 @@
 
 #include "base/fd.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "store/blocks.h"
 #include "store/fault.h"
 #include "store/long_work.h"
@@ -155,7 +156,7 @@ static int fill(int fd, size_t size)
     int rc = zeros && ftruncate(fd, (off_t)size) == 0 ? 0 : errno;
 
     for (size_t at = 0; rc == 0 && at < size; at += PIECE) {
-        rc = write_at(fd, zeros, size - at < PIECE ? size - at : PIECE, at);
+        rc = write_at(fd, zeros, min_u64(size - at, PIECE), at);
         rc = rc ? rc : store_long_work_report("making the journal", "bytes", at, size);
     }
     unmap_memory(zeros);
@@ -217,7 +218,7 @@ void store_journal_write(struct store_journal *j, const struct store_position *a
 {
     store_ring_encode(&j->store, at->number, batch, &j->pages);
     size_t to_end = bytes_of(at->pages - at->page);
-    size_t first = j->pages.size < to_end ? j->pages.size : to_end;
+    size_t first = min_u64(j->pages.size, to_end);
     int rc = write_at(j->fd, j->pages.data, first, bytes_of(at->page));
 
     rc = rc ? rc : write_at(j->fd, j->pages.data + first, j->pages.size - first, 0);

@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "store/fault.h"
 #include "store/long_work.h"
 #include "store/preload.h"
@@ -249,7 +250,7 @@ static int compare(const struct walk *w, const uint8_t *key, size_t size)
         uint64_t b = u64_at(key);
         return a < b ? -1 : a > b;
     }
-    int order = memcmp(w->key, key, w->key_size < size ? w->key_size : size);
+    int order = memcmp(w->key, key, min_u64(w->key_size, size));
     return order ? order : (w->key_size > size) - (w->key_size < size);
 }
 

@@ -5,14 +5,10 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "store/long_work.h"
 
 #define MIB (UINT64_C(1) << 20)
-
-static uint64_t min_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static uint64_t half_of_memory(void)
 {
@@ -25,7 +21,7 @@ static uint64_t half_of_memory(void)
 int store_preload(int fd, uint64_t bytes)
 {
     uint8_t *chunk = mem_alloc(STORE_PRELOAD_CHUNK);
-    uint64_t end = min_of(bytes, half_of_memory());
+    uint64_t end = min_u64(bytes, half_of_memory());
     uint64_t at = 0;
     ssize_t n = 1;
     int code = 0;
@@ -33,7 +29,7 @@ int store_preload(int fd, uint64_t bytes)
     (void)posix_fadvise(fd, 0, (off_t)end, POSIX_FADV_SEQUENTIAL);
     while (code == 0 && n > 0 && at < end) {
         do {
-            n = pread(fd, chunk, min_of(STORE_PRELOAD_CHUNK, end - at), (off_t)at);
+            n = pread(fd, chunk, min_u64(STORE_PRELOAD_CHUNK, end - at), (off_t)at);
         } while (n < 0 && errno == EINTR);
         at += n > 0 ? (uint64_t)n : 0;
         code = store_long_work_report("reading the data", "MiB", at / MIB, end / MIB);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include "base/minmax.h"
 #include "store/blocks.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -21,11 +22,6 @@ enum {
 
 /* ---- Arithmetic ---- */
 
-static uint64_t min_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t beyond(uint64_t end, uint64_t used)
 {
     return end > used ? end - used : 0;
@@ -33,13 +29,13 @@ static uint64_t beyond(uint64_t end, uint64_t used)
 
 uint64_t store_reserve_step(uint64_t file_system_bytes)
 {
-    return min_of(file_system_bytes / STEP_PART / BLOCK * BLOCK, STEP_MAX_MIB * MIB);
+    return min_u64(file_system_bytes / STEP_PART / BLOCK * BLOCK, STEP_MAX_MIB * MIB);
 }
 
 uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64_t limit, bool low)
 {
-    uint64_t target = min_of(used + step, limit);
-    uint64_t enough = low ? target : min_of(used + step / 2, limit);
+    uint64_t target = min_u64(used + step, limit);
+    uint64_t enough = low ? target : min_u64(used + step / 2, limit);
 
     return end >= enough ? 0 : target;
 }
@@ -152,7 +148,7 @@ static void look(struct store_reserve *r, uint64_t used, uint64_t target)
     uint64_t free_bytes = store_free_bytes(r->env->path);
 
     publish_free(r, free_bytes);
-    r->end = min_of(used + free_bytes / 2, target);
+    r->end = min_u64(used + free_bytes / 2, target);
 }
 
 /* Returns true if the reservation ends at `target` now. */
@@ -166,7 +162,7 @@ static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
         r->looks = true;
         look(r, used, target);
     } else if (r->end == 0) {
-        r->end = min_of(allocated_before(r), target);
+        r->end = min_u64(allocated_before(r), target);
     }
     publish_free(r, store_free_bytes(r->env->path));
     return r->end >= target;
@@ -240,7 +236,7 @@ static uint64_t reusable_bytes(const struct store_reserve *r)
 static uint64_t end_needed(const struct measures *m, const struct store_need *need,
                            uint64_t reusable)
 {
-    return min_of(m->used + need->bytes + beyond(need->pages_bytes, reusable), m->limit);
+    return min_u64(m->used + need->bytes + beyond(need->pages_bytes, reusable), m->limit);
 }
 
 bool store_reserve_covers(struct store_reserve *r, const struct store_need *need, bool *news)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/crc.h"
+#include "base/minmax.h"
 
 enum {
     BLOCK = STORE_RING_BLOCK,
@@ -27,8 +28,8 @@ uint32_t store_ring_size(uint64_t file_system_bytes)
 {
     uint64_t pages = file_system_bytes / FILE_SYSTEM_PART / STORE_RING_PAGE;
 
-    pages = pages < STORE_RING_PAGES_MIN ? STORE_RING_PAGES_MIN : pages;
-    return pages > STORE_RING_PAGES_MAX ? STORE_RING_PAGES_MAX : (uint32_t)pages;
+    pages = max_u64(pages, STORE_RING_PAGES_MIN);
+    return (uint32_t)min_u64(pages, STORE_RING_PAGES_MAX);
 }
 
 /* ---- Writing ---- */

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/latest.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "store/fault.h"
 #include "store/long_work.h"
 #include "store/record.h"
@@ -100,7 +101,7 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
     const uint32_t page = r->env->page;
     uint64_t pages = (uint64_t)checkpoint->rows_count * page;
     uint64_t bytes = store_rows_bytes(r);
-    uint64_t copied = pages < bytes ? pages : bytes;
+    uint64_t copied = min_u64(pages, bytes);
     /* The list of free pages has eight bytes for each page. */
     struct store_need need = {.bytes =
                                   (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + copied / page * 8,

@@ -11,6 +11,7 @@
 #include "base/fd.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "store/files.h"
 #include "store/reserve.h"
 #include "store/worker.h"
@@ -58,13 +59,12 @@ struct saved_history {
 static int write_pieces(struct saved_history *p, int fd)
 {
     uint64_t room = store_free_bytes(buf_str(&p->paths.dir)) / FREE_SHARE;
-    size_t size = p->content.size < room ? p->content.size : (size_t)room;
+    size_t size = min_u64(p->content.size, room);
     mono_ms until = mono_now_ms() + WRITE_MS;
 
     do {
         size_t left = size - p->written;
-        ssize_t done =
-            write(fd, p->content.data + p->written, left < PIECE_BYTES ? left : PIECE_BYTES);
+        ssize_t done = write(fd, p->content.data + p->written, min_u64(left, PIECE_BYTES));
 
         if (done <= 0 || fsync(fd) != 0) {
             return done == 0 ? -ENOSPC : -errno;
@@ -172,7 +172,7 @@ bool store_saved_history_read(const char *data_dir, size_t size_max, struct buf 
     struct stat st;
 
     if (fd >= 0 && fstat(fd, &st) == 0) {
-        read_up_to(fd, (uint64_t)st.st_size < size_max ? (size_t)st.st_size : size_max, out);
+        read_up_to(fd, min_u64((uint64_t)st.st_size, size_max), out);
     } else if (errno != ENOENT) {
         log_warning("store", "the saved history of keys cannot be read; raftd starts without it",
                     LOG_STR("path", buf_str(&p.file)), LOG_ERR(-errno));

@@ -1,6 +1,7 @@
 #include "store/rows.h"
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "store/fault.h"
 #include "store/row.h"
 
@@ -34,7 +35,7 @@ static uint64_t growth_allowed(const struct store_snapshot *s)
     if (mdb_stat(s->txn, s->rows->dbi, &stat) != 0) {
         return 0;
     }
-    return (bytes > GROWTH_MIN_BYTES ? bytes : GROWTH_MIN_BYTES) / stat.ms_psize;
+    return max_u64(bytes, GROWTH_MIN_BYTES) / stat.ms_psize;
 }
 
 struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_mark *mark)

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 
 void store_latency_add(struct store_latency *l, uint64_t us)
 {
-    l->us[l->next] = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
+    l->us[l->next] = (uint32_t)min_u64(us, UINT32_MAX);
     l->next = (l->next + 1) % STORE_LATENCY_KEPT;
     if (l->count < STORE_LATENCY_KEPT) {
         l->count++;

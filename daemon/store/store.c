@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "store/commit.h"
 #include "store/fault.h"
 #include "store/files.h"
@@ -71,7 +72,7 @@ static void log_opened(const struct store *s, const struct store_contents *c, co
 static void describe_log(const struct store *s, struct store_info *info)
 {
     info->base = s->base;
-    info->last = s->committer.shape.last > s->base.index ? s->committer.shape.last : s->base.index;
+    info->last = max_u64(s->committer.shape.last, s->base.index);
     info->first = s->committer.shape.last > s->base.index ? s->base.index + 1 : 0;
 }
 

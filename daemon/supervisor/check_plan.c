@@ -1,5 +1,7 @@
 #include "supervisor/check_plan.h"
 
+#include "base/minmax.h"
+
 enum { PAUSE_MS_MIN = 10 };
 
 /* A program that freezes just after a check has failed 8 s later. */
@@ -20,7 +22,7 @@ static bool is_starting(const struct check_plan *p)
 uint64_t check_plan_next_at(const struct check_plan *p)
 {
     uint64_t quarter = (p->last_at - p->began) / 4;
-    uint64_t early = quarter > PAUSE_MS_MIN ? quarter : PAUSE_MS_MIN;
+    uint64_t early = max_u64(quarter, PAUSE_MS_MIN);
     uint64_t interval = p->rules.interval_ms;
 
     return p->last_at + (is_starting(p) && early < interval ? early : interval);

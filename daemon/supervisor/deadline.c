@@ -1,5 +1,7 @@
 #include "supervisor/deadline.h"
 
+#include "base/minmax.h"
+#include "base/mono.h"
 #include "base/ttl.h"
 
 void deadline_init(struct deadline *d, uint64_t grace_ms)
@@ -19,7 +21,7 @@ void deadline_wake(struct deadline *d)
 
 void deadline_ask_by(struct deadline *d, uint64_t at)
 {
-    d->ask_at = at < d->ask_at ? at : d->ask_at;
+    d->ask_at = mono_earlier(at, d->ask_at);
 }
 
 void deadline_asked(struct deadline *d, uint64_t now)
@@ -45,7 +47,7 @@ void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now
     uint64_t at = d->asked_at + ttl_pace_ms(remaining_ms, d->is_short);
     uint64_t earliest = now + DEADLINE_PACE_MS;
 
-    deadline_ask_by(d, at > earliest ? at : earliest);
+    deadline_ask_by(d, mono_later(at, earliest));
 }
 
 /* An earlier claim stays valid if the new one ends before it. */
@@ -53,8 +55,8 @@ static void extend(struct deadline *d, uint64_t remaining_ms)
 {
     uint64_t ends_at = d->asked_at + remaining_ms;
 
-    d->longest_ms = remaining_ms > d->longest_ms ? remaining_ms : d->longest_ms;
-    d->ends_at = ends_at > d->ends_at ? ends_at : d->ends_at;
+    d->longest_ms = max_u64(remaining_ms, d->longest_ms);
+    d->ends_at = mono_later(ends_at, d->ends_at);
 }
 
 static enum deadline_verdict begin(struct deadline *d, const struct deadline_answer *a,
@@ -103,7 +105,7 @@ uint64_t deadline_margin_ms(const struct deadline *d)
 {
     uint64_t tenth = d->longest_ms / 10;
 
-    return tenth > DEADLINE_MARGIN_MIN_MS ? tenth : DEADLINE_MARGIN_MIN_MS;
+    return max_u64(tenth, DEADLINE_MARGIN_MIN_MS);
 }
 
 uint64_t deadline_kill_at(const struct deadline *d)
@@ -117,7 +119,7 @@ uint64_t deadline_term_at(const struct deadline *d)
 {
     uint64_t pace_ms = ttl_pace_ms(d->longest_ms, d->is_short);
 
-    return before(deadline_kill_at(d), pace_ms < d->grace_ms ? pace_ms : d->grace_ms);
+    return before(deadline_kill_at(d), min_u64(pace_ms, d->grace_ms));
 }
 
 uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now)

@@ -1,5 +1,6 @@
 #include "supervisor/lifetime.h"
 
+#include "base/minmax.h"
 #include "base/mono.h"
 
 enum {
@@ -76,7 +77,7 @@ bool lifetime_put(struct lifetime *l, bool is_new, uint64_t now)
     if (!is_new && now < l->announce_at) {
         return false;
     }
-    l->announce_ms = is_new ? ANNOUNCE_MS_MIN : mono_earlier(2 * l->announce_ms, ANNOUNCE_MS_MAX);
+    l->announce_ms = is_new ? ANNOUNCE_MS_MIN : min_u64(2 * l->announce_ms, ANNOUNCE_MS_MAX);
     l->announce_at = now + l->announce_ms;
     return true;
 }

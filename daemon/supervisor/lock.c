@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/human.h"
+#include "base/minmax.h"
 #include "supervisor/standing.h"
 
 enum {
@@ -38,7 +39,7 @@ static struct query next_question(const struct step *x)
     }
     for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
         q.names_group = q.names_group && !settings->resources[i].outlasts_group;
-        q.linger_ms = (uint32_t)mono_later(q.linger_ms, settings->resources[i].linger_ms);
+        q.linger_ms = (uint32_t)max_u64(q.linger_ms, settings->resources[i].linger_ms);
     }
     return q;
 }
@@ -95,7 +96,7 @@ static enum deadline_verdict take_note(const struct step *x)
         x->s->is_drained = x->in->answer.is_drained;
     }
     x->t->deadline.open = false;
-    deadline_ask_by(&x->t->deadline, x->now + mono_earlier(x->s->settings.ttl_ms / 4, NOTE_MS));
+    deadline_ask_by(&x->t->deadline, x->now + min_u64(x->s->settings.ttl_ms / 4, NOTE_MS));
     return DEADLINE_NONE;
 }
 
@@ -185,7 +186,7 @@ static bool take(const struct step *x, enum deadline_verdict *out)
 static uint64_t patience_ms(const struct step *x)
 {
     if (x->t->is_orphan) {
-        return mono_earlier(x->s->settings.ttl_ms, ORPHAN_MS_MAX);
+        return min_u64(x->s->settings.ttl_ms, ORPHAN_MS_MAX);
     }
     return x->t->deadline.fence && !x->t->deadline.lost ? RELEASE_MS : LEAVE_MS;
 }

@@ -4,6 +4,7 @@
 #ifndef RAFTD_SUPERVISOR_RETRY_H
 #define RAFTD_SUPERVISOR_RETRY_H
 
+#include "base/minmax.h"
 #include "base/mono.h"
 
 enum { RETRY_MS = 100 }; /* the usual pause before raftd is asked again */
@@ -15,7 +16,7 @@ struct retry {        /* begins as zeros */
 
 static inline mono_ms retry_later(struct retry *r, mono_ms now, uint64_t min_ms, uint64_t max_ms)
 {
-    r->last_ms = mono_earlier(mono_later(2 * r->last_ms, min_ms), max_ms);
+    r->last_ms = min_u64(max_u64(2 * r->last_ms, min_ms), max_ms);
     r->at = now + r->last_ms;
     return r->at;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "supervisor/words.h"
 
 enum {
@@ -56,8 +57,7 @@ struct fitness standing_take_fitness(const struct step *x)
 static void mind_preference(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
-    const uint64_t wait_ms = x->s->settings.prefer_ms
-                             << mono_earlier(a->failures, PREFER_DOUBLINGS_MAX);
+    const uint64_t wait_ms = x->s->settings.prefer_ms << min_u64(a->failures, PREFER_DOUBLINGS_MAX);
     struct tenure *t = x->t;
 
     if (!a->is_preferred || a->holds || a->is_asked || x->s->doubt[0] ||

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "base/ttl.h"
 #include "supervisor/standing.h"
 #include "supervisor/words.h"
@@ -39,7 +40,7 @@ static void begin_tenure(struct supervisor *s)
         const uint64_t linger_ms = s->settings.resources[i].linger_ms;
         uint64_t *least_ms = &s->tenure.deadline.least_ms;
 
-        *least_ms = mono_later(*least_ms, linger_ms ? linger_ms + PREPARE_MS : 0);
+        *least_ms = max_u64(*least_ms, linger_ms ? linger_ms + PREPARE_MS : 0);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "wire/arena.h"
 
 #include "base/mem.h"
+#include "base/minmax.h"
 
 enum { CAP_FLOOR = 64 * 1024, CAP_FACTOR = 16, CAP_MAX = 8 * 1024 * 1024 };
 
@@ -20,7 +21,7 @@ size_t arena_cap(size_t envelope_size)
 /* Adds a chunk of at least `size` bytes. False: that would exceed the budget. */
 static bool arena_grow(struct arena *a, size_t size)
 {
-    size_t want = size > ARENA_CHUNK ? size : ARENA_CHUNK;
+    size_t want = max_u64(size, ARENA_CHUNK);
 
     if (want > a->budget) {
         want = size; /* near the cap: only as much as needed */

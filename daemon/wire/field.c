@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "wire/frame.h"
 
@@ -93,7 +94,7 @@ static size_t broken_tail(const char *text, size_t size)
 
 size_t field_mend_text(char *text, size_t size, size_t size_max)
 {
-    size_t keep = size < size_max ? size : size_max;
+    size_t keep = min_u64(size, size_max);
 
     if (utf8_is_valid(text, keep)) {
         return keep;

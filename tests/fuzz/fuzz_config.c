@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "base/units.h"
 #include "base/utf8.h"
 #include "config/config.h"
@@ -129,7 +130,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         arguments[count] = mem_strdup((const char *)data + at);
         at = (size_t)(end - data) + 1;
     }
-    at = at < size ? at : size;
+    at = min_u64(at, size);
     int fd = make_file(data + at, size - at, path);
     memset(&c, 0x5a, sizeof c);
     memset(&untouched, 0x5a, sizeof untouched);

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "net/conn.h"
 #include "target.h"
 #include "wire/peer.h"
@@ -129,7 +130,7 @@ static void hear_from_socket(const uint8_t *data, size_t size, uint8_t mode, str
     }
     for (size_t at = 0; at < size && h->code == 0;) {
         size_t piece = mode & BY_BYTES ? 1 + (size_t)(data[at] & 15) : PIECE_MAX;
-        piece = piece < size - at ? piece : size - at;
+        piece = min_u64(piece, size - at);
         rd_assert(send(fds[1], data + at, piece, MSG_NOSIGNAL) == (ssize_t)piece);
         at += piece;
         rd_assert(event_base_loop(base, EVLOOP_NONBLOCK) >= 0);
@@ -184,7 +185,7 @@ static size_t write_all(struct queue *q, size_t piece, struct buf *out)
     for (int count = queue_iov(q, SIZE_MAX, iov); count > 0; count = queue_iov(q, SIZE_MAX, iov)) {
         size_t left = piece;
         for (int i = 0; i < count && left > 0; i++) {
-            size_t size = iov[i].iov_len < left ? iov[i].iov_len : left;
+            size_t size = min_u64(iov[i].iov_len, left);
             rd_assert(iov[i].iov_len > 0);
             buf_put(out, iov[i].iov_base, size);
             left -= size;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "dns/internal.h"
 #include "target.h"
 
@@ -74,7 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .name = "n1",
         .address = addresses[choice % 4],
         .ip = choice & 4U ? "10.0.0.2" : ""};
-    struct dns_packet query = {.size = in.left < DNS_PACKET_MAX ? in.left : DNS_PACKET_MAX};
+    struct dns_packet query = {.size = min_u64(in.left, DNS_PACKET_MAX)};
     memcpy(query.bytes, in.data, query.size);
     struct dns_packet packet = query;
     struct evdns_server_request *request = dns_codec_parse(codec, &packet);

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "target.h"
 #include "wire/frame.h"
 
@@ -110,7 +111,7 @@ static size_t take(const uint8_t *data, size_t size, size_t max, size_t piece)
     int at_once = parse(data, size, max, &whole);
     int code = 0;
 
-    piece = piece < size / STEPS_MAX ? size / STEPS_MAX : piece;
+    piece = max_u64(piece, size / STEPS_MAX);
     for (size_t have = 0; code == 0 && have < size;) {
         have = piece < size - have ? have + piece : size;
         code = parse(data, have, max, &f);

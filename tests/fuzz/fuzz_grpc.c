@@ -8,6 +8,7 @@
 
 #include "../unit/api/frames.h"
 #include "base/check.h"
+#include "base/minmax.h"
 #include "etcd/etcd.h"
 #include "target.h"
 
@@ -21,7 +22,7 @@ static void send_raw(struct cursor c, bool in_pieces)
     while (c.left > 0) {
         size_t piece = in_pieces ? 1U + c.data[0] % 32U : PIECE_MAX;
 
-        piece = piece < c.left ? piece : c.left;
+        piece = min_u64(piece, c.left);
         (void)send(fd, cursor_bytes(&c, piece), piece, 0);
         desk_run(in_pieces ? 1 : 5);
         while (recv(fd, answer, sizeof answer, 0) > 0) {
@@ -99,7 +100,7 @@ static void send_commands(struct cursor c, uint8_t how)
     while (c.left > 2) {
         uint8_t command = cursor_u8(&c), stream = cursor_u8(&c), size = cursor_u8(&c);
 
-        size = size < c.left ? size : (uint8_t)c.left;
+        size = (uint8_t)min_u64(size, c.left);
         commands[command % 8](stream % 32U * 2 + 1, cursor_over(cursor_bytes(&c, size), size));
         frames_run(how & IN_PIECES ? 1 : 0);
     }

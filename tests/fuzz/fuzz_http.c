@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "http/message.h"
 #include "target.h"
 
@@ -18,7 +19,7 @@ static enum http_problem read_in_pieces(struct http_message *m, struct cursor al
 
     message_begin(m);
     while (!problem && all.left > 0 && m->part != PART_DONE) {
-        size_t size = piece < all.left ? piece : all.left;
+        size_t size = min_u64(piece, all.left);
 
         buf_put(&kept, cursor_bytes(&all, size), size);
         struct cursor in = cursor_over(kept.data, kept.size);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "http/internal.h"
 #include "monitor/internal.h"
 #include "target.h"
@@ -151,7 +152,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint32_t turns = data[0] % 4;
     for (size_t at = 1; at < size;) {
         size_t piece = data[0] & 128 ? 1 + data[at] : PIECE_MAX;
-        piece = piece < size - at ? piece : size - at;
+        piece = min_u64(piece, size - at);
         (void)send(fd, data + at, piece, MSG_NOSIGNAL);
         at += piece;
         for (uint32_t i = 0; i < turns; i++) {

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "base/units.h"
 #include "base/utf8.h"
 #include "msgs.h"
@@ -244,7 +245,7 @@ static void hear_frame(struct world *w, struct cursor *in)
     struct peer_msg msg;
     struct frame f;
 
-    size = size < in->left ? size : in->left;
+    size = min_u64(size, in->left);
     const uint8_t *bytes = cursor_bytes(in, size);
     if (!bytes || frame_parse(bytes, size, FRAME_PEER_MAX, &f, NULL) != 1 ||
         peer_decode(&f, &msg) != 0) {
@@ -256,7 +257,7 @@ static void hear_frame(struct world *w, struct cursor *in)
 
 static void hear_answer(struct world *w, struct cursor *in)
 {
-    uint32_t have = w->sent_count < SENT_MAX ? w->sent_count : SENT_MAX;
+    uint32_t have = min_u32(w->sent_count, SENT_MAX);
     uint8_t back = cursor_u8(in);
 
     if (have == 0) {
@@ -728,7 +729,7 @@ static void wait_for_all(struct world *w)
     for (int i = 0; !w->stopped && w->now < end; i++) {
         mono_ms due = node_deadline(w->node);
         rd_assert(due > w->now && i < 10 * TURNS_AT_ONCE_MAX);
-        w->now = due < end ? due : end;
+        w->now = mono_earlier(due, end);
         begin_turn(w);
         end_turn(w);
         settle(w);

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "msgs.h"
 #include "raft/membership.h"
 #include "raft_rules.h"
@@ -118,7 +119,7 @@ static void persist_all(struct core *c)
 /* The state thread has written what was applied up to some index, and the log may delete it. */
 static void checkpoint_and_trim(struct core *c, struct cursor *in)
 {
-    raft_index most = c->view.commit < c->view.saved ? c->view.commit : c->view.saved;
+    raft_index most = min_u64(c->view.commit, c->view.saved);
     uint8_t back = cursor_u8(in);
     raft_index index = most > back ? most - back : most;
 
@@ -127,7 +128,7 @@ static void checkpoint_and_trim(struct core *c, struct cursor *in)
         raft_point_get(c->r, index, &c->checkpointed);
         c->installed = false;
     }
-    raft_index trim = c->checkpointed.index < most ? c->checkpointed.index : most;
+    raft_index trim = min_u64(c->checkpointed.index, most);
     /* Every log begins with a membership, unless a leader sends wrong data. */
     if (trim > 0 && c->checkpointed.membership) {
         raft_trim(c->r, trim);
@@ -339,7 +340,7 @@ static void hear_leader(struct core *c, struct cursor *in)
     m.session = 1;
     raft_index back = how >> 4;
     m.index = c->view.last > back ? c->view.last - back : 0;
-    m.index = m.index > c->view.base ? m.index : c->view.base;
+    m.index = max_u64(m.index, c->view.base);
     m.log_term = m.index > 0 ? raft_term_at(c->r, m.index) : 0;
     m.chain = chain_at(c, m.index);
     m.commit = number(c, in);
@@ -351,7 +352,7 @@ static void hear_answer(struct core *c, struct cursor *in)
 {
     uint32_t back = cursor_u8(in);
     uint8_t how = cursor_u8(in);
-    uint32_t have = c->sent_count < SENT_MAX ? c->sent_count : SENT_MAX;
+    uint32_t have = min_u32(c->sent_count, SENT_MAX);
 
     if (have == 0) {
         return;

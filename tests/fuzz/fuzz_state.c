@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "load_rows.h"
 #include "state/answer.h"
 #include "state/rows.h"
@@ -49,7 +50,7 @@ struct sums {
 static bool sum_up(void *arg, const struct state_kv *kv)
 {
     struct sums *sums = arg;
-    size_t both = kv->key_size < sums->last_size ? kv->key_size : sums->last_size;
+    size_t both = min_u64(kv->key_size, sums->last_size);
 
     rd_assert(kv->key_size > 0 && kv->key_size <= STATE_KEY_MAX);
     rd_assert(kv->value_size <= STATE_VALUE_MAX);
@@ -196,7 +197,7 @@ static bool take_pieces(struct world *w, struct cursor *c, bool make_right)
     bool good = true;
 
     for (size_t size = cursor_u16(c); good && size > 0; size = cursor_u16(c)) {
-        size = size < c->left ? size : c->left;
+        size = min_u64(size, c->left);
         uint8_t *piece = mem_dup(cursor_bytes(c, size), size);
         try_origin(piece, size);
         if (count == 0 && make_right) {
@@ -402,7 +403,7 @@ static void apply_raw(struct world *w, struct cursor *c)
 {
     size_t size = cursor_u16(c);
 
-    size = size < c->left ? size : c->left;
+    size = min_u64(size, c->left);
     uint8_t *exact = mem_dup(cursor_bytes(c, size), size);
     apply(w, exact, size);
     mem_free(exact);

@@ -22,6 +22,7 @@
 #include "base/err.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "store/pages.h"
 #include "target.h"
 
@@ -81,10 +82,10 @@ static void put_piece(struct buf *image, size_t page_size, struct cursor *c)
     at += cursor_u16(c);
     size_t size = cursor_u16(c);
 
-    size = size < c->left ? size : c->left;
+    size = min_u64(size, c->left);
     const uint8_t *bytes = cursor_bytes(c, size);
     if (bytes && at < image->size) {
-        memcpy(image->data + at, bytes, size < image->size - at ? size : image->size - at);
+        memcpy(image->data + at, bytes, min_u64(size, image->size - at));
     }
 }
 
@@ -146,7 +147,7 @@ static void put_node(struct buf *out, size_t page_size, bool is_branch, struct c
     } else if (!is_branch && flags & 1) {
         buf_put_u64(&value, page_number(c));
     } else if (!is_branch) {
-        size = size < c->left ? size : (uint32_t)c->left;
+        size = (uint32_t)min_u64(size, c->left);
         buf_put(&value, cursor_bytes(c, size), size);
     }
     buf_put_u32(out, size); /* in a branch: the page below */
@@ -309,7 +310,7 @@ static bool is_small(const uint8_t *data, size_t size)
     memcpy(&page_size, data + 40, sizeof page_size);
     memcpy(&last[0], data + META_LAST_AT, sizeof last[0]);
     memcpy(&last[1], data + page_size + META_LAST_AT, sizeof last[1]);
-    uint64_t most = last[0] > last[1] ? last[0] : last[1];
+    uint64_t most = max_u64(last[0], last[1]);
     if (size > MAP_SIZE / 2 || most >= PAGES_MAX || (most + 1) * page_size > MAP_SIZE / 2) {
         return false;
     }

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "msgs.h"
 #include "raft/membership.h"
 
@@ -353,7 +354,7 @@ static void step(struct golden *g, struct golden_core *c, const struct raft_even
     }
     rd_assert(raft_step(c->raft, g->now, &flush, &c->fx) == 0);
     for (uint32_t i = 0; i < c->fx.msgs_count; i++) {
-        c->seq = c->fx.msgs[i].msg.seq > c->seq ? c->fx.msgs[i].msg.seq : c->seq;
+        c->seq = max_u64(c->fx.msgs[i].msg.seq, c->seq);
     }
     trace_effects(g, c);
 }
@@ -441,7 +442,7 @@ void golden_advance(struct golden *g, uint64_t ms)
         if (!next) {
             break;
         }
-        g->now = at > g->now ? at : g->now;
+        g->now = mono_later(at, g->now);
         golden_step(g, next->id, &(struct raft_event){.type = RAFT_EV_TICK});
     }
     g->now = end;

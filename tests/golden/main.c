@@ -227,7 +227,7 @@ static void run_form(struct golden *g, const struct words *w)
         golden_step(g, id, id == leader ? &found : &adopt);
     }
     mono_ms at = raft_deadline(g->cores[leader].raft);
-    g->now = at > g->now ? at : g->now;
+    g->now = mono_later(at, g->now);
     golden_settle(g);
     golden_step(g, leader, &(struct raft_event){.type = RAFT_EV_TICK});
     golden_settle(g);
@@ -296,7 +296,7 @@ static void run_campaign(struct golden *g, const struct words *w)
         golden_say(g, "%" PRIu32 " has no election timer", c->id);
         return;
     }
-    g->now = at > g->now ? at : g->now;
+    g->now = mono_later(at, g->now);
     golden_step(g, c->id, &(struct raft_event){.type = RAFT_EV_TICK});
 }
 

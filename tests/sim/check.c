@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "node/internal.h"
 #include "raft/membership.h"
 
@@ -158,7 +159,7 @@ static raft_index agreed_to(const struct sim *s, const struct sim_host *h,
                             const struct raft_view *v)
 {
     const struct raft *r = node_raft(h->node);
-    raft_index i = v->last < s->commits_count ? v->last : s->commits_count;
+    raft_index i = min_u64(v->last, s->commits_count);
 
     while (i > v->base && raft_term_at(r, i) != s->commits[i - 1].term) {
         i--;

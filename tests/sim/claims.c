@@ -35,7 +35,7 @@ static sim_us alive_until(const struct sim_host *h)
     sim_us until = h->claim_until;
 
     for (uint32_t i = 0; i < SIM_EXECS; i++) {
-        until = h->execs[i].until > until ? h->execs[i].until : until;
+        until = mono_later(h->execs[i].until, until);
     }
     return until;
 }
@@ -73,7 +73,7 @@ static void tell(struct sim *s, struct sim_host *h, const struct node_public *p)
     sim_us until = claims_tell(s, h, p);
 
     node_claim_told(h->node);
-    h->claim_until = until > h->claim_until ? until : h->claim_until;
+    h->claim_until = mono_later(until, h->claim_until);
 }
 
 /* A sidecar or HAProxy asks whether this host leads. */

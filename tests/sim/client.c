@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 
 struct sim_op *client_op(struct sim *s, struct sim_host *h, enum sim_op_kind kind, int client)
 {
@@ -296,7 +297,7 @@ static void answer_read(struct sim *s, struct sim_host *h, struct sim_op *op)
     if (found) {
         uint64_t writer = SIM_NEVER;
 
-        memcpy(&writer, kv.value, kv.value_size < 8 ? kv.value_size : 8);
+        memcpy(&writer, kv.value, min_u64(kv.value_size, 8));
         if (writer != want->op || kv.mod_revision != want->mod ||
             kv.create_revision != want->create || kv.version != want->version) {
             sim_breaks(s, h, 14,

@@ -19,7 +19,7 @@ static void connect_anew(struct sim_host *h, struct sim_exec *x)
  * expires. */
 static void lose(struct sim_host *h, struct sim_exec *x)
 {
-    h->claim_until = x->until > h->claim_until ? x->until : h->claim_until;
+    h->claim_until = mono_later(x->until, h->claim_until);
     connect_anew(h, x);
 }
 
@@ -45,7 +45,7 @@ static bool hold(struct sim *s, struct sim_host *h, struct sim_exec *x)
         }
         node_claim_held(h->node);
         sim_us until = claims_tell(s, h, &p);
-        x->until = until > x->until ? until : x->until;
+        x->until = mono_later(until, x->until);
         sim_trace(s, h, "tells holder %llu that it leads, fence %llu, for %u ms", (ull)x->client,
                   (ull)p.fence, p.lease_remaining_ms);
     }

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 typedef unsigned long long ull;
@@ -201,7 +202,7 @@ void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view 
         h->view.state == RAFT_LEADER || (h->view.vote == h->id && s->leader_of[h->view.term] == 0);
     bool wrote = false;
 
-    for (raft_index i = mono_later(h->view.last, v->base) + 1; i <= v->last; i++) {
+    for (raft_index i = max_u64(h->view.last, v->base) + 1; i <= v->last; i++) {
         raft_term term = raft_term_at(node_raft(h->node), i);
         struct raft_entry e;
 
@@ -315,10 +316,10 @@ static mono_ms time_given(const struct sim_host *h, const struct sim_lease *leas
 {
     const struct sim_stopwatch *w = &h->expiry.stopwatches[lease->id];
     mono_ms seen = w->since > lease->granted ? h->expiry.led - w->at : 0;
-    mono_ms idle = mono_later(seen, time_read(&h->expiry, lease));
+    mono_ms idle = max_u64(seen, time_read(&h->expiry, lease));
     mono_ms ttl = lease->ttl_s * 1000;
 
-    return mono_earlier(ttl, mono_later(ttl + 2 * (mono_ms)h->timeout_ms, idle) - idle);
+    return min_u64(ttl, max_u64(ttl + 2 * (mono_ms)h->timeout_ms, idle) - idle);
 }
 
 /* ---- The end of a turn ---- */
@@ -353,7 +354,7 @@ static void update_timers(struct sim *s, struct sim_host *h)
 static void check_readings(struct sim *s, struct sim_host *h)
 {
     struct sim_expiry *x = &h->expiry;
-    mono_ms most = mono_later(s->config.raft.heartbeat_ms, (x->ran - x->began) / 4);
+    mono_ms most = max_u64(s->config.raft.heartbeat_ms, (x->ran - x->began) / 4);
     bool is_free = h->view.last == h->applied;
 
     x->read_at = h->view.transfer ? x->ran : x->read_at;
@@ -423,7 +424,7 @@ static void check_overdue(struct sim *s, struct sim_host *h)
                    (ull)(x->ran - due));
     }
     if (due != UINT64_MAX &&
-        node_deadline(h->node) > x->turn_at + mono_earlier(due - x->ran, h->timeout_ms)) {
+        node_deadline(h->node) > x->turn_at + min_u64(due - x->ran, h->timeout_ms)) {
         sim_breaks(s, h, 21, "sleeps for %llu ms, and a lease expires in %llu ms",
                    (ull)(node_deadline(h->node) - x->turn_at), (ull)(due - x->ran));
     }

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "node/internal.h"
 
 /* ---- Versions ---- */
@@ -148,7 +149,7 @@ static void note_version_2(struct sim *s, raft_index index, raft_term term)
     if (s->version_2_at[term] == 0) {
         s->version_2_at[term] = index;
     }
-    s->version_2_term = term > s->version_2_term ? term : s->version_2_term;
+    s->version_2_term = max_u64(term, s->version_2_term);
     if (s->upgrade_at > s->now + sim_timeouts(s, 4)) { /* the operator notices the refusals */
         s->upgrade_at = s->now + sim_timeouts(s, 4);
     }

@@ -72,7 +72,7 @@ static void promise(struct sim *s, struct sim_lease *lease, sim_us sent_at, uint
     for (uint32_t i = 0; i < s->knobs.hosts; i++) {
         sim_us until = sent_at + (sim_us)((double)ms * 1000 / s->hosts[i].rate);
 
-        lease->promised[i] = until > lease->promised[i] ? until : lease->promised[i];
+        lease->promised[i] = mono_later(until, lease->promised[i]);
     }
     check_promise(s, lease);
 }

@@ -1,5 +1,6 @@
 /* A host: one node, its clock and its disk. Its turns are those of the product (node.h). The
  * simulator adds the places where a crash can interrupt a turn. */
+#include "base/minmax.h"
 #include "contestants.h"
 #include "sim.h"
 
@@ -16,7 +17,7 @@ bool host_is_up(const struct sim_host *h)
 
 raft_index host_durable(const struct sim_host *h)
 {
-    return h->told_last > h->told_state ? h->told_last : h->told_state;
+    return max_u64(h->told_last, h->told_state);
 }
 
 /* ---- Clock ---- */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "native/lock.h"
 #include "node/locks/eviction.h"
 #include "raft/membership.h"
@@ -160,7 +161,7 @@ static void restore(struct sim *s)
 static void back_up(struct sim *s, const struct sim_host *h)
 {
     struct outage *o = s->outage;
-    raft_index index = mono_earlier(state_index(node_state(h->node)), states_durable(h->store));
+    raft_index index = min_u64(state_index(node_state(h->node)), states_durable(h->store));
 
     if (index > 2 && !h->batch && !h->checkpoint) {
         vdisk_done(&o->backup.disk);

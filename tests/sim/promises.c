@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "raft/membership.h"
 
 typedef unsigned long long ull;
@@ -82,7 +83,7 @@ static void note(struct sim_promise *p, const struct sim_event *e, raft_index la
     if (m->term > p->term) {
         *p = (struct sim_promise){.store = e->from, .term = m->term};
     }
-    p->index = index > p->index ? index : p->index;
+    p->index = max_u64(index, p->index);
     p->voted = p->voted || (m->type == RAFT_MSG_VOTE_REPLY && !m->reject);
 }
 

@@ -1,5 +1,6 @@
 /* A follower whose disk hangs or is full for a long time, while the others work: invariant 27. One
  * contestant holds the name, the next one waits on that follower, and the third one on the leader. */
+#include "base/minmax.h"
 #include "contestants.h"
 
 typedef unsigned long long ull;
@@ -53,7 +54,7 @@ static bool leads_still(const struct sickness *x)
 /* A shorter lag is only a slow disk, whatever the shortest TTL is. */
 static uint64_t lag_limit_s(const struct sim_host *h)
 {
-    return mono_later(2, (4 * (uint64_t)h->timeout_ms + 999) / 1000);
+    return max_u64(2, (4 * (uint64_t)h->timeout_ms + 999) / 1000);
 }
 
 /* In true time: that limit on the host's clock, and some messages. */

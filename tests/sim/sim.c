@@ -512,7 +512,7 @@ bool sim_run_until(struct sim *s, sim_us until, bool (*goal)(struct sim *s))
             s->now = until;
             return false;
         }
-        s->now = e.at > s->now ? e.at : s->now;
+        s->now = mono_later(e.at, s->now);
         s->stats.events++;
         if (!s->outage || !outage_takes(s, &e)) {
             dispatch(s, &e);

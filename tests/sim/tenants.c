@@ -1,5 +1,6 @@
 /* The clients in an outage, and what they may be told: invariants 28 and 29. They follow the rules of
  * docs/api.md. But some work until the last moment after a refusal, and go on renewing. */
+#include "base/minmax.h"
 #include "node/locks/contest.h"
 #include "outage.h"
 
@@ -60,7 +61,7 @@ static void win(struct sim *s, struct tenant *t, uint64_t fence)
         sim_breaks(s, NULL, 29, "fence %llu wins, and clients got %llu before the recovery",
                    (ull)fence, (ull)o->fence_lost);
     }
-    o->fence_told = fence > o->fence_told ? fence : o->fence_told;
+    o->fence_told = max_u64(fence, o->fence_told);
     t->fence = fence;
     t->won_in = o->recoveries;
     begin_if_valid(s, t);

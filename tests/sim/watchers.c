@@ -6,6 +6,7 @@
 
 #include "base/crc.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "call/calls.h"
 
 typedef unsigned long long ull;
@@ -58,7 +59,7 @@ static void check_history(struct sim *s, const struct sim_host *h)
 {
     const struct sim_history *own = &h->history;
     uint64_t oldest = state_history(node_state(h->node)).oldest;
-    uint64_t base = own->base > s->level_revision ? own->base : s->level_revision;
+    uint64_t base = max_u64(own->base, s->level_revision);
     uint64_t end = bytes_before(s, own->revision + 1);
 
     if (oldest < base || oldest > own->revision ||
@@ -383,7 +384,7 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     }
     if (jumped) { /* it may have come with the sender's history */
         own->rebuilt = s->commits[h->told_state - 1].revision;
-        own->base = mono_earlier(own->rebuilt, state_history(state).oldest);
+        own->base = min_u64(own->rebuilt, state_history(state).oldest);
         own->summarized = s->revision;
         s->stats.histories += own->base < own->rebuilt;
     }

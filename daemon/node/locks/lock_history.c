@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "node/locks/lock_verdict.h"
 #include "state/own.h"
 #include "state/runs.h"
@@ -152,7 +153,7 @@ static bool make_room(struct lock_history *h, const struct lock_record *r, uint6
         bool is_younger = h->logged[i]->log->first_ms > h->logged[lowest]->log->first_ms;
 
         lowest = other < h->floor || (other == h->floor && is_younger) ? i : lowest;
-        h->floor = other < h->floor ? other : h->floor;
+        h->floor = min_u64(other, h->floor);
     }
     if (worth <= h->floor && claim <= void_claim) {
         return false;
@@ -350,7 +351,7 @@ static void settle(struct lock_history *h, struct lock_record *r, bool had_log, 
     if (!had_log) {
         list(h, r);
     }
-    h->floor = worth < h->floor ? worth : h->floor;
+    h->floor = min_u64(worth, h->floor);
     h->edits++;
 }
 

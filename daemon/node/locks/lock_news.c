@@ -1,5 +1,6 @@
 #include "node/locks/lock_news.h"
 
+#include "base/minmax.h"
 #include "node/locks/lock_verdict.h"
 
 /* A limit is the time until which the lines so far are paid for. */
@@ -12,7 +13,7 @@ static mono_ms allows_at(mono_ms until, uint32_t burst, uint32_t every_ms)
 
 static void pay(mono_ms *until, mono_ms now, uint32_t every_ms)
 {
-    *until = (*until > now ? *until : now) + every_ms;
+    *until = mono_later(*until, now) + every_ms;
 }
 
 static bool matters(const struct lock_record *r)
@@ -32,13 +33,13 @@ static mono_ms tell_lock(struct lock_news *news, const struct lock_record *r, mo
         mono_ms all_at = allows_at(*all, LOCK_NEWS_ALL_BURST, LOCK_NEWS_ALL_EVERY_MS);
 
         if (own_at > now || all_at > now) {
-            return own_at > all_at ? own_at : all_at;
+            return mono_later(own_at, all_at);
         }
         pay(&log->told_until, now, LOCK_NEWS_EVERY_MS);
         pay(all, now, LOCK_NEWS_ALL_EVERY_MS);
         bool is_last = allows_at(log->told_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS) > now ||
                        allows_at(*all, LOCK_NEWS_ALL_BURST, LOCK_NEWS_ALL_EVERY_MS) > now;
-        uint32_t back = is_last ? 1 : log->untold < log->count ? log->untold : log->count;
+        uint32_t back = is_last ? 1 : min_u32(log->untold, log->count);
 
         cb(arg, r, &log->changes[log->count - back], log->untold - back);
         log->untold = back - 1;

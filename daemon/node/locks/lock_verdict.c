@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "base/minmax.h"
+
 enum {
     MINUTE_MS = 60 * 1000,
     HOUR_MS = 60 * MINUTE_MS,
@@ -120,8 +122,8 @@ uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_chan
     if (delay_ms == LOCK_HISTORY_NO_GAP) {
         return begin && begin->term == end->term ? change->gap_ms + end->ttl_ms : delay_ms;
     }
-    uint64_t lost_ms = mono_earlier(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms));
-    return change->gap_ms + mono_later(lost_ms, end->ttl_ms);
+    uint64_t lost_ms = min_u64(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms));
+    return change->gap_ms + max_u64(lost_ms, end->ttl_ms);
 }
 
 /* ---- Service or job ---- */
@@ -193,19 +195,19 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
     bool may_flap = log->count >= LOCK_FLAP_FAILURES && since(r->since_ms, now_ms) < LOCK_FLAP_MS;
 
     if (is_abandoned || (may_flap && lock_verdict_flaps(r, now_ms).is_flapping)) {
-        return TROUBLE_WORTH + mono_earlier(since(log->first_ms, now_ms), WEEK_MS);
+        return TROUBLE_WORTH + min_u64(since(log->first_ms, now_ms), WEEK_MS);
     }
     if (r->fence || may_flap) {
         bool is_wanted = may_flap || r->had_waiter;
 
-        return mono_earlier(since(log->first_ms, now_ms),
-                            had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +
+        return min_u64(since(log->first_ms, now_ms),
+                       had_several || is_wanted ? WEEK_MS : HOUR_MS / 2) +
                (is_wanted ? HOUR_MS : MINUTE_MS);
     }
     if (since(r->since_ms, now_ms) > WEEK_MS) {
         return 0;
     }
-    return mono_earlier(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
+    return min_u64(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
 }
 
 /* When it last lost a holder. A failure counts as an hour later. */

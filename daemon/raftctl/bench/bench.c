@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/entropy.h"
+#include "base/minmax.h"
 #include "raftctl/bench/load.h"
 #include "raftctl/client/ctl.h"
 #include "raftctl/client/error.h"
@@ -43,13 +44,12 @@ static void bench_configure(struct bench *b, const struct ctl *ctl, const struct
     const size_t fit = size ? KEPT_BYTES_MAX / size : LOAD_KEYS_MAX;
     struct load_config *c = &b->config;
 
-    *c =
-        (struct load_config){.ctl = ctl,
-                             .command = inv->command,
-                             .clients_max = clients > KEY_CLIENTS ? clients : KEY_CLIENTS,
-                             .connections = connections < clients ? (uint32_t)connections : clients,
-                             .value_size = size,
-                             .keys = fit < LOAD_KEYS_MAX ? (uint32_t)fit : LOAD_KEYS_MAX};
+    *c = (struct load_config){.ctl = ctl,
+                              .command = inv->command,
+                              .clients_max = max_u32(clients, KEY_CLIENTS),
+                              .connections = (uint32_t)min_u64(connections, clients),
+                              .value_size = size,
+                              .keys = (uint32_t)min_u64(fit, LOAD_KEYS_MAX)};
     entropy_fill(&c->seed, sizeof c->seed);
     (void)snprintf(c->prefix, sizeof c->prefix, "bench/%08" PRIx32 "/", (uint32_t)c->seed);
     b->phase =

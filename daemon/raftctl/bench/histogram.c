@@ -1,5 +1,7 @@
 #include "raftctl/bench/histogram.h"
 
+#include "base/minmax.h"
+
 /* Each value below 64 has its own bucket. Above, each power of two is divided into 64 buckets. */
 static uint32_t bucket_of(uint64_t value)
 {
@@ -43,7 +45,7 @@ uint64_t histogram_at(const struct histogram *h, uint32_t per_mille)
         if (seen >= wanted) {
             /* The last bucket also holds all larger values. */
             uint64_t end = i + 1 < HISTOGRAM_BUCKETS ? bucket_end(i) : h->max;
-            return end < h->max ? end : h->max;
+            return min_u64(end, h->max);
         }
     }
     return h->max;

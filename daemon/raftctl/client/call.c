@@ -104,7 +104,7 @@ static int receive(struct waiting *w, struct admin_reply *out, struct ctl_error 
 {
     for (;;) {
         uint64_t due = progress_due(&w->progress);
-        int code = client_receive(w->ctl->client, due < w->deadline ? due : w->deadline, out, e);
+        int code = client_receive(w->ctl->client, mono_earlier(due, w->deadline), out, e);
         uint64_t now = mono_now_ms();
         if (code != -RD_ETIMEOUT || now >= w->deadline) {
             return code;

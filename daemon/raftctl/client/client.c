@@ -10,6 +10,7 @@
 
 #include "base/fd.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mono.h"
 #include "raftctl/client/error.h"
 
@@ -162,7 +163,7 @@ static int wait_ready(struct client *c, short events, uint64_t deadline)
         struct pollfd p[2] = {{.fd = c->fd, .events = events}, {.fd = c->reader_fd}};
         uint64_t now = mono_now_ms();
         uint64_t left = deadline > now ? deadline - now : 0;
-        int n = poll(p, 2, left > 60000 ? 60000 : (int)left);
+        int n = poll(p, 2, (int)min_u64(left, 60000));
         if (n > 0) {
             return p[0].revents ? 0 : -EPIPE;
         }

@@ -10,6 +10,7 @@
 
 #include "base/linkage.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
 
 /* ---- Characters ---- */
@@ -219,7 +220,7 @@ void table_end(struct table *t, struct buf *out)
 
     for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
         size_t width = terminal_width(cells + at);
-        widths[column] = width > widths[column] ? width : widths[column];
+        widths[column] = max_u64(width, widths[column]);
         column = (column + 1) % t->columns;
     }
     bool hidden[TABLE_COLUMNS_MAX] = {0};
@@ -265,7 +266,7 @@ size_t terminal_columns(void)
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) != 0) {
         return 0;
     }
-    return window.ws_col == 0 ? USUAL : window.ws_col < LEAST ? LEAST : window.ws_col;
+    return window.ws_col == 0 ? USUAL : max_u64(window.ws_col, LEAST);
 }
 
 /* Where to break a line: at the last blank behind column `from` that leaves at most `columns`, else

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/human.h"
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/lock_name.h"
@@ -144,7 +145,7 @@ static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
         if (waited >= PROGRESS_CALM_MS) {
             note_wait(w, told);
         }
-        (void)poll(NULL, 0, (int)mono_earlier(1 + waited / 10, LOOK_MS_MAX));
+        (void)poll(NULL, 0, (int)min_u64(1 + waited / 10, LOOK_MS_MAX));
     }
 }
 

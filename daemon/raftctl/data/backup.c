@@ -64,7 +64,7 @@ static int receive(struct taking *t, uint64_t deadline, struct admin_reply *repl
                    struct ctl_error *e)
 {
     for (;;) {
-        uint64_t due = t->tell_at < deadline ? t->tell_at : deadline;
+        uint64_t due = mono_earlier(t->tell_at, deadline);
         int code = client_receive(t->ctl->client, due, reply, e);
         if (code != -RD_ETIMEOUT || mono_now_ms() >= deadline) {
             return code;

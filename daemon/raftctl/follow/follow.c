@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/jw.h"
+#include "base/minmax.h"
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/client.h"
@@ -159,7 +160,7 @@ static void wait_for_news(const struct follow *f)
                                 f->stops ? UINT64_MAX : stream_deadline(&f->stream));
     uint64_t now = mono_now_ms();
     uint64_t left = due > now ? due - now : 0;
-    (void)poll(p, 2, left > WAIT_MAX_MS ? WAIT_MAX_MS : (int)left);
+    (void)poll(p, 2, (int)min_u64(left, WAIT_MAX_MS));
 }
 
 static bool is_behind(const struct follow *f)

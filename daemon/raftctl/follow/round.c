@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/human.h"
+#include "base/minmax.h"
 #include "base/mono.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/error.h"
@@ -28,9 +29,7 @@ void round_done(struct round *r)
 
 static uint64_t wait_again_ms(const struct round *r)
 {
-    uint64_t ms = r->again_ms * 2;
-
-    return ms < AGAIN_MIN_MS ? AGAIN_MIN_MS : ms < AGAIN_MAX_MS ? ms : AGAIN_MAX_MS;
+    return min_u64(max_u64(r->again_ms * 2, AGAIN_MIN_MS), AGAIN_MAX_MS);
 }
 
 static void complain(const struct round *r, const char *what)

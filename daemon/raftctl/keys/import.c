@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/ctl.h"
@@ -219,7 +220,7 @@ static int take_written(void *import, int failed, struct buf *text, struct ctl_e
     json_t *answer = answer_parse(text);
     uint64_t revision = answer_number(answer, "revision", 0);
 
-    i->revision = revision > i->revision ? revision : i->revision;
+    i->revision = max_u64(revision, i->revision);
     i->imported += item->times;
     item->times = 0;
     json_decref(answer);

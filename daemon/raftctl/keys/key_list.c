@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "raftctl/client/output.h"
 #include "raftctl/client/terminal.h"
 #include "state/own.h"
@@ -11,7 +12,7 @@ enum { NAMES_MAX = 5, NAME_SIZE_MAX = 100 }; /* in messages */
 
 static void put_name(const void *key, size_t size, struct buf *out)
 {
-    terminal_escaped(out, key, size > NAME_SIZE_MAX ? NAME_SIZE_MAX : size);
+    terminal_escaped(out, key, min_u64(size, NAME_SIZE_MAX));
     buf_put_str(out, size > NAME_SIZE_MAX ? "..." : "");
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/jw.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/ctl.h"
@@ -138,7 +139,7 @@ static int take_answer(void *arg, int failed, struct buf *text, struct ctl_error
     uint64_t revision = answer_number(answer, "revision", 0);
 
     t->count += answer_number(answer, "deleted", 0);
-    t->revision = revision > t->revision ? revision : t->revision;
+    t->revision = max_u64(revision, t->revision);
     if (t->released.size == 0) {
         (void)answer_bytes(answer, "released", &t->released);
     }

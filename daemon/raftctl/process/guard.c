@@ -139,7 +139,7 @@ static uint64_t kill_due(const struct guardian *g)
     if (g->alone) {
         return 0;
     }
-    return after_grace < g->times.kill_at ? after_grace : g->times.kill_at;
+    return mono_earlier(after_grace, g->times.kill_at);
 }
 
 static void signal_group(struct guardian *g, pid_t group, int number)

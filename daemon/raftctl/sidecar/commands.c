@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/crc.h"
+#include "base/minmax.h"
 #include "base/units.h"
 #include "raftctl/client/lock_file.h"
 #include "raftctl/client/lock_name.h"
@@ -220,8 +221,8 @@ static void add_resources(struct holding *h, struct loop_plan *plan)
     }
     loop_plan_add(plan, inv->units.count ? &h->units.resource : NULL);
     if (checks_standby) {
-        plan->settings.doubt_ms = mono_later(rules->interval_ms + rules->timeout_ms + NOTE_MS,
-                                             options_number(inv, OPT_CHECK_START, 0));
+        plan->settings.doubt_ms = max_u64(rules->interval_ms + rules->timeout_ms + NOTE_MS,
+                                          options_number(inv, OPT_CHECK_START, 0));
     }
 }
 

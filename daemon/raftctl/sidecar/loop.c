@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "raftctl/client/client.h"
 #include "raftctl/client/output.h"
 #include "raftctl/sidecar/notifier.h"
@@ -220,7 +221,7 @@ static void doze(const struct loop *l)
         }
     }
     const mono_ms now = mono_now_ms();
-    (void)poll(p, count, until > now ? (int)mono_earlier(until - now, POLL_MS_MAX) : 0);
+    (void)poll(p, count, until > now ? (int)min_u64(until - now, POLL_MS_MAX) : 0);
 }
 
 static void run(struct loop *l)

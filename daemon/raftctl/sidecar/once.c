@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/human.h"
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
@@ -59,7 +60,7 @@ static int try_lock(struct once *o, struct ctl_error *e)
     (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
     int code = lock_try(o->ctl, o->inv, &o->record.resource, e);
     o->recorded_by =
-        ctl_deadline(mono_earlier(RECORD_MS_MIN + 4 * (mono_now_ms() - began), RECORD_MS_MAX));
+        ctl_deadline(min_u64(RECORD_MS_MIN + 4 * (mono_now_ms() - began), RECORD_MS_MAX));
     if (!o->record.has_begun) {
         (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
     }
@@ -148,9 +149,9 @@ static int waited_enough(const struct once *o, struct ctl_error *e)
 static uint64_t longest_wait(const struct once *o)
 {
     const uint64_t limit = o->record.run.monthly ? 28 * UINT64_C(86400000)
-                                                 : mono_later(o->record.run.every_ms, WAIT_MS_MIN);
+                                                 : max_u64(o->record.run.every_ms, WAIT_MS_MIN);
 
-    return mono_earlier(options_number(o->inv, OPT_WAIT_TIMEOUT, limit), limit);
+    return min_u64(options_number(o->inv, OPT_WAIT_TIMEOUT, limit), limit);
 }
 
 static int run_if_due(struct once *o, struct ctl_error *e)

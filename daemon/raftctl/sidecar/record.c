@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/entropy.h"
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/client/call.h"
 #include "raftctl/client/client.h"
@@ -15,7 +16,7 @@ struct admin_request record_request(const struct record *r, const char *command,
     struct admin_request request = {.key = r->name,
                                     .run = r->run,
                                     .timeout_ms =
-                                        (uint32_t)mono_later(mono_left(now, deadline), RETRY_MS)};
+                                        (uint32_t)max_u64(mono_left(now, deadline), RETRY_MS)};
 
     (void)snprintf(request.command, sizeof request.command, "%s", command);
     request.run.elapsed_ms = now - r->fired_at;

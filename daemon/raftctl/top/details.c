@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/top/cells.h"
@@ -43,7 +44,7 @@ static void place(struct view_cursor *cursor, const json_t *rows, int64_t row)
     row = row > last ? last : row;
     cursor->row = row < 0 ? 0 : (uint32_t)row;
     cell_put_name(json_array_get(rows, cursor->row), &name);
-    cursor->size = name.size < sizeof cursor->name ? name.size : sizeof cursor->name;
+    cursor->size = min_u64(name.size, sizeof cursor->name);
     memcpy(cursor->name, buf_str(&name), cursor->size);
     buf_done(&name);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/human.h"
+#include "base/minmax.h"
 #include "raftctl/client/answer.h"
 #include "raftctl/cluster/status.h"
 #include "raftctl/cluster/verdict.h"
@@ -16,11 +17,6 @@ enum {
     LOCKS_PREFERRED = 10,  /* so many get their rows before the other lists grow */
     ROWS_FOR_DETAILS = 32, /* from this height on: the disk, and a blank line above each list */
 };
-
-static uint32_t lesser(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
 
 static bool is_tall(const struct scene *scene)
 {
@@ -265,7 +261,7 @@ static void share(struct section *sections, uint32_t space, uint32_t title_lines
         }
         s->placed = s->list && space >= frame + (s->rows > 0);
         if (s->placed) {
-            s->shown = lesser(space - frame, lesser(s->rows, least[by_rank[i]]));
+            s->shown = min_u32(space - frame, min_u32(s->rows, least[by_rank[i]]));
             space -= frame + s->shown;
         }
     }
@@ -284,15 +280,15 @@ static void share(struct section *sections, uint32_t space, uint32_t title_lines
 /* Returns the first line to show. */
 static uint32_t limit_scroll(struct view *view, int64_t wanted, uint32_t length, uint32_t visible)
 {
-    view->visible = lesser(visible, length);
-    return wanted < 0 ? 0 : lesser((uint32_t)wanted, length - view->visible);
+    view->visible = min_u32(visible, length);
+    return wanted < 0 ? 0 : min_u32((uint32_t)wanted, length - view->visible);
 }
 
 /* The list scrolls only as far as the cursor needs. */
 static void follow_cursor(struct section *s, struct view *view)
 {
     int64_t row = view->cursor.size ? view->cursor.row : 0;
-    int64_t first = lesser(view->scroll, (uint32_t)row);
+    int64_t first = min_u32(view->scroll, (uint32_t)row);
 
     first = row < first + s->shown ? first : row + 1 - s->shown;
     s->first = view->scroll = limit_scroll(view, first, s->length, s->shown);
@@ -314,14 +310,14 @@ static void scroll_first_cut(struct section *sections, struct view *view)
 static void put_extent(const struct section *s, const json_t *overview, const struct view *view,
                        struct buf *out)
 {
-    uint32_t last = lesser(s->first + s->shown, s->rows);
+    uint32_t last = min_u32(s->first + s->shown, s->rows);
 
     if (json_is_null(list_rows(s->list, overview))) {
         buf_put_str(out, "this user may not see them");
         return;
     }
     if (s->first || last < s->rows) {
-        buf_printf(out, "%u-%u of ", lesser(s->first + 1, last), last);
+        buf_printf(out, "%u-%u of ", min_u32(s->first + 1, last), last);
     }
     (void)list_put_count(s->list, overview, out);
     if (s->rows) {
@@ -367,7 +363,7 @@ static void add_lists(struct picture *p, const struct scene *scene, struct view 
             sections[i] = section_of(&lists[i], scene, view);
         }
     }
-    share(sections, end - lesser(p->count, end), is_tall(scene) ? 2 : 1);
+    share(sections, end - min_u32(p->count, end), is_tall(scene) ? 2 : 1);
     if (sections[LIST_LOCKS].shown) {
         follow_cursor(&sections[LIST_LOCKS], view);
     } else {
@@ -387,7 +383,7 @@ static void add_lists(struct picture *p, const struct scene *scene, struct view 
 static void add_text(struct picture *p, const char *name, struct picture *text, struct view *view,
                      uint32_t end)
 {
-    uint32_t space = end - lesser(p->count + 1, end);
+    uint32_t space = end - min_u32(p->count + 1, end);
     struct buf title = BUF_INIT;
 
     view->text_scroll = limit_scroll(view, view->text_scroll, text->count, space);

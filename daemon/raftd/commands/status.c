@@ -1,6 +1,7 @@
 /* The commands that show the cluster. `status` and `members` also come over HTTP, and ask for the
  * leader's report first. Without it only its numbers are missing. */
 #include "base/err.h"
+#include "base/minmax.h"
 #include "native/request.h"
 #include "raftd/commands/commands.h"
 
@@ -46,7 +47,7 @@ static void ask(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
     uint64_t token = commands_slot_open(s, ANSWER_OF(call), call);
-    uint32_t wait = r->timeout_ms < PROGRESS_MS ? r->timeout_ms : PROGRESS_MS;
+    uint32_t wait = min_u32(r->timeout_ms, PROGRESS_MS);
 
     commands_slot_find(s, token)->is_view = true;
     node_ask_progress(s->node, token, s->now + wait);

@@ -43,7 +43,7 @@ bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until
         row = &h->rows[h->count++];
         *row = (struct holder){.client = client};
     }
-    row->until = until > row->until ? until : row->until;
+    row->until = mono_later(until, row->until);
     return true;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "native/lock.h"
 #include "native/once.h"
@@ -263,9 +264,8 @@ static uint32_t put_with_changes(struct jw *j, const struct lock_view *v)
     const struct choice free_locks = choose(&survey, ABANDONED, FREE);
     uint64_t held = state_lines(node_state(v->node));
     uint64_t share = LOCK_LIST_CHANGES / (held + free_locks.count + 1);
-    struct listing l = {.changes = share < LOCK_LIST_CHANGES_MIN   ? LOCK_LIST_CHANGES_MIN
-                                   : share > LOCK_LIST_CHANGES_MAX ? LOCK_LIST_CHANGES_MAX
-                                                                   : (uint32_t)share};
+    struct listing l = {
+        .changes = (uint32_t)min_u64(max_u64(share, LOCK_LIST_CHANGES_MIN), LOCK_LIST_CHANGES_MAX)};
 
     l.troubled = choose(&survey, HELD_IN_TROUBLE, HELD_IN_TROUBLE);
     uint32_t steps = put_locks(j, v, &l);

@@ -13,6 +13,7 @@
 
 #include "../../lib/replies.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "fixture.h"
 #include "state/command.h"
 
@@ -392,11 +393,6 @@ static void push(const struct client *c, const struct buf *bytes, size_t *sent)
     *sent += n > 0 ? (size_t)n : 0;
 }
 
-static size_t most(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Every client that may connect can do this, so the limits bound the memory, not the size of the
  * replies. The client reads a little in each turn, so the output is never empty. */
 static void test_a_slow_reader_costs_little_memory(void **state)
@@ -428,8 +424,8 @@ static void test_a_slow_reader_costs_little_memory(void **state)
             push(&c, &bytes, &sent);
         }
         fixture_turn(f);
-        in_most = most(in_most, conn->in.capacity);
-        out_most = most(out_most, conn->out.capacity);
+        in_most = max_u64(in_most, conn->in.capacity);
+        out_most = max_u64(out_most, conn->out.capacity);
         ssize_t n = recv(c.fd, sip, sizeof sip, 0);
         assert_true(n > 0 || (n < 0 && errno == EAGAIN));
         if (n > 0) {

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "fixture.h"
 
 /* How many requests a turn takes, and whose. */
@@ -55,11 +56,6 @@ static uint32_t replies(struct client *c)
     return count;
 }
 
-static uint32_t least(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
 /* One user has many connections: a turn takes a limited number of requests, and the connections that
  * wait are served in the next turns. */
 static void test_a_turn_takes_so_many(void **state)
@@ -78,7 +74,7 @@ static void test_a_turn_takes_so_many(void **state)
     }
     while (before < CLIENTS * EACH) {
         fixture_turn(f);
-        assert_int_equal(f->asked_count, least(before + ADMIN_REQUESTS_MAX, CLIENTS * EACH));
+        assert_int_equal(f->asked_count, min_u32(before + ADMIN_REQUESTS_MAX, CLIENTS * EACH));
         before = f->asked_count;
         assert_int_equal(admin_has_work(f->admin), before < CLIENTS * EACH);
     }
@@ -104,7 +100,7 @@ static void test_a_turn_refuses_so_many(void **state)
     while (all < COUNT) {
         fixture_turn(f);
         uint32_t came = replies(&c);
-        assert_int_equal(came, least(COUNT - all, ADMIN_REQUESTS_MAX));
+        assert_int_equal(came, min_u32(COUNT - all, ADMIN_REQUESTS_MAX));
         all += came;
     }
     assert_int_equal(f->asked_count, 0);

@@ -4,6 +4,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+
 enum { HEAD = 9, FRAME_MAX = 16384 };
 
 struct peer peer;
@@ -27,7 +29,7 @@ static const char *put_string(struct buf *block, const char *text, const char *e
 {
     size_t size = strcspn(text, end), rest = size - 127;
 
-    buf_put_u8(block, (uint8_t)(size < 127 ? size : 127));
+    buf_put_u8(block, (uint8_t)min_u64(size, 127));
     for (bool more = size >= 127; more; rest /= 128) {
         more = rest >= 128;
         buf_put_u8(block, (uint8_t)(rest % 128 + (more ? 128 : 0)));

@@ -4,6 +4,7 @@
 
 #include "../api/fixture.h"
 #include "../call/desk.h"
+#include "base/minmax.h"
 #include "base/prng.h"
 #include "etcd/etcd.h"
 #include "node/internal.h"
@@ -64,7 +65,7 @@ static void note(struct client *client, const void *message, bool is_answer)
 
     assert_false(is_answer);
     assert_true(!got.fragmented || (got.fragmented == m->watch_id + 1 && m->n_events));
-    got.largest = size > got.largest ? size : got.largest;
+    got.largest = max_u64(size, got.largest);
     client->is_full = got.room && --got.room == 0;
     if (m->created && m->canceled) {
         assert_int_equal(m->watch_id, -1);

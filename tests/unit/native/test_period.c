@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "../call/desk.h"
+#include "base/minmax.h"
 #include "native/period.h"
 
 #define SECOND UINT64_C(1000)
@@ -58,7 +59,7 @@ static uint64_t any_period(void)
 
 static uint64_t slack_of(uint64_t every)
 {
-    return every / 4 < 30 * SECOND ? every / 4 : 30 * SECOND;
+    return min_u64(every / 4, 30 * SECOND);
 }
 
 /* Mostly near a boundary, or near the beginning of its slack. */

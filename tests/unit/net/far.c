@@ -13,6 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+
 void far_init(struct far *f, struct world *w, int fd, raft_id id)
 {
     char name[32];
@@ -79,7 +81,7 @@ void far_send_out(struct far *f)
     size_t waiting = BIO_ctrl_pending(f->out);
 
     while (waiting) {
-        int size = BIO_read(f->out, bytes, (int)(waiting < f->chunk ? waiting : f->chunk));
+        int size = BIO_read(f->out, bytes, (int)min_u64(waiting, f->chunk));
         assert_true(size > 0);
         waiting -= (size_t)size;
         for (int at = 0; at < size;) {

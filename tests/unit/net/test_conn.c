@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "fixture.h"
 
 /* One connection under test. The other end is a raw socket. */
@@ -205,7 +206,7 @@ static void large_frame_takes_one_frame_and_gives_it_back(void **state)
             at < bytes.size ? send(e.raw, bytes.data + at, bytes.size - at, MSG_NOSIGNAL) : 0;
         at += n > 0 ? (size_t)n : 0;
         world_turn(&w);
-        most = e.conn->in.capacity > most ? e.conn->in.capacity : most;
+        most = max_u64(e.conn->in.capacity, most);
     }
     assert_int_equal(e.messages, 1);
     assert_int_equal(e.last_seq, 5);
@@ -274,7 +275,7 @@ static void put_parts(struct buf *out, const struct buf *whole, size_t from, siz
 {
     for (size_t at = from; at < whole->size; at += step) {
         size_t left = whole->size - at;
-        peer_encode_part(whole->data + at, left < step ? left : step, out);
+        peer_encode_part(whole->data + at, min_u64(left, step), out);
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "net/pace.h"
 
 enum { RUN_MS_MAX = 10000 };
@@ -34,7 +35,7 @@ static void wire_pass(struct wire *w)
     uint64_t left = w->written - w->arrived;
     uint32_t trip_ms = w->sight.trip_us / 1000;
 
-    w->arrived += left < most ? left : most;
+    w->arrived += min_u64(left, most);
     w->ms++;
     assert_true(w->ms <= RUN_MS_MAX);
     w->arrived_at[w->ms] = w->arrived;

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "fixture.h"
 
 /* What the socket gets. Takes `size` bytes at a time until the queue is empty. */
@@ -19,7 +20,7 @@ static uint64_t drain(struct queue *q, size_t step, struct buf *out)
     while ((count = queue_iov(q, SIZE_MAX, iov)) > 0) {
         size_t left = step;
         for (int i = 0; i < count && left; i++) {
-            size_t take = iov[i].iov_len < left ? iov[i].iov_len : left;
+            size_t take = min_u64(iov[i].iov_len, left);
             buf_put(out, iov[i].iov_base, take);
             left -= take;
         }
@@ -243,7 +244,7 @@ static void any_cut_keeps_the_frames(void **state)
                 put_urgent(&q, seq);
             }
             assert_true(queue_iov(&q, SIZE_MAX, iov) > 0);
-            size_t n = iov[0].iov_len < step ? iov[0].iov_len : step;
+            size_t n = min_u64(iov[0].iov_len, step);
             buf_put(&out, iov[0].iov_base, n);
             frames += queue_written(&q, n);
         }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "base/prng.h"
 #include "fixture.h"
 
@@ -105,7 +106,7 @@ static void take_answers(struct trial *t)
 
         assert_code(&g->answers[i], 0);
         if (client < CLIENTS) {
-            t->longest = mono_later(t->longest, g->now - t->clients[client].since);
+            t->longest = max_u64(t->longest, g->now - t->clients[client].since);
             t->clients[client].at = 0;
         }
     }

@@ -595,7 +595,7 @@ static void test_busy_scripts_do_not_hide_a_service(void **state)
     lock_news_tell(&news, &h, now, count_line, &t);
     assert_int_equal(t.lines, 3);
     while (lock_news_due(&news, &h) != UINT64_MAX) {
-        now = lock_news_due(&news, &h) > now ? lock_news_due(&news, &h) : now;
+        now = mono_later(lock_news_due(&news, &h), now);
         lock_news_tell(&news, &h, now, count_line, &t);
         left_out += lock_news_left_out(&news, &h, now);
     }

@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
+
 enum { KEYS = 60 };
 
 static uint64_t last_token = 5000;
@@ -355,7 +357,7 @@ static bool queue_pieces(struct rig *g, raft_id from, raft_id to, const struct p
     assert_in_range(slow_count, 0, 255);
     slow[slow_count] = (struct rig_flight){.from = from, .to = to, .msg = *msg};
     (void)blob_ref(slow[slow_count++].msg.raft.data);
-    slow_most = slow_count > slow_most ? slow_count : slow_most;
+    slow_most = max_u32(slow_count, slow_most);
     return true;
 }
 

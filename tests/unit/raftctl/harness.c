@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mono.h"
 #include "raftctl/client/terminal.h"
 #include "raftctl/keys/words.h"
@@ -203,7 +204,7 @@ static bool drain(int *fd, struct buf *into)
 
 static void feed(int *fd, const uint8_t **in, size_t *size)
 {
-    ssize_t n = *size ? write(*fd, *in, *size > 4096 ? 4096 : *size) : 0;
+    ssize_t n = *size ? write(*fd, *in, min_u64(*size, 4096)) : 0;
 
     if (n > 0) {
         *in += n;

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/minmax.h"
 #include "raftctl/bench/histogram.h"
 
 static struct histogram h;
@@ -28,7 +29,7 @@ static void small_values_are_exact(void **state)
 {
     (void)state;
     for (uint64_t v = 1; v <= 100; v++) {
-        histogram_add(&h, v <= 63 ? v : 63);
+        histogram_add(&h, min_u64(v, 63));
     }
     assert_int_equal(histogram_at(&h, 0), 1);
     assert_int_equal(histogram_at(&h, 10), 1);

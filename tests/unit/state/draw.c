@@ -4,6 +4,7 @@
 
 #include "../../lib/chance.h"
 #include "base/check.h"
+#include "base/minmax.h"
 
 struct request_id draw_id(struct prng *p, struct origin *origins)
 {
@@ -26,7 +27,7 @@ struct request_id draw_id(struct prng *p, struct origin *origins)
     id.seq = o->seq;
     id.floor = o->floor;
     if (prng_chance(p, 150000)) { /* an earlier process, or the current one again */
-        id.seq = o->seq - prng_range(p, 0, o->seq < 60 ? o->seq : 60);
+        id.seq = o->seq - prng_range(p, 0, min_u64(o->seq, 60));
         id.floor = prng_chance(p, 500000) ? o->floor : 1;
         id.incarnation -= prng_chance(p, 50000) && id.incarnation > 1;
     }

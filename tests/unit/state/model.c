@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/minmax.h"
 
 /* ---- Keys ---- */
 
@@ -13,7 +14,7 @@ static const uint8_t alphabet[] = {0, 'a', 0xff};
 
 static int bytes_compare(const uint8_t *a, size_t a_size, const uint8_t *b, size_t b_size)
 {
-    size_t both = a_size < b_size ? a_size : b_size;
+    size_t both = min_u64(a_size, b_size);
     int order = both ? memcmp(a, b, both) : 0;
 
     return order ? order : (int)a_size - (int)b_size;
@@ -362,7 +363,7 @@ static void model_remember(struct model *m, const struct request_id *id,
         o->floor = 0;
         o->count = 0;
     }
-    o->floor = id->floor > o->floor ? id->floor : o->floor;
+    o->floor = max_u64(id->floor, o->floor);
     for (unsigned i = 0; i < o->count;) {
         if (o->results[i].seq < o->floor) {
             o->results[i] = o->results[--o->count];

@@ -23,6 +23,7 @@
 
 #include "../../lib/chance.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "raft/raft.h"
 #include "store/shape.h"
 
@@ -359,7 +360,7 @@ void fixture_assert_loads(struct store *s, const struct fixture_log *log, raft_i
         uint64_t left = log->count - first + 1;
         uint32_t count = store_load(s, first, AT_ONCE, UINT64_MAX, out);
 
-        assert_int_equal(count, left < AT_ONCE ? left : AT_ONCE);
+        assert_int_equal(count, min_u64(left, AT_ONCE));
         for (uint32_t i = 0; i < count; i++) {
             fixture_assert_entry(log, first + i, &out[i]);
             blob_unref(out[i].data);

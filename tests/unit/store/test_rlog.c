@@ -11,6 +11,7 @@
 
 #include "base/crc.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "fixture.h"
 #include "raft/raft.h"
 #include "store/record.h"
@@ -83,7 +84,7 @@ static void a_suffix_is_replaced(void **state)
         while (log.count < 300) {
             fixture_log_add(&log, 100 + i, log.count % 40, log.count);
         }
-        batch = fixture_batch(&log, seq++, cuts[i] + 1 > 300 ? 300 : cuts[i] + 1);
+        batch = fixture_batch(&log, seq++, min_u64(cuts[i] + 1, 300));
         fixture_write(s, &batch);
         restart(&s, *state, &log);
     }

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "../../lib/chance.h"
+#include "base/minmax.h"
 #include "fixture.h"
 #include "store/tail.h"
 
@@ -24,7 +25,7 @@ static void commit(struct naive_log *log, struct store_tail *tail)
 
     log->term = batch.hard_set ? batch.term : log->term;
     log->base = batch.base ? batch.base->index : log->base;
-    log->last = log->last > log->base ? log->last : log->base;
+    log->last = max_u64(log->last, log->base);
     if (batch.first) {
         assert_in_range(batch.first, log->base + 1, log->last + 1);
         log->last = batch.first - 1;

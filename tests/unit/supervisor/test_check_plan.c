@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/mono.h"
 #include "supervisor/check_plan.h"
 
 enum { BEGAN = 5000 };
@@ -24,7 +25,7 @@ static enum check_verdict check(char result)
 {
     uint64_t at = check_plan_next_at(&plan);
 
-    now = at > now ? at : now;
+    now = mono_later(at, now);
     uint64_t limit = check_plan_run(&plan, now);
     now = result == 'h' ? limit : now;
     return check_plan_judge(&plan, result == 'y');

@@ -14,6 +14,7 @@
 
 #include "../../lib/chance.h"
 #include "base/err.h"
+#include "base/minmax.h"
 #include "samples.h"
 #include "wire/field.h"
 
@@ -37,7 +38,7 @@ static uint64_t number_from(struct prng *p, uint64_t low)
 {
     uint64_t n = sample_number(p);
 
-    return n < low ? low : n;
+    return max_u64(n, low);
 }
 
 void sample_text(struct prng *p, char *out, size_t size)
