@@ -34,6 +34,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 TRACES = ROOT / "tests/golden"
 FOUND = re.compile(r"^FAILED seed (\d+)", re.M)
 KNOWN_SEEDS = {row["number"]: row["seed"] for row in mutants() if "seed" in row}
+# A mutant has to be found by the whole of a property test (tests/lib/scale.h).
+FULL_SIZE = {name: value for name, value in os.environ.items() if name != "RAFTD_TEST_PERCENT"}
 STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
 
 
@@ -68,7 +70,7 @@ def compare(build, number, _):
 def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple[str | None, str]:
     """Run one program of unit tests with one mutant, until a test fails: (its name or None, that test)."""
     done = subprocess.run([f"{build}/tests/mutants/{name.replace('/', '-')}-mutants"], check=False,
-                          env={**os.environ, "RAFT_MUTANT": str(number), "CMOCKA_TEST_ABORT": "1"},
+                          env={**FULL_SIZE, "RAFT_MUTANT": str(number), "CMOCKA_TEST_ABORT": "1"},
                           capture_output=True, text=True)
     begun = re.findall(r"RUN +\] (\w+)", done.stdout)
     return name if done.returncode else None, begun[-1] if begun else " ".join(done.stderr.split())

@@ -1,6 +1,7 @@
 /* The rule for the periods of `raftctl once`. */
 #include <time.h>
 
+#include "../../lib/scale.h"
 #include "../call/desk.h"
 #include "base/minmax.h"
 #include "native/period.h"
@@ -85,7 +86,7 @@ static uint64_t around(uint64_t time, uint64_t every)
 static void each_round_of_timers_has_one_run(void **state)
 {
     (void)state;
-    for (uint64_t number = 1; number <= SEEDS; number++) {
+    for (uint64_t number = 1; number <= scaled(SEEDS); number++) {
         begin(number);
         const uint64_t every = any_period(), first = any_timer(every);
 
@@ -107,7 +108,7 @@ static void each_round_of_timers_has_one_run(void **state)
 static void frequent_timers_run_once_in_each_period(void **state)
 {
     (void)state;
-    for (uint64_t number = 1; number <= SEEDS / 10; number++) {
+    for (uint64_t number = 1; number <= scaled(SEEDS / 10); number++) {
         begin(number);
         const uint64_t every = any_period(), first = any_timer(every);
         uint64_t count = 0;
@@ -198,7 +199,7 @@ static void a_clock_that_takes_over_does_not_run_again_at_its_next_boundary(void
 static void a_wrong_clock_causes_one_extra_run(void **state)
 {
     (void)state;
-    for (uint64_t number = 1; number <= SEEDS; number++) {
+    for (uint64_t number = 1; number <= scaled(SEEDS); number++) {
         begin(number);
         const uint64_t every = any_period(), first = any_timer(every);
         const uint64_t apart = 3 * every + 2 * MINUTE + below(below(2) ? every : 3650 * DAY);
@@ -228,7 +229,7 @@ static uint64_t first_of(uint64_t month)
 static void months_follow_the_calendar(void **state)
 {
     (void)state;
-    for (uint64_t month = 0; month < 10000; month++) {
+    for (uint64_t month = 0; month < scaled(10000); month++) {
         const uint64_t start = first_of(month), end = first_of(month + 1);
 
         for (uint64_t day = start; day < end; day += DAY) {
@@ -246,7 +247,7 @@ static void months_follow_the_calendar(void **state)
 static void each_round_of_monthly_timers_has_one_run(void **state)
 {
     (void)state;
-    for (uint64_t number = 1; number <= SEEDS; number++) {
+    for (uint64_t number = 1; number <= scaled(SEEDS); number++) {
         begin(number);
         const uint64_t shift = below(2) ? below(3 * MINUTE) : below(27 * DAY);
 

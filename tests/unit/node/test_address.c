@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../../lib/scale.h"
+
 /* Each row: this node does not reach this address. 0: no node does. */
 static struct {
     raft_id from;
@@ -261,7 +263,7 @@ static void an_address_that_no_member_reaches_is_not_taken(void **state)
 
     begin(&g);
     wall(0, "h3.wrong:7400");
-    for (uint32_t i = 0; i < 50; i++) {
+    for (uint32_t i = 0; i < scaled(50); i++) {
         restart_saying(&g, 3, "h3.wrong:7400");
         rig_run(&g, 37 * i);
     }
@@ -420,7 +422,7 @@ static void a_wrong_address_does_not_delay_the_recovery(void **state)
     wall(0, "h3.private:7400");
     restart_saying(&g, 3, "h3.private:7400");
     rig_run(&g, 2000);
-    for (uint32_t i = 0; i < 12; i++) {
+    for (uint32_t i = 0; i < scaled(12); i++) {
         wall(1, "h3:7400");
         g.links[1][3].up = false;
         node_link_down(g.nodes[1], 3);
@@ -444,7 +446,7 @@ static void an_outdated_address_does_not_delay_the_recovery(void **state)
     rig_kill(&g, 2);
     restart_saying(&g, 3, "h3.new:7400");
     rig_run(&g, 5000);
-    for (uint32_t i = 0; i < 12; i++) {
+    for (uint32_t i = 0; i <= scaled(11); i++) { /* each round checks the one before */
         assert_true(g.links[1][3].up);
         wall(1, "h3.new:7400");
         g.links[1][3].up = false;
@@ -461,7 +463,7 @@ static void a_reported_address_does_not_delay_the_recovery(void **state)
 {
     (void)state;
 
-    for (uint32_t i = 0; i < 8; i++) {
+    for (uint32_t i = 0; i < scaled(8); i++) {
         struct rig g;
 
         begin(&g);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "../../lib/scale.h"
 #include "base/minmax.h"
 #include "base/prng.h"
 #include "fixture.h"
@@ -245,7 +246,7 @@ static mono_ms worst_wait(round_cb *round, uint32_t voters, uint32_t hold_ms, ui
     size_t count = 0;
 
     assert_in_range(seeds, 1, SEEDS_MAX);
-    for (uint32_t seed = 1; seed <= seeds; seed++) {
+    for (uint32_t seed = 1; seed <= scaled(seeds); seed++) {
         *t = (struct trial){.hold_ms = hold_ms};
         prng_seed(&t->dice, seed);
         rig_init(&t->g, voters, voters);

@@ -7,7 +7,9 @@
 
 #include <cmocka.h>
 
+#include "../../lib/scale.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "node/internal.h"
 #include "raftd/show/lock_list.h"
 #include "raftd/show/lock_survey.h"
@@ -168,38 +170,52 @@ static void test_a_value_is_cut_between_characters(void **state)
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "value_cut"));
 }
 
-static void test_100000_leases(void **state)
+/* An even number, and always more than a list or a survey visits. */
+static unsigned many(void)
 {
-    char name[32];
+    return max_u32(scaled(100000), LOCK_LIST_STEPS_MAX + 2000);
+}
+
+static void test_many_leases(void **state)
+{
+    const unsigned count = many();
+    char name[32], expected[512];
 
     (void)state;
-    for (unsigned lease = 1; lease <= 100000; lease++) {
+    for (unsigned lease = 1; lease <= count; lease++) {
         (void)snprintf(name, sizeof name, "%u/", lease % 2 * lease);
         put(name, lease, "v");
     }
-    assert_non_null(strstr(lock_list(LOCK_LIST_ALL), "'locks_count':50001,'locks_partial':false"));
-    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
-                           "[{'name':'0','value':'v','fence':3,"
-                           "'ttl_ms':9000,'waiting':49999,'member':null,'since_ms':5,"
-                           "'waiting_members':[null,null,null,null,null,null,null,null],"));
+    (void)snprintf(expected, sizeof expected, "'locks_count':%u,'locks_partial':false",
+                   count / 2 + 1);
+    assert_non_null(strstr(lock_list(LOCK_LIST_ALL), expected));
+    (void)snprintf(expected, sizeof expected,
+                   "[{'name':'0','value':'v','fence':3,"
+                   "'ttl_ms':9000,'waiting':%u,'member':null,'since_ms':5,"
+                   "'waiting_members':[null,null,null,null,null,null,null,null],",
+                   count / 2 - 1);
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), expected));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "},{'name':'1','value':'v'"));
     assert_true(json.size < LOCK_LIST_BYTES_MAX);
 }
 
-static void test_no_lock_is_lost_among_100000_leases(void **state)
+static void test_no_lock_is_lost_among_many_leases(void **state)
 {
-    char name[32];
+    const unsigned count = many();
+    char name[32], expected[512];
 
     (void)state;
-    for (unsigned lease = 1; lease <= 100000; lease++) {
+    for (unsigned lease = 1; lease <= count; lease++) {
         (void)snprintf(name, sizeof name, "jobs/n%u", lease);
         put(name, lease, "v");
     }
-    put("jobs/", 100002, "first");
-    put("jobs/", 100001, "second");
-    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS),
-                           "[{'name':'jobs','value':'first','fence':100002,'ttl_ms':9000,"
-                           "'waiting':1," MORE "}],'locks_count':1,'locks_partial':false"));
+    put("jobs/", count + 2, "first");
+    put("jobs/", count + 1, "second");
+    (void)snprintf(expected, sizeof expected,
+                   "[{'name':'jobs','value':'first','fence':%u,'ttl_ms':9000,"
+                   "'waiting':1," MORE "}],'locks_count':1,'locks_partial':false",
+                   count + 2);
+    assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), expected));
 }
 
 static void test_pages_continue_at_the_next_name(void **state)
@@ -280,8 +296,9 @@ static void test_only_a_service_is_abandoned_by_hosts_that_are_out(void **state)
     assert_null(strstr(lock_list(LOCK_LIST_NOTHING), "exit"));
 }
 
-static void test_100000_notes(void **state)
+static void test_many_notes(void **state)
 {
+    const unsigned count = many();
     char name[32];
 
     (void)state;
@@ -291,7 +308,7 @@ static void test_100000_notes(void **state)
         (void)snprintf(name, sizeof name, "held%u/", i);
         put(name, 1, "v");
     }
-    for (unsigned lease = 2; lease <= 100000; lease++) {
+    for (unsigned lease = 2; lease <= count; lease++) {
         (void)snprintf(name, sizeof name, "%u", lease % 2 * lease);
         put_note(name, lease, NOTE_OUTSIDE | NOTE_SERVICE, "no carrier");
     }
@@ -310,15 +327,15 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_each_access, setup, teardown),
         cmocka_unit_test_setup_teardown(test_other_keys_are_never_shown, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_value_is_cut_between_characters, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_100000_leases, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_no_lock_is_lost_among_100000_leases, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_many_leases, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_no_lock_is_lost_among_many_leases, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pages_continue_at_the_next_name, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_lease_with_many_long_names, setup, teardown),
         cmocka_unit_test_setup_teardown(test_locks_in_trouble_are_among_the_first_100, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_only_a_service_is_abandoned_by_hosts_that_are_out,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(test_100000_notes, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_many_notes, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "../../lib/chance.h"
+#include "../../lib/scale.h"
 #include "base/prng.h"
 #include "build.h"
 #include "draw.h"
@@ -626,9 +627,11 @@ static void print_seeds(unsigned first, unsigned end)
 
 static void level_1_behaves_as_the_model(void **unused)
 {
+    const unsigned end = SEED_LEVEL_1 + scaled(SEED_LEVEL_2 - SEED_LEVEL_1);
+
     (void)unused;
-    print_seeds(SEED_LEVEL_1, SEED_LEVEL_2);
-    for (uint64_t seed = SEED_LEVEL_1; seed < SEED_LEVEL_2; seed++) {
+    print_seeds(SEED_LEVEL_1, end);
+    for (uint64_t seed = SEED_LEVEL_1; seed < end; seed++) {
         seen = (struct outcomes){0};
         run_seed(seed);
         assert_true(seen.done > 1000 && seen.other_branch > 50 && seen.repeated > 50 &&
@@ -637,22 +640,38 @@ static void level_1_behaves_as_the_model(void **unused)
     }
 }
 
+static bool is_frequent(unsigned count)
+{
+    return count > scaled(50);
+}
+
+#define AND_IS_FREQUENT(name) &&is_frequent(seen.name)
+
+static bool all_are_frequent(void)
+{
+    return true OUTCOMES(AND_IS_FREQUENT);
+}
+
 static void assert_occurred(const char *name, unsigned count)
 {
     print_message("%s %u\n", name, count);
-    assert_true(count > 50);
+    assert_true(is_frequent(count));
 }
 
 #define OCCURRED(name) assert_occurred(#name, seen.name);
 
+/* A short run takes further seeds while a rare outcome is missing. */
 static void level_2_behaves_as_the_model(void **unused)
 {
+    const unsigned end = SEED_LEVEL_2 + scaled(SEED_END - SEED_LEVEL_2);
+    unsigned seed = SEED_LEVEL_2;
+
     (void)unused;
-    print_seeds(SEED_LEVEL_2, SEED_END);
     seen = (struct outcomes){0};
-    for (uint64_t seed = SEED_LEVEL_2; seed < SEED_END; seed++) {
-        run_seed(seed);
+    while (seed < end || (seed < SEED_END && !all_are_frequent())) {
+        run_seed(seed++);
     }
+    print_seeds(SEED_LEVEL_2, seed);
     OUTCOMES(OCCURRED)
 }
 
