@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """error_sweep.py - let every single persistence call of a node fail once with EIO or ENOSPC.
 
-usage: error_sweep.py [--phase NAME]... [--points N] [--seed S] [--only FAULT:LANE:CALL:NUMBER]
+usage: error_sweep.py [--phase NAME]... [--points N | --percent P] [--seed S] [--only FAULT:LANE:CALL:NUMBER]
 
 sweep.py describes the phases and how a fault is placed. The call fails once. A second try would succeed
 and would hide the loss. Checks for each call:

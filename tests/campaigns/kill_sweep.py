@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """kill_sweep.py - send SIGKILL at every single persistence call of a node, and check what is on its disk.
 
-usage: kill_sweep.py [--phase NAME]... [--points N] [--seed S] [--only FAULT:LANE:CALL:NUMBER]
+usage: kill_sweep.py [--phase NAME]... [--points N | --percent P] [--seed S] [--only FAULT:LANE:CALL:NUMBER]
 
 sweep.py describes the phases and how a fault is placed. Checks after each kill:
   - `raftctl check` finds the directory sound (while the store is being made, it may find it unfinished)

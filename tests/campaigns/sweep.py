@@ -14,6 +14,7 @@ import collections
 import contextlib
 import functools
 import itertools
+import math
 import pathlib
 import random
 import shutil
@@ -718,6 +719,29 @@ class Sweep:
             if self.unmet[name] > UNMET_SHARE * (met + self.unmet[name]):
                 raise Violation(f"could not tell: in {name} {self.unmet[name]} calls were not made again")
 
+    def meet_share(self, points, percent, chance):
+        """Test this share of the points. Another point takes the place of a call that is not made again."""
+        wanted, unmet = math.ceil(len(points) * percent / 100), 0
+        for point in chance.sample(points, len(points)):
+            if self.meet(point):
+                wanted -= 1
+            else:
+                unmet += 1
+            if unmet > UNMET_SHARE * len(points):
+                raise Violation(f"could not tell: in {point.phase} {unmet} calls were not made again")
+            if not wanted:
+                return
+
+    def run_share(self, phases, percent, seed):
+        """Each fault happens in each phase at least once."""
+        chance = random.Random(seed)
+        for name in phases:
+            points = self.look(name)
+            for fault in self.faults:
+                self.meet_share([point for point in points if point.fault == fault], percent, chance)
+        self.close_bench()
+        return self
+
     def summary(self):
         lines = []
         for fault in self.faults:
@@ -737,9 +761,14 @@ def main(name, kind):
     parser = argparse.ArgumentParser(description=f"{name}.py: see its first lines, and sweep.py")
     parser.add_argument("--phase", action="append", choices=PHASES, help="only this one (repeatable)")
     parser.add_argument("--points", type=int, default=None, help="only so many, chosen by the seed")
+    parser.add_argument("--percent", type=int, metavar="P",
+                        help="only this share of the calls of each phase, chosen by the seed")
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--only", default=None, help="this point, as a failure names it")
     options = parser.parse_args()
-    sweep = kind(say)
-    return run_campaign(name, sweep, lambda: sweep.run(options.phase or PHASES, options.points,
-                                                       options.seed, options.only))
+    if options.percent is not None and (not 0 < options.percent <= 100 or options.points or options.only):
+        parser.error(f"--percent {options.percent}: give a number from 1 to 100, and neither --points nor --only")
+    sweep, phases = kind(say), options.phase or PHASES
+    if options.percent:
+        return run_campaign(name, sweep, lambda: sweep.run_share(phases, options.percent, options.seed))
+    return run_campaign(name, sweep, lambda: sweep.run(phases, options.points, options.seed, options.only))
