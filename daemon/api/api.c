@@ -196,7 +196,8 @@ const struct api_limit *api_limits(const struct api *a)
 
 /* ---- Life ---- */
 
-/* The configuration was checked, but only the socket shows what a name or systemd has made of it. */
+/* The configuration was checked, but only the socket shows what a name or systemd has made of
+ * it. */
 static int check_reach(const struct api *a, const struct api_config *config)
 {
     if (config->is_open || http_server_is_local(a->shared.server)) {

@@ -14,8 +14,8 @@
 
 enum { BODY_KEPT_MAX = 256 << 10 };
 
-/* The values of a message count up to here, because only the message may still keep them. With more,
- * one large answer would make the server crowded. */
+/* The values of a message count up to here, because only the message may still keep them. With
+ * more, one large answer would make the server crowded. */
 enum { VALUES_COUNTED = 1 << 20 };
 
 struct backlog_item {
@@ -144,8 +144,8 @@ void exchange_hold(void *exchange)
     http_watch_end(x->request);
 }
 
-/* A contestant that has closed its side counts as gone, as it does while it waits. Otherwise raftd would
- * encode the holder's value, of up to 1 MiB, for each client that has left. */
+/* A contestant that has closed its side counts as gone, as it does while it waits. Otherwise raftd
+ * would encode the holder's value, of up to 1 MiB, for each client that has left. */
 bool exchange_has_room(void *exchange)
 {
     const struct exchange *x = exchange;

@@ -121,7 +121,8 @@ static void sweep(struct session *s)
     g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
 }
 
-/* The notice goes out before the end of any stream, so that its client resumes on another member. */
+/* The notice goes out before the end of any stream, so that its client resumes on another
+ * member. */
 void grpc_review(struct grpc *g)
 {
     struct session *s;

@@ -9,9 +9,9 @@
 
 enum { VARINT_BITS = 7, VARINT_MORE = 0x80, TYPE_BITS = 3, HEADER_MAX = 16 };
 
-/* ---- Encoding. protobuf allows the fields of a message in any order. So protobuf-c packs the small
- * fields of a large message first. Its *parts* follow one by one: the inner messages, and long
- * values ---- */
+/* ---- Encoding. protobuf allows the fields of a message in any order. So protobuf-c packs the
+ * small fields of a large message first. Its *parts* follow one by one: the inner messages, and
+ * long values ---- */
 
 typedef const ProtobufCFieldDescriptor field;
 

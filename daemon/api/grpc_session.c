@@ -1,7 +1,7 @@
 /* A connection of HTTP/2: nghttp2's session, its callbacks, and the end of the connection.
  *
- * nghttp2 gets the bytes in slices, within a share of the turn, and only while few of its frames wait
- * to be sent. So a flood of frames takes neither the loop nor the memory. */
+ * nghttp2 gets the bytes in slices, within a share of the turn, and only while few of its frames
+ * wait to be sent. So a flood of frames takes neither the loop nor the memory. */
 #include <string.h>
 
 #include "api/grpc_internal.h"

@@ -209,7 +209,7 @@ static bool scan_scalar(struct scan *s)
     return scan_number(s);
 }
 
-/* ---- Objects and arrays. While one is open, its `span` is the position of the one around it ---- */
+/* ---- Objects and arrays. The `span` of an open one is the position of the one around it ---- */
 
 struct nest {
     uint32_t open; /* position of the innermost */

@@ -104,7 +104,8 @@ void calls_done(struct calls *calls)
     buf_done(&calls->text);
 }
 
-/* The review comes before the next step of any call, so a doomed one never runs without its user. */
+/* The review comes before the next step of any call, so a doomed one never runs without its
+ * user. */
 void calls_replace_users(struct calls *calls,
                          const struct user *(*find)(const void *arg, const struct user *user),
                          const void *arg)

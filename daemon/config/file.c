@@ -1,8 +1,8 @@
 /* file.c - reads raftd.conf, and files like it, with inih.
  *
  * inih gives no line numbers, takes an indented line for one more value of the key before it, and
- * stays in the old section after a malformed "[section". How it cuts long lines and comments depends
- * on its build. So each line is checked and kept here, and inih gets only its key. */
+ * stays in the old section after a malformed "[section". How it cuts long lines and comments
+ * depends on its build. So each line is checked and kept here, and inih gets only its key. */
 #include <errno.h>
 #include <fcntl.h>
 #include <ini.h>

@@ -59,8 +59,8 @@ static ProtobufCBinaryData at_most(ProtobufCBinaryData bytes, size_t size)
     return (ProtobufCBinaryData){min_u64(bytes.len, size), bytes.data};
 }
 
-/* The span with the same keys, if no key is longer than `key_max`. None begins with that many bytes of
- * a longer bound and is above them. */
+/* The span with the same keys, if no key is longer than `key_max`. None begins with that many bytes
+ * of a longer bound and is above them. */
 static struct span shorten(ProtobufCBinaryData key, ProtobufCBinaryData end, size_t key_max,
                            struct pool *pool)
 {

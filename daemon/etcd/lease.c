@@ -113,7 +113,8 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
     return false;
 }
 
-/* The answer cannot say which keys an outdated lease has lost, so it says that the lease is gone. */
+/* The answer cannot say which keys an outdated lease has lost, so it says that the lease is
+ * gone. */
 static void renewed(struct call *call)
 {
     if (is_answered(call, ASK_RENEW, renewed)) {

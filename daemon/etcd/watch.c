@@ -1,7 +1,8 @@
 /* The call watch. Its watches take turns, and read the history only while the client has room.
  *
- * Go resumes all watches of a stream after the revision of a progress answer. So no event up to that
- * revision may follow the answer, no later event may precede it, and no watch may start later. */
+ * Go resumes all watches of a stream after the revision of a progress answer. So no event up to
+ * that revision may follow the answer, no later event may precede it, and no watch may start
+ * later. */
 #include <string.h>
 
 #include "base/err.h"
@@ -260,7 +261,8 @@ static void send_created(struct call *call, int64_t id, const char *refusal)
     call_send(call, &answer->base);
 }
 
-/* etcd's libraries wait for a lock with a watch of one key in its line. That key may be gone by now. */
+/* etcd's libraries wait for a lock with a watch of one key in its line. That key may be gone by
+ * now. */
 static bool waits_for_lock(const struct call *call, const Etcd__WatchCreateRequest *request)
 {
     const uint8_t *key = request->key.data;

@@ -1,4 +1,5 @@
-/* Key leases. An answer has the keys of a lease, so most requests begin with a linearizable read. */
+/* Key leases. An answer has the keys of a lease, so most requests begin with a linearizable
+ * read. */
 #include <stdio.h>
 
 #include "base/err.h"
@@ -138,8 +139,8 @@ static void release(struct call *call)
     call_write(call, release_txn(call), revoked);
 }
 
-/* After the release, the next contestant may have been told that it holds the lock. So it can only be
- * passed before. */
+/* After the release, the next contestant may have been told that it holds the lock. So it can only
+ * be passed before. */
 static void revoke_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);

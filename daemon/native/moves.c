@@ -1,7 +1,7 @@
-/* A planned move of a lock. The holder is asked to step down, and the contestants between it and the
- * chosen one lose their place, in one transaction. Nothing is taken from the holder, so a move cannot
- * make two holders. A passed contestant has never held the lock, because the holder is still ahead.
- * A holder's release passes contestants in the same way. */
+/* A planned move of a lock. The holder is asked to step down, and the contestants between it and
+ * the chosen one lose their place, in one transaction. Nothing is taken from the holder, so a move
+ * cannot make two holders. A passed contestant has never held the lock, because the holder is still
+ * ahead. A holder's release passes contestants in the same way. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -195,7 +195,8 @@ static const char *trouble_of(const struct call *call, const struct line *line,
     return c.is_unfit ? "cannot run its program" : native_member_trouble(call, c.member);
 }
 
-/* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL: none. */
+/* The first one on the wanted member, and not on the member `avoided`. Both may be 0. NULL:
+ * none. */
 static const struct state_kv *first_in(const struct call *call, const struct line *line,
                                        raft_id avoided, bool even_in_trouble)
 {
@@ -212,8 +213,9 @@ static const struct state_kv *first_in(const struct call *call, const struct lin
     return NULL;
 }
 
-/* The first one ahead of it that has to keep its place, or NULL. Another client would fail without its
- * key, or even take the lock for its own. An evicted one may have held the lock in lost entries. */
+/* The first one ahead of it that has to keep its place, or NULL. Another client would fail without
+ * its key, or even take the lock for its own. An evicted one may have held the lock in lost
+ * entries. */
 static const struct state_kv *obstacle_to(const struct call *call, const struct line *line,
                                           const struct state_kv *chosen)
 {

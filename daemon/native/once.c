@@ -1,5 +1,5 @@
-/* The runs of `raftctl once`. Each request reads the record, decides, and writes on the condition that
- * the record is the same. So a client may repeat each of them. */
+/* The runs of `raftctl once`. Each request reads the record, decides, and writes on the condition
+ * that the record is the same. So a client may repeat each of them. */
 #include "native/once.h"
 
 #include <string.h>

@@ -1,5 +1,6 @@
 /* The stream of the changes of keys. Events are read from the history only while the client has
- * room, so a slow client costs no memory. If it falls behind the history, its watch is cancelled. */
+ * room, so a slow client costs no memory. If it falls behind the history, its watch is
+ * cancelled. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -125,10 +126,10 @@ static void begin(struct call *call)
     follow(call);
 }
 
-/* A watch from a revision that this node has needs no leader, unless the node is behind. For a later
- * revision, a read shows whether it exists. The watch is open meanwhile, because the history may be
- * shorter than what the node has to catch up. A watch without a revision begins after all writes
- * that were acknowledged before it. */
+/* A watch from a revision that this node has needs no leader, unless the node is behind. For a
+ * later revision, a read shows whether it exists. The watch is open meanwhile, because the history
+ * may be shorter than what the node has to catch up. A watch without a revision begins after all
+ * writes that were acknowledged before it. */
 void native_watch(struct call *call)
 {
     const struct admin_request *r = native_request(call);

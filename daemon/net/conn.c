@@ -396,7 +396,7 @@ static void conn_connect_done(struct conn *c)
     conn_begin(c);
 }
 
-/* ---- Frames in the buffer: checksums, parts of long frames, and the time limit for a frame ---- */
+/* ---- Frames in the buffer: checksums, parts of long frames, the time limit for a frame ---- */
 
 static int conn_decode(struct conn *c, const struct frame *frame, struct peer_msg *out)
 {

@@ -1,5 +1,5 @@
-/* change_client.h - clients' changes of the membership and of the leader, on the node that the client
- * talks to. The leader's part is in change_leader.h. */
+/* change_client.h - clients' changes of the membership and of the leader, on the node that the
+ * client talks to. The leader's part is in change_leader.h. */
 #ifndef RAFTD_NODE_CHANGE_CLIENT_H
 #define RAFTD_NODE_CHANGE_CLIENT_H
 

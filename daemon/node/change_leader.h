@@ -1,5 +1,5 @@
-/* change_leader.h - changes of the membership and of the leader, on the leader that was asked for them.
- * The asking node's part is in change_client.h. */
+/* change_leader.h - changes of the membership and of the leader, on the leader that was asked for
+ * them. The asking node's part is in change_client.h. */
 #ifndef RAFTD_NODE_CHANGE_LEADER_H
 #define RAFTD_NODE_CHANGE_LEADER_H
 

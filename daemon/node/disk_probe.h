@@ -1,4 +1,5 @@
-/* disk_probe.h - notices a disk that hangs while nothing is written, by an empty batch now and then. */
+/* disk_probe.h - notices a disk that hangs while nothing is written, by an empty batch now and
+ * then. */
 #ifndef RAFTD_NODE_DISK_PROBE_H
 #define RAFTD_NODE_DISK_PROBE_H
 

@@ -169,8 +169,8 @@ bool node_log_is_long(const struct node *n);
 /* How the node reads the checkpointed rows. Called on the node's thread, within its turn. */
 struct node_source {
     void *arg;
-    /* Open a snapshot for node `to`. Later checkpoints do not change it. `mark` gets its point, with
-     * a reference. NULL: not possible now. */
+    /* Open a snapshot for node `to`. Later checkpoints do not change it. `mark` gets its point,
+     * with a reference. NULL: not possible now. */
     void *(*open)(void *arg, raft_id to, struct node_mark *mark);
     /* Append the next rows (stream_put_row()), about `bytes_max` and at least one row. 1: there
      * are more; 0: these were the last; negative: the snapshot was closed, start again. */
@@ -203,7 +203,8 @@ int node_restore_applied(struct node *n, const struct node_mark *mark);
 void node_restore_anew(struct node *n);
 /* Then, and optional: the summary of the checkpoint. One that does not fit is ignored. */
 void node_restore_summary(struct node *n, const void *data, size_t size);
-/* Last, and optional: what node_save_history() gave at an earlier stop. NULL, or why it is not used. */
+/* Last, and optional: what node_save_history() gave at an earlier stop. NULL, or why it is not
+ * used. */
 const char *node_restore_history(struct node *n, const void *data, size_t size);
 void node_save_history(const struct node *n, size_t size_max, struct buf *out); /* saved_encode() */
 /* fresh_cluster: random; the cluster id if this node founds a cluster. */
@@ -343,10 +344,11 @@ bool node_is_retired(const struct node *n);
 const struct state *node_state(const struct node *n); /* borrowed */
 const struct raft *node_raft(const struct node *n);   /* borrowed */
 uint64_t node_quota(const struct node *n);            /* config.state_bytes_max */
-/* Is the leader's quota used up? If so, appends what that means and what to do. Until the leader has
- * taken a put, this node goes by its own quota. */
+/* Is the leader's quota used up? If so, appends what that means and what to do. Until the leader
+ * has taken a put, this node goes by its own quota. */
 bool node_quota_is_full(const struct node *n, struct buf *why);
-/* A committed entry says so, or a member has proved it. An uncommitted entry may still be undone. */
+/* A committed entry says so, or a member has proved it. An uncommitted entry may still be
+ * undone. */
 bool node_is_removed(const struct node *n);
 extern const char node_removed_text[]; /* the sentence for -RD_EREMOVED */
 /* This node hears a leader, but has not caught up with what that leader had 2 s, and at least four

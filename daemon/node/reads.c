@@ -34,7 +34,8 @@ void reads_ask(struct node *n)
     n->reads.term = view.term;
     for (uint32_t i = 0; i < n->reads.count; i++) {
         struct node_read_slot *s = &n->reads.slots[i];
-        /* A committed index is not lost. A node that applies slowly would never reach a newer one. */
+        /* A committed index is not lost. A node that applies slowly would never reach a newer
+         * one. */
         if (s->state == NODE_READ_READY && s->index <= view.commit && n->now >= s->retry_at) {
             s->retry_at = UINT64_MAX;
         }

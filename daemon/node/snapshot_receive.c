@@ -186,7 +186,8 @@ static void remember(struct snapshot_receive *in, const struct raft_msg *m)
     in->last.entries_count = 0;
 }
 
-/* Two attempts for one snapshot have the same rows, but their histories may end at different places. */
+/* Two attempts for one snapshot have the same rows, but their histories may end at different
+ * places. */
 static bool is_of_another_attempt(const struct snapshot_receive *in, const struct node_piece *p)
 {
     return in->phase == NODE_INCOMING_RECEIVING && p->offset < in->received &&

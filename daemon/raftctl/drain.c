@@ -1,5 +1,6 @@
 /* Each look reads all locks, and asks the holders on this member to step down. Until the member is
- * drained, raftd only checks those requests. A look waits for no program, so all stop in parallel. */
+ * drained, raftd only checks those requests. A look waits for no program, so all stop in
+ * parallel. */
 #include "raftctl/commands.h"
 
 #include <poll.h>
@@ -81,7 +82,8 @@ static void report(struct drain *d, const char *name, enum state state, const ch
     json_decref(message);
 }
 
-/* A holder that has left by itself meanwhile counts as stopping. The next look finds its successor. */
+/* A holder that has left by itself meanwhile counts as stopping. The next look finds its
+ * successor. */
 static enum state move(struct drain *d, const json_t *lock, struct buf *name, json_t *row,
                        struct ctl_error *e)
 {

@@ -6,7 +6,8 @@
 #include "raftctl/sidecar/once.h"
 #include "raftctl/top/runs.h"
 
-/* NULL: it is correct. A command that an empty variable has removed must not look like a success. */
+/* NULL: it is correct. A command that an empty variable has removed must not look like a
+ * success. */
 static const char *mistake_of(const struct invocation *inv)
 {
     const bool has_command = inv->rest[0] != NULL;

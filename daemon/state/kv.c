@@ -356,7 +356,8 @@ struct kv_item *kv_next_leased(struct kv_item *item)
     return next && next->lease == item->lease ? next : NULL;
 }
 
-/* Keys and create revisions are equal, so the tree needs no search, no new balance and no new sums. */
+/* Keys and create revisions are equal, so the tree needs no search, no new balance and no new
+ * sums. */
 static void take_place(struct kv_tree *tree, const struct kv_item *old, struct kv_item *item)
 {
     struct kv_item *parent = RB_PARENT(old, link);

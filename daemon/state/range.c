@@ -3,9 +3,10 @@
  * The keys at revision R are the versions that were written up to R and are still in the map, and
  * those that were written up to R and that a later change replaced.
  *
- * The map counts the keys of a span without a visit, so a range visits only those that it may return.
- * An entry still counts all of them as examined: every version of raftd has to refuse the same
- * entries. In a read without an entry, a key counts in full only if it is among the first ones so far. */
+ * The map counts the keys of a span without a visit, so a range visits only those that it may
+ * return. An entry still counts all of them as examined: every version of raftd has to refuse the
+ * same entries. In a read without an entry, a key counts in full only if it is among the first ones
+ * so far. */
 #include "base/minmax.h"
 #include "state/internal.h"
 

@@ -88,7 +88,8 @@ static bool replaces_record(const struct state_txn *txn)
     return txn->compares_count > 0 && txn->compares[txn->compares_count - 1].number != 0;
 }
 
-/* No contestant enters its line by a plain put, but services register under keys of the same form. */
+/* No contestant enters its line by a plain put, but services register under keys of the same
+ * form. */
 static enum state_growth growth_by(const struct state_op *op, const struct state_txn *outermost,
                                    bool is_alone)
 {

@@ -232,9 +232,9 @@ static bool may_pass_gap(const struct watch *w)
            !is_before_loss(w->set->state, w->next - 1);
 }
 
-/* The version that the one key of the watch had where the history begins decides: that of the state,
- * or the one that the first change of the key replaced. Each call examines one change. If it fails,
- * `first` may be that version. */
+/* The version that the one key of the watch had where the history begins decides: that of the
+ * state, or the one that the first change of the key replaced. Each call examines one change. If it
+ * fails, `first` may be that version. */
 static bool pass_by_version(struct watch *w, const struct kv_item **first)
 {
     const struct history *h = w->set->history;

@@ -81,22 +81,27 @@ struct fitness {
 };
 
 enum event_type {
-    EVENT_TIMER,    /* all other events that had come are handled */
-    EVENT_SIGNAL,   /* `signal` ends raftctl before the program has started */
-    EVENT_ORPHANED, /* raftctl has died, and none of its processes is left. This is a guardian's copy, or `answer` has the lease and the revision */
-    EVENT_FITNESS,  /* `fitness` */
+    EVENT_TIMER,  /* all other events that had come are handled */
+    EVENT_SIGNAL, /* `signal` ends raftctl before the program has started */
+    /* raftctl has died, and none of its processes is left. This is a guardian's copy, or `answer`
+     * has the lease and the revision */
+    EVENT_ORPHANED,
+    EVENT_FITNESS, /* `fitness` */
 
     EVENT_LINK_UP,
     EVENT_LINK_DOWN, /* or it was not made: `trouble` */
     EVENT_ANSWER,    /* `answer`; with `trouble` if it is a refusal, or the end of a stream */
 
     /* From the resource with the number `resource`: */
-    EVENT_UP,     /* the next one may start. With `is_starting`, it is reported again when ready */
-    EVENT_FAILED, /* `trouble`. It still has to be stopped. If that may pass, and the program has not started, raftctl then waits outside the line */
-    EVENT_AILS,   /* `trouble`: a check that `began` has failed, and none has passed yet */
-    EVENT_STUCK,  /* it was told to stop, and trouble.text says what is left of it */
-    EVENT_ENDS,   /* its work is done, or not needed. It still has to be stopped */
-    EVENT_EXPIRED, /* its enforcer ends it, because the deadline has passed. May have trouble.text */
+    EVENT_UP, /* the next one may start. With `is_starting`, it is reported again when ready */
+    /* `trouble`. It still has to be stopped. If that may pass, and the program has not started,
+     * raftctl then waits outside the line */
+    EVENT_FAILED,
+    EVENT_AILS,  /* `trouble`: a check that `began` has failed, and none has passed yet */
+    EVENT_STUCK, /* it was told to stop, and trouble.text says what is left of it */
+    EVENT_ENDS,  /* its work is done, or not needed. It still has to be stopped */
+    /* its enforcer ends it, because the deadline has passed. May have trouble.text */
+    EVENT_EXPIRED,
     EVENT_ESCAPED, /* it has left the control group */
     EVENT_DOWN,    /* nothing is left of it. From the program, `trouble` says how it has ended */
 };

@@ -1,6 +1,6 @@
-/* The claim of `lock` and `once`. It gets a lease, enters the line, and then asks `hold-lock`, which
- * renews the lease. The lease is known before the key exists, so each request can be repeated on a new
- * link. `watch-holder` is the stream. Outside the line, it asks `note-lock` instead. */
+/* The claim of `lock` and `once`. It gets a lease, enters the line, and then asks `hold-lock`,
+ * which renews the lease. The lease is known before the key exists, so each request can be repeated
+ * on a new link. `watch-holder` is the stream. Outside the line, it asks `note-lock` instead. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -87,7 +87,8 @@ static enum deadline_verdict take_entry(const struct step *x)
     return DEADLINE_NONE;
 }
 
-/* The note is only for people, so a refusal does not matter. raftd 0.3.0 does not know the request. */
+/* The note is only for people, so a refusal does not matter. raftd 0.3.0 does not know the
+ * request. */
 static enum deadline_verdict take_note(const struct step *x)
 {
     const int refusal = x->in->trouble.code;
@@ -108,8 +109,8 @@ static enum deadline_verdict take_move(const struct step *x)
     return DEADLINE_NONE;
 }
 
-/* A contestant begins again at the end of the line. It tries its lease first, because a transfer that
- * passes it removes only its key. */
+/* A contestant begins again at the end of the line. It tries its lease first, because a transfer
+ * that passes it removes only its key. */
 static enum deadline_verdict take_loss(const struct step *x, const char *why)
 {
     struct tenure *t = x->t;
@@ -147,8 +148,8 @@ static enum deadline_verdict take_claim(const struct step *x)
     return verdict;
 }
 
-/* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait for
- * the next renewal: until then no change of the holder would be noticed. */
+/* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait
+ * for the next renewal: until then no change of the holder would be noticed. */
 static enum deadline_verdict take_news(const struct step *x)
 {
     x->s->has_stream = x->in->answer.has_more;
@@ -200,8 +201,8 @@ static bool give_up(const struct step *x, const char *why)
     return true;
 }
 
-/* A guardian may come long after the lease has ended. So it names the key, which a later lease with the
- * same id does not have. */
+/* A guardian may come long after the lease has ended. So it names the key, which a later lease with
+ * the same id does not have. */
 static bool send_release(const struct step *x)
 {
     struct tenure *t = x->t;

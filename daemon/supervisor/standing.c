@@ -91,8 +91,9 @@ void standing_take_answer(const struct step *x)
     mind_preference(x);
 }
 
-/* The other host may pass only because this one serves the address, so the check has to begin later. If
- * this host has passed, too, the other one's result may also be from the time of the previous holder. */
+/* The other host may pass only because this one serves the address, so the check has to begin
+ * later. If this host has passed, too, the other one's result may also be from the time of the
+ * previous holder. */
 bool standing_is_outdone(const struct step *x, mono_ms began)
 {
     const uint64_t trust_ms = x->s->doubt[0] ? 0 : x->s->settings.doubt_ms;

@@ -1,4 +1,5 @@
-/* standing.h - whether this host should be in the line, and where. None of it can make two holders. */
+/* standing.h - whether this host should be in the line, and where. None of it can make two
+ * holders. */
 #ifndef RAFTD_SUPERVISOR_STANDING_H
 #define RAFTD_SUPERVISOR_STANDING_H
 

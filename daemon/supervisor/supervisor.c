@@ -64,7 +64,8 @@ static bool is_program(const struct step *x)
     return x->in->resource == x->s->settings.resources_count - 1;
 }
 
-/* True: the caller has to give the reason. A program whose children still end can be stopped, too. */
+/* True: the caller has to give the reason. A program whose children still end can be stopped,
+ * too. */
 static bool stop(const struct step *x)
 {
     const bool has_program = x->t->resources[x->s->settings.resources_count - 1] != RESOURCE_DOWN;
@@ -110,7 +111,8 @@ static void on_signal(const struct step *x)
     x->s->outcome.status = 128 + x->in->signal;
 }
 
-/* The copy may be older than the start of a resource, so each one that can be left is stopped (S4). */
+/* The copy may be older than the start of a resource, so each one that can be left is stopped
+ * (S4). */
 static void on_orphaned(const struct step *x)
 {
     struct tenure *t = x->t;
@@ -179,7 +181,8 @@ static void on_timer(const struct step *x)
     }
 }
 
-/* ---- Events of the link. In PHASE_RELEASING, only the claim's `release` reads its troubles ---- */
+/* ---- Events of the link. In PHASE_RELEASING, only the claim's `release` reads its
+ * troubles ---- */
 
 static void on_link_up(const struct step *x)
 {

@@ -1,7 +1,8 @@
 /* A packet, through libevent's parser and the zone. The first byte says what the daemon finds, the
- * second how many of the following bytes, times four, are the holder's value. The rest is the packet.
- * Asserted: only a query gets an answer, and libresolv reads that answer to its end. It has the id
- * and the question of the query, has no record if it is truncated, and all its TTLs are 0. */
+ * second how many of the following bytes, times four, are the holder's value. The rest is the
+ * packet. Asserted: only a query gets an answer, and libresolv reads that answer to its end. It has
+ * the id and the question of the query, has no record if it is truncated, and all its TTLs are
+ * 0. */
 #include <arpa/nameser.h>
 #include <string.h>
 

@@ -1,7 +1,8 @@
 /* A client's bytes, from the first one of a connection to the [api] port, through HTTP/2 and the
- * handlers into a node. The first byte of the input says how they are sent. With FRAMED, the rest is
- * a list of short commands, of which the target makes valid frames: mutations of raw bytes seldom get
- * past the lengths of three layers. Asserted: everything is freed, and the port still answers. */
+ * handlers into a node. The first byte of the input says how they are sent. With FRAMED, the rest
+ * is a list of short commands, of which the target makes valid frames: mutations of raw bytes
+ * seldom get past the lengths of three layers. Asserted: everything is freed, and the port still
+ * answers. */
 #include <endian.h>
 #include <sys/socket.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
-/* Any clients that run a child while their host leads. They use all that the protocol allows, which is
- * more than `raftctl exec` does (copies.c). The child ends at
- * the latest when the claim expires. If it ends earlier, the program reports that to its host. */
+/* Any clients that run a child while their host leads. They use all that the protocol allows, which
+ * is more than `raftctl exec` does (copies.c). The child ends at the latest when the claim expires.
+ * If it ends earlier, the program reports that to its host. */
 #include "sim.h"
 
 typedef unsigned long long ull;

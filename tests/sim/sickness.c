@@ -1,5 +1,6 @@
 /* A follower whose disk hangs or is full for a long time, while the others work: invariant 27. One
- * contestant holds the name, the next one waits on that follower, and the third one on the leader. */
+ * contestant holds the name, the next one waits on that follower, and the third one on the
+ * leader. */
 #include "base/minmax.h"
 #include "contestants.h"
 

@@ -222,8 +222,9 @@ static bool could_pass(const struct sim *s, const struct sim_watcher *w, uint64_
     return exists;
 }
 
-/* Has no key of the watch changed from `needed` to `oldest`? The model has so few keys that a summary
- * is exact. But one that has outlasted a crash or a snapshot may also have later changes. */
+/* Has no key of the watch changed from `needed` to `oldest`? The model has so few keys that a
+ * summary is exact. But one that has outlasted a crash or a snapshot may also have later
+ * changes. */
 static bool was_quiet(const struct sim *s, const struct sim_watcher *w, uint64_t needed,
                       uint64_t oldest)
 {

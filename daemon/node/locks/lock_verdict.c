@@ -79,7 +79,8 @@ static uint32_t leaders_until(const struct leader_history *leaders, const struct
 }
 
 /* For how long a lack of leaders may have delayed the end of a holder that began at `begin_ms`. A
- * release waits for a leader. A lease gets more time from each new one, at most its TTL and a grace. */
+ * release waits for a leader. A lease gets more time from each new one, at most its TTL and a
+ * grace. */
 static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
                          const struct leader_history *leaders)
 {
@@ -186,7 +187,8 @@ bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms)
 }
 
 /* The time for which the name has been in use. The log of a single holder says little more than its
- * record, so that time counts only in part. A lock in use is worth more than a short one that is over. */
+ * record, so that time counts only in part. A lock in use is worth more than a short one that is
+ * over. */
 uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
 {
     const struct lock_log *log = r->log;

@@ -22,7 +22,8 @@ enum {
 
 /* ---- The interface ---- */
 
-/* NULL: it works. Until the address is put, the interface may be replaced by one of the same name. */
+/* NULL: it works. Until the address is put, the interface may be replaced by one of the same
+ * name. */
 static const char *why_down(struct address *a)
 {
     struct link link = {0};

@@ -1,5 +1,5 @@
-/* lock_state.h - `leader`, `is-leader`, `watch`, `wait` and `follow` with --lock: they ask for the state
- * of a lock instead of raftd's leader. Threads: one. */
+/* lock_state.h - `leader`, `is-leader`, `watch`, `wait` and `follow` with --lock: they ask for the
+ * state of a lock instead of raftd's leader. Threads: one. */
 #ifndef RAFTD_RAFTCTL_CLUSTER_LOCK_STATE_H
 #define RAFTD_RAFTCTL_CLUSTER_LOCK_STATE_H
 

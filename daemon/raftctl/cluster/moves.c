@@ -150,7 +150,8 @@ static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
 }
 
 /* Sets `now`. A new leader may give the lease its full TTL again, so the wait allows for two. A
- * holder that was asked renews its lease while it stops, so only its own --grace limits that wait. */
+ * holder that was asked renews its lease while it stops, so only its own --grace limits that
+ * wait. */
 static int await_next(struct wait *w, const struct invocation *inv, struct ctl_error *e)
 {
     struct buf told = BUF_INIT;

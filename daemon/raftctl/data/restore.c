@@ -119,7 +119,8 @@ static void note_owner(const struct ctl *ctl, const char *data_dir)
     }
 }
 
-/* A directory that exists keeps its owner, and so does one of --data-dir, which may be for any use. */
+/* A directory that exists keeps its owner, and so does one of --data-dir, which may be for any
+ * use. */
 static int make_for_raftd(const char *data_dir, const struct invocation *inv, struct ctl_error *e)
 {
     if (inv->set[OPT_DATA_DIR] || access(data_dir, F_OK) == 0) {

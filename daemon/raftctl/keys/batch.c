@@ -73,7 +73,8 @@ static int lines_next(struct lines *l, struct ctl_error *e)
     return newline || l->size || l->too_long;
 }
 
-/* Call this after the first line. UTF-16 begins with a byte order mark, or every other byte is 0. */
+/* Call this after the first line. UTF-16 begins with a byte order mark, or every other byte is
+ * 0. */
 static bool lines_are_utf16(const struct lines *l)
 {
     const uint8_t *p = l->in.data;

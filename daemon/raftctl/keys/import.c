@@ -1,5 +1,5 @@
-/* A put without a lease would take the lease from a key. So each key is read first, and written only
- * if its revision is still the same. Every release of raftd can do that. */
+/* A put without a lease would take the lease from a key. So each key is read first, and written
+ * only if its revision is still the same. Every release of raftd can do that. */
 #include "raftctl/keys/commands.h"
 
 #include <errno.h>

@@ -2,7 +2,8 @@
  *
  * The text has any number of these, one after the other or in an array:
  *   {"header":{...},"kvs":[...]}   of etcdctl or etcd's gateway: key and value are base64
- *   {"revision":N,"kvs":[...]}     of `list`: key and value are text, or key_base64 and value_base64
+ *   {"revision":N,"kvs":[...]}     of `list`: key and value are text, or key_base64 and
+ *                                  value_base64
  *   {"key":...,"mod_revision":N}   of `get` and `export`: one such key
  *
  * Keys with a lease are left out, because no client would renew a copy. Threads: one. */

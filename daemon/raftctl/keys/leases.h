@@ -13,7 +13,8 @@ fill_fn fill_lease;
 render_fn render_add_lease, render_renew_lease, render_leases;
 call_fn leases_list;
 
-/* Is the key NAME/LEASE, as that of a lock's contestant? `lease` is an id as raftd writes it, or "". */
+/* Is the key NAME/LEASE, as that of a lock's contestant? `lease` is an id as raftd writes it, or
+ * "". */
 bool lease_is_contestant(const void *key, size_t key_size, const char *lease);
 
 #endif

@@ -68,8 +68,8 @@ void aide_dismiss(const struct aide *a)
     }
 }
 
-/* On a terminal it may be a child of the front (relay.h). The front never reaps it, so its id is valid
- * there, too. */
+/* On a terminal it may be a child of the front (relay.h). The front never reaps it, so its id is
+ * valid there, too. */
 void aide_end(struct aide *a)
 {
     if (a->pid) {

@@ -109,8 +109,8 @@ static _Noreturn void give_up(const struct guardian *g, int error)
     _exit(1);
 }
 
-/* Processes outside its own group get the signal one by one. SIGCONT, because a stopped process does
- * not handle SIGTERM. */
+/* Processes outside its own group get the signal one by one. SIGCONT, because a stopped process
+ * does not handle SIGTERM. */
 static void terminate(struct guardian *g, uint64_t now)
 {
     static const int signals[] = {SIGTERM, SIGCONT};
@@ -151,8 +151,8 @@ static void signal_group(struct guardian *g, pid_t group, int number)
     }
 }
 
-/* A signal to raftctl's group does not reach the guardian. If the guardian has it, too, it was sent to
- * a list of processes, as by kill $(pidof raftctl), and the program lacks it. */
+/* A signal to raftctl's group does not reach the guardian. If the guardian has it, too, it was sent
+ * to a list of processes, as by kill $(pidof raftctl), and the program lacks it. */
 static void pass_on(struct guardian *g, const struct order *o)
 {
     const struct relay_rule *rule = relay_rule(o->number);
@@ -257,8 +257,8 @@ static uint64_t next_due(const struct guardian *g)
     return !g->stopped_at && g->times.term_at < due ? g->times.term_at : due;
 }
 
-/* The guardian gets SIGCONT when raftctl dies, because it may have been stopped together with it and
- * now has work to do. */
+/* The guardian gets SIGCONT when raftctl dies, because it may have been stopped together with it
+ * and now has work to do. */
 static void settle_down(struct guardian *g, pid_t parent)
 {
     sigset_t all;
@@ -320,17 +320,17 @@ static void lay_fuse(struct guardian *g, pid_t group)
     }
 }
 
-/* A unit can raise the priority of raftctl alone, with SCHED_RESET_ON_FORK. The guardian needs it, too, and
- * takes it after the fork of the program. */
+/* A unit can raise the priority of raftctl alone, with SCHED_RESET_ON_FORK. The guardian needs it,
+ * too, and takes it after the fork of the program. */
 static void become_guardian(const struct guardian *g, const struct spawn *command)
 {
     spawn_rename(command, GUARDIAN_NAME);
     (void)setpriority(PRIO_PROCESS, 0, g->raftctls_nice);
 }
 
-/* The program runs only after the guardian has left raftctl's group. On a terminal the guardian also
- * leaves the session: else the kernel would take it for a shell that can continue the group, and ^Z
- * would stop a program that no shell controls. */
+/* The program runs only after the guardian has left raftctl's group. On a terminal the guardian
+ * also leaves the session: else the kernel would take it for a shell that can continue the group,
+ * and ^Z would stop a program that no shell controls. */
 static void start_command(struct guardian *g, const struct spawn *command)
 {
     pid_t self = getpid();

@@ -1,9 +1,9 @@
-/* resource.h - something that is on this host only under the supervisor's claim, such as the program or
- * an address.
+/* resource.h - something that is on this host only under the supervisor's claim, such as the
+ * program or an address.
  *
  * No function of a resource waits, and none changes the supervisor. Each may make one report
- * (supervisor/events.h). The command line is overwritten when the program starts (spawn_rename()), so a
- * resource copies the texts that it needs after that. Threads: one. */
+ * (supervisor/events.h). The command line is overwritten when the program starts (spawn_rename()),
+ * so a resource copies the texts that it needs after that. Threads: one. */
 #ifndef RAFTD_RAFTCTL_PROCESS_RESOURCE_H
 #define RAFTD_RAFTCTL_PROCESS_RESOURCE_H
 
@@ -34,10 +34,12 @@ struct resource_kind { /* `judge`, `turn` and `renew` may be NULL */
      * host have the resource? raftctl enters the line only if the host is fit. */
     struct fitness (*judge)(struct resource *r, struct scene *c);
     void (*start)(struct resource *r, struct scene *c);
-    /* Until it is down: when a descriptor is readable, at `due`, and after each change of the claim. */
+    /* Until it is down: when a descriptor is readable, at `due`, and after each change of the
+     * claim. */
     void (*turn)(struct resource *r, struct scene *c);
     void (*renew)(struct resource *r, struct scene *c); /* gives its enforcer the deadline */
-    /* If it lingers, a guardian calls this, too. Its copy of the memory may be from before `start`. */
+    /* If it lingers, a guardian calls this, too. Its copy of the memory may be from before
+     * `start`. */
     void (*stop)(struct resource *r, struct scene *c);
 };
 

@@ -1,6 +1,6 @@
 /* raftd decides whether the job is due (native/once.c). raftctl asks without the lock first, so the
- * other hosts do not wait for the runner. It never waits in the lock's line, because the start of a run
- * would not wake it there. */
+ * other hosts do not wait for the runner. It never waits in the lock's line, because the start of a
+ * run would not wake it there. */
 #include "raftctl/sidecar/once.h"
 
 #include <poll.h>

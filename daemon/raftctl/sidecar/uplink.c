@@ -256,7 +256,8 @@ void uplink_send(struct uplink *l, const struct query *query)
 
 /* ---- Events ---- */
 
-/* A wait outlasts each refusal that is not about the command line or the rights, such as a full disk. */
+/* A wait outlasts each refusal that is not about the command line or the rights, such as a full
+ * disk. */
 static bool may_pass(const struct uplink *l)
 {
     const struct supervisor *s = l->scene->supervisor;

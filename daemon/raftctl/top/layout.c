@@ -242,8 +242,8 @@ static void grow_locks(struct section *locks, uint32_t *space)
     }
 }
 
-/* All members come first, and all locks in use if they are few. Then a row or two of the history, more lines of
- * the locks, and a lease, as far as they fit. The rest is shared equally. */
+/* All members come first, and all locks in use if they are few. Then a row or two of the history,
+ * more lines of the locks, and a lease, as far as they fit. The rest is shared equally. */
 static void share(struct section *sections, uint32_t space, uint32_t title_lines)
 {
     static const enum list_id by_rank[LIST_COUNT] = {LIST_MEMBERS, LIST_LOCKS, LIST_HISTORY,

@@ -224,7 +224,8 @@ static void put_for_people(const struct result *r, size_t columns, struct buf *o
     json_decref(locks);
 }
 
-/* For a script each row is a holder, so a lock without one is only a note. So are the other hosts. */
+/* For a script each row is a holder, so a lock without one is only a note. So are the other
+ * hosts. */
 static void put_for_scripts(const struct result *r, struct buf *out)
 {
     const struct list *l = &lists[LIST_LOCKS];

@@ -338,7 +338,8 @@ static bool judge(struct steward *s, const struct unit *u, struct life *life)
     return true;
 }
 
-/* A systemd that does not answer is no failure: the units may well work, and could not be stopped. */
+/* A systemd that does not answer is no failure: the units may well work, and could not be
+ * stopped. */
 static void hold(struct steward *s)
 {
     struct life lives[OPTION_VALUES_MAX] = {0};

@@ -24,8 +24,8 @@ static void remember(struct units *u, enum steward_news news, const char *why)
     (void)snprintf(u->last.why, sizeof u->last.why, "%s", why);
 }
 
-/* 1: a report; 0: none; negative: the steward has died, or cannot be started. The next one does not start
- * the units again. */
+/* 1: a report; 0: none; negative: the steward has died, or cannot be started. The next one does not
+ * start the units again. */
 static int next_report(struct units *u, const struct scene *c, struct steward_report *out)
 {
     if (!u->steward.pid && mono_now_ms() < u->steward_at) {

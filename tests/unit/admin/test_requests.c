@@ -56,8 +56,8 @@ static uint32_t replies(struct client *c)
     return count;
 }
 
-/* One user has many connections: a turn takes a limited number of requests, and the connections that
- * wait are served in the next turns. */
+/* One user has many connections: a turn takes a limited number of requests, and the connections
+ * that wait are served in the next turns. */
 static void test_a_turn_takes_so_many(void **state)
 {
     enum { CLIENTS = 20, EACH = 100 };

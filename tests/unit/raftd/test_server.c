@@ -222,7 +222,8 @@ static void test_watch_tells_changes(void **state)
     assert_string_equal(process_reply(p), "closed");
 }
 
-/* A request without any parameter shows for each command that it is there, and which check it has. */
+/* A request without any parameter shows for each command that it is there, and which check it
+ * has. */
 static void test_each_command_checks_its_request(void **state)
 {
     static const struct {

@@ -1,5 +1,6 @@
 /* Two states are compared with the model. The first applies every entry and gives rows. The second
- * sometimes misses entries, and is rebuilt from these rows. A seed as the argument repeats one run. */
+ * sometimes misses entries, and is rebuilt from these rows. A seed as the argument repeats one
+ * run. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

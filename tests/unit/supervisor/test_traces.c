@@ -3,8 +3,9 @@
  *      lock ttl=3000 resources=address,program                 a new supervisor at time 0
  *      1500 answer hold-lock holds fence=7 remaining=3000 -> STARTING, start address ...
  *
- * On the left are a time and an event. On the right are a new phase and the effects. `timer` has to come
- * at supervisor_due(), unless it is `early` or `late`. With `status`, the role and the status follow. */
+ * On the left are a time and an event. On the right are a new phase and the effects. `timer` has to
+ * come at supervisor_due(), unless it is `early` or `late`. With `status`, the role and the status
+ * follow. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
