@@ -69,10 +69,10 @@ class Injected:
         self.node.env = self.env
 
 
-def start_held(node, call, act):
+def start_held(node, call, act, undo=lambda: None):
     """Start the node, and run act() before this system call of its start returns. If the delay was
-    too short, try again with a longer one. Returns when that start began, and where the log ended
-    then."""
+    too short, kill the node, run undo(), and try again with a longer one. Returns where the log ended
+    before the last start."""
     seconds = 1
     while True:
         with Injected(node, f"{call}:delay_exit={seconds * 1000000}"):
@@ -80,8 +80,9 @@ def start_held(node, call, act):
             node.start(wait=False)
             act()
         if time.monotonic() < began + seconds:
-            return began, mark
+            return mark
         node.kill()
+        undo()
         seconds *= 2
 
 

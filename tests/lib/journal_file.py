@@ -58,11 +58,8 @@ def wait_for_lmdb(node: Node) -> None:
 
 
 def wait_until_stored(node: Node) -> None:
-    """Wait until the node has acknowledged every entry of the leader."""
-    def is_stored() -> bool:
-        state = node.cluster.leader().status()
-        return any(m["id"] == node.id and m["match_index"] == state["last_index"] for m in state["members"])
-    wait_until(is_stored, 30, f"n{node.id} has stored every entry")
+    """Wait until the node has acknowledged every entry of the leader. Its journal is enough for that."""
+    node.cluster.settled([node], 30)
 
 
 def at_syncs(node: Node, fault: str, file: str) -> Attached:

@@ -32,6 +32,9 @@ class Manager:
                 return self.seen
             self.seen += [(time.monotonic(), line) for line in text.splitlines()]
 
+    def forget(self):
+        self.read().clear()
+
     def lines(self):
         return [line for _, line in self.read()]
 

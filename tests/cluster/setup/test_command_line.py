@@ -118,6 +118,7 @@ def test_a_signal_during_the_start_of_follow_is_a_normal_stop(make_cluster, tmp_
         assert process.wait(10 * SLOWDOWN) == 0
 
 
+@pytest.mark.smoke
 def test_version(single):
     node = single[1]
     version = node.status()["version"]

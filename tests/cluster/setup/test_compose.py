@@ -60,6 +60,7 @@ def network(directory, first):
         yield stack, hosts
 
 
+@pytest.mark.smoke
 def test_ports_are_only_on_loopback():
     assert all(port.startswith("127.0.0.1:") for service in SERVICES.values() for port in service["ports"])
 

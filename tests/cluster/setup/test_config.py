@@ -61,6 +61,7 @@ def test_check_config(conf):
     assert done.returncode == 0 and "valid" in done.stdout and not (conf.parent / "data").exists()
 
 
+@pytest.mark.smoke
 def test_dump_config_round_trip(conf, tmp_path):
     conf.write_text(conf.read_text() + "[raft]\nelection_timeout = 1500ms\n[cluster]\n"
                     "member = 2@127.0.0.1:17402\nmember = 1@127.0.0.1:17400\n"

@@ -2,6 +2,7 @@
 import os
 import subprocess
 
+import pytest
 from harness import EXIT_CONFIG, RAFTD, Cluster
 
 
@@ -25,6 +26,7 @@ def test_a_missing_certificate_names_its_variable():
     assert done.returncode == EXIT_CONFIG and done.stderr.startswith("RAFTD_TLS_"), done.stderr
 
 
+@pytest.mark.smoke
 def test_a_reload_keeps_the_variables_and_the_text_of_a_pipe():
     with Cluster(1) as cluster:
         node = cluster[1]

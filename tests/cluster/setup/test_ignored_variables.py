@@ -2,6 +2,7 @@
 import os
 import subprocess
 
+import pytest
 from harness import RAFTCTL, RAFTD
 
 
@@ -10,6 +11,7 @@ def run(*words: object, **variables: str) -> "subprocess.CompletedProcess[str]":
                           capture_output=True, timeout=30, check=False)
 
 
+@pytest.mark.smoke
 def test_the_file_hides_a_variable(tmp_path):
     conf = tmp_path / "raftd.conf"
     conf.write_text(f"[node]\nid = 1\ndata_dir = {tmp_path}/data\n[admin]\nsocket = {tmp_path}/a\n")

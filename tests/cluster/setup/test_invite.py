@@ -61,6 +61,7 @@ def refused(node, *words, status=1, **options):
 def start_as_voter(node, inviter):
     node.start()
     wait_until(lambda: node.status()["role"] == members(inviter)[node.name]["role"] == "voter", 20, "it is a voter")
+    node.cluster.settled()
     node.id = node.status()["node"]["id"]
     return node
 
@@ -85,6 +86,7 @@ def _first(make_cluster):
     return node
 
 
+@pytest.mark.smoke
 def test_the_certificate_suits_strict_clients(first):
     node = host(first.cluster, http="https = yes")
     done = works(first, "invite", node.name, node.address, "--host", "a.example,fd00::2", "--days", "30", "--json")

@@ -18,6 +18,7 @@ def broken(request, tmp_path):
     return str(path)
 
 
+@pytest.mark.smoke
 def test_a_broken_openssl_cnf_is_named(make_cluster, tmp_path, broken):
     node = make_cluster(1)[1]
     Certs(tmp_path / "certs", ids="1").use([node])

@@ -107,6 +107,7 @@ def test_every_option(node):
         assert after[field] == before[field], field
 
 
+@pytest.mark.smoke
 def test_what_takes_effect(node):
     options = {"node.uri": "amqp://new", "log.level": "error"}
     reloaded(node, options)
@@ -201,7 +202,7 @@ def test_before_it_is_ready(single):
         wait_until(lambda: has_read_its_file(node), 20, "raftd opens its data")
         node.conf.write_text(node.conf.read_text() + "[log]\nlevel = debug\n")
         node.signal(signal.SIGHUP)
-    _, mark = start_held(node, "flock", change)
+    mark = start_held(node, "flock", change)
     node.wait_ready()
     assert "reloaded changed=log.level" in node.logged_since(mark)
     node.stop()

@@ -31,6 +31,7 @@ def _first(make_cluster):
 
 # ---- The whole path ----
 
+@pytest.mark.smoke
 def test_three_nodes_and_a_renewal(first):
     assert first.ok("put", "a", "1", "--ttl", "1m")["revision"] == 2  # level 2, as after bootstrap
     second, third = grow(first), grow(first)

@@ -1,4 +1,5 @@
 """The messages of raftd to systemd: READY, STATUS, WATCHDOG, STOPPING."""
+import json
 import os
 import pathlib
 import re
@@ -23,6 +24,7 @@ def manager(request, tmp_path):
     made.socket.close()
 
 
+@pytest.mark.smoke
 def test_life_of_a_service(make_cluster, manager):
     cluster = make_cluster(1)
     node = cluster[1]
@@ -58,6 +60,7 @@ def test_no_ready_when_it_cannot_start(make_cluster, manager):
     assert status in (78, 81) and "READY=1" not in manager.lines()
 
 
+@pytest.mark.measures
 def test_watchdog_stops_when_the_loop_hangs(make_cluster, manager):
     cluster = make_cluster(1)
     node = cluster[1]
@@ -164,7 +167,6 @@ def test_journal_gets_priorities(make_cluster):
 
 
 def test_json_log(make_cluster):
-    import json
     cluster = make_cluster(1, options={"log.format": "json"})
     cluster.formed()
     cluster[1].stop()
@@ -210,17 +212,16 @@ def test_stop_before_the_log_is_verified(single, manager, number):
     """A long start can be stopped cleanly, without READY."""
     node = single[1]
     node.stop()
-    mark = node.log_mark()
     node.env = {"NOTIFY_SOCKET": manager.name}
 
     def stop():
         wait_until(lambda: has_handler(node, number), 20, "raftd has its handlers")
         node.signal(number)
-    began, mark = start_held(node, "flock", stop)
+    mark = start_held(node, "flock", stop, undo=manager.forget)
     node.wait_exit(10, expect=0)
     text = node.logged_since(mark)
     assert text.count("stopping") == 1 and "exit=0" in text and "raftd: ready" not in text
-    lines = [line for at, line in manager.read() if at >= began]
+    lines = manager.lines()
     assert lines.count("STOPPING=1") == 1 and "READY=1" not in lines
     node.env = {}
     node.start()

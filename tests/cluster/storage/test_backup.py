@@ -76,17 +76,17 @@ def test_a_backup_under_load_holds_what_was_acknowledged(trio, from_leader):
 
 
 @pytest.mark.slow
-def test_a_restored_cluster_goes_on(trio):
-    leader = trio.leader()
+def test_a_restored_cluster_goes_on(brisk):
+    leader = brisk.leader()
     for i in range(50):
         leader.ok("put", f"k{i}", f"v{i}")
     leader.ok("del", "k7")
     leader.ok("put", "binary", "-", stdin=b"\x00\xff\n")
     want = leader.ok("list")
     status = leader.status()
-    file = trio.dir / "backup"
-    trio[2].ok("backup", file)
-    node, made = restored(trio, file)
+    file = brisk.dir / "backup"
+    brisk[2].ok("backup", file)
+    node, made = restored(brisk, file)
     check = node.ok("check", "--data-dir", node.data)
     assert check["cluster_id"] == made["cluster_id"] != status["cluster"]["id"]
     assert check["members"] == [{"id": 4, "role": "voter", "address": node.address,
@@ -103,21 +103,22 @@ def test_a_restored_cluster_goes_on(trio):
     assert written["revision"] == made["revision"] + 1 and written["term"] > made["term"]
     # The restored cluster can grow.
     for number in (5, 6):
-        more = trio.add_node(number, start=False)
+        more = brisk.add_node(number, start=False)
         more.options["cluster.name"] = ""
         more.start()
         assert node.ok("add-server", number, more.address, timeout="30s")["role"] == "voter"
-    states = trio.settled(trio.nodes[3:])
+    states = brisk.settled(brisk.nodes[3:])
     assert len({s["digest"]["value"] for s in states}) == 1
-    for other in trio.nodes[3:]:
+    for other in brisk.nodes[3:]:
         assert data_of(other) == data_of(node)
         assert other.ok("put", f"by/{other.id}", "x")["revision"] > made["revision"]
     node.restart()
-    trio.settled(trio.nodes[3:])
+    brisk.settled(brisk.nodes[3:])
     # The original cluster is not affected.
-    assert trio[1].ok("put", "still", "here")["revision"] == want["revision"] + 1
+    assert brisk[1].ok("put", "still", "here")["revision"] == want["revision"] + 1
 
 
+@pytest.mark.smoke
 def test_the_node_and_its_address_are_as_in_the_backup(trio):
     file = trio.dir / "backup"
     trio[2].ok("put", "k", "v")
@@ -282,17 +283,17 @@ def test_the_commands_of_the_timer(single):
 
 # ---- Failures online ----
 
-def test_no_backup_is_left_when_it_fails(trio):
-    leader = trio.leader()
-    one, other = trio.others(leader)
+def test_no_backup_is_left_when_it_fails(brisk):
+    leader = brisk.leader()
+    one, other = brisk.others(leader)
     leader.ok("put", "k", "v")
-    where = trio.dir / "backups"
+    where = brisk.dir / "backups"
     where.mkdir()
     file = where / "b"
     one.ok("backup", file)
     kept = file.read_bytes()
-    leader.kill()
     other.kill()
+    leader.kill()  # last, or the other two could elect a leader
     answer = one.ctl("backup", file, timeout="1s")
     assert answer.code in (4, 5) and answer.error in ("no_leader", "no_quorum", "timeout")
     assert one.ctl("backup", where / "new", timeout="1s").code in (4, 5)
@@ -341,13 +342,13 @@ def test_a_file_needs_a_name(single):
     assert not (single.dir / "r").exists()
 
 
-def test_a_refused_backup_names_no_option_it_lacks(trio):
-    leader = trio.leader()
-    one, other = trio.others(leader)
-    leader.kill()
+def test_a_refused_backup_names_no_option_it_lacks(brisk):
+    leader = brisk.leader()
+    one, other = brisk.others(leader)
     other.kill()
+    leader.kill()  # last, or the other two could elect a leader
     wait_until(lambda: not one.status()["leader"], 10, "it knows that its leader is gone")
-    answer = one.ctl("backup", trio.dir / "b", timeout="1s")
+    answer = one.ctl("backup", brisk.dir / "b", timeout="1s")
     assert answer.code == 4 and "get and list with --stale" in answer.message
 
 
@@ -422,6 +423,7 @@ def test_a_client_that_stops_reading_costs_nothing(make_cluster):
 def begin_backup(node, file, **popen):
     """Starts `raftctl backup`, and stops it by SIGSTOP after its request and before it reads the
     answer."""
+    wait_until(lambda: not node.clients(), 10, "the connections of earlier clients are closed")
     node.pause()
     process = subprocess.Popen(node.command("backup", file, as_json=False), stdout=subprocess.PIPE, **popen)
     wait_until(lambda: node.clients() and process_state(process.pid) == "S", 20, "raftctl waits for the answer")

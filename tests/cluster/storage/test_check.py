@@ -7,22 +7,23 @@ from harness import as_nobody
 from peer import crc32c
 
 
-def test_check_agrees_with_the_cluster(trio):
-    leader = trio.leader()
+@pytest.mark.smoke
+def test_check_agrees_with_the_cluster(brisk):
+    leader = brisk.leader()
     for i in range(20):
         leader.ok("put", f"k{i}", "v")
-    last = trio.settled()[0]["last_index"]
-    trio.kill()  # not stop(), because a leader would hand over, which adds entries
-    found = [node.ok("check", "--data-dir", node.data) for node in trio.nodes]
-    for node, check in zip(trio.nodes, found):
+    last = brisk.settled()[0]["last_index"]
+    brisk.kill()  # not stop(), because a leader would hand over, which adds entries
+    found = [node.ok("check", "--data-dir", node.data) for node in brisk.nodes]
+    for node, check in zip(brisk.nodes, found):
         assert check["ok"] is True and check["node_id"] == node.id
         assert check["first_index"] == 1 and check["last_index"] == last
         assert check["incarnation"] == 1
     assert len({check["last_chain"] for check in found}) == 1, "equal logs have equal chains"
     assert len({check["cluster_id"] for check in found}) == 1
     assert len({check["store_id"] for check in found}) == 3
-    trio.start()
-    trio.settled()
+    brisk.start()
+    brisk.settled()
 
 
 def test_check_refuses_what_is_in_use_or_no_store(single, tmp_path):

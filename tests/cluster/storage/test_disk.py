@@ -1,6 +1,6 @@
 """Disks that fail. strace lets system calls of the unmodified raftd fail."""
 import pytest
-from harness import EXIT_DISK_FULL, EXIT_IO, wait_until
+from harness import CALM, EXIT_DISK_FULL, EXIT_IO, wait_until
 from inject import Attached, Injected, kill_traced
 from journal_file import JOURNAL, LOG, at_syncs, wait_until_stored
 from needs import needs_strace
@@ -25,7 +25,7 @@ def write_until_it_ends(node, via, key="k"):
 
 @pytest.mark.parametrize("file", [JOURNAL, LOG])
 def test_sync_that_fails_ends_the_node_before_any_answer(trio, file):
-    """D2: after EIO from fdatasync the node exits with 81. It sends no reply that depended on that
+    """After EIO from fdatasync the node exits with 81. It sends no reply that depended on that
     sync, and no other node loses data."""
     victim, other = trio.others(trio.leader())
     with at_syncs(victim, "error=EIO", file):
@@ -38,6 +38,7 @@ def test_sync_that_fails_ends_the_node_before_any_answer(trio, file):
     assert len(victim.ok("list", "k")["kvs"]) == written
 
 
+@pytest.mark.smoke
 def test_sync_that_fails_on_the_only_node(single):
     """Acknowledged writes are there after the restart. The write with the error was not
     acknowledged."""
@@ -129,7 +130,7 @@ def test_log_that_fills_the_map(make_cluster):
 def test_follower_with_a_smaller_map_ends_and_says_why(make_cluster):
     """It cannot refuse entries that the leader accepts. So it exits with 80, and a larger map
     brings it back."""
-    cluster = make_cluster(3, options={"storage.map_size": "64M"})
+    cluster = make_cluster(3, options={**CALM, "storage.map_size": "64M"})
     cluster.formed()
     leader = cluster.leader()
     victim = cluster.others(leader)[0]
@@ -165,7 +166,7 @@ def test_slow_disk_of_a_follower_slows_no_other_node(trio):
 
 
 def test_leader_whose_disk_hangs_hands_over(make_cluster):
-    """D4: a sync takes 30 s. The leader tells a member with all entries to lead, so that no
+    """A sync takes 30 s. The leader tells a member with all entries to lead, so that no
     election timeout has to pass. The old leader still answers, knows the reason, and forwards
     requests."""
     cluster = make_cluster(3, options={"storage.stall_timeout": "1s"}).formed()
@@ -197,7 +198,7 @@ def test_leader_whose_disk_hangs_hands_over(make_cluster):
 
 
 def test_leader_whose_disk_hangs_gives_way(make_cluster):
-    """D4: another node leads within stall_timeout and an election. The old leader still answers."""
+    """Another node leads within stall_timeout and an election. The old leader still answers."""
     cluster = make_cluster(3, options={"storage.stall_timeout": "500ms"}).formed()
     victim = cluster.leader()
     others = cluster.others(victim)

@@ -35,8 +35,7 @@ def assert_keys(node, acked):
 
 @pytest.mark.slow
 def test_all_disks_full(small_disks, make_cluster):
-    """D3: puts are refused with numbers, and everything else works. Free space lets puts work
-    again."""
+    """Puts are refused with numbers, and everything else works. Free space lets puts work again."""
     disks = small_disks(3)
     cluster = make_cluster(3)
     for node, disk in zip(cluster, disks):
@@ -122,6 +121,7 @@ def test_one_disk_full(small_disks, make_cluster):
         assert not [x for x in node.exits if x.status], "no node ended because of it"
 
 
+@pytest.mark.smoke
 @pytest.mark.long
 def test_the_leader_stays_if_all_disks_are_low(small_disks, make_cluster):
     """No other voter has more space, so a hand-over would not help."""

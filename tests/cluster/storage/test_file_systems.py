@@ -37,6 +37,7 @@ def assert_is_refused_as_full(node, backup):
     assert node.ok("check", "--data-dir", node.data)["ok"]
 
 
+@pytest.mark.smoke
 @on("xfs")
 def test_the_reserve_holds_after_a_copy(small_disks, make_cluster):
     disk = small_disks(1)[0]

@@ -5,9 +5,7 @@ import shutil
 import signal
 
 import pytest
-from harness import EXIT_CONFIG, EXIT_DATA, wait_until
-
-EXIT_IO = 81
+from harness import EXIT_CONFIG, EXIT_DATA, EXIT_IO, wait_until
 
 
 def log_bytes(node):
@@ -62,6 +60,7 @@ def test_second_raftd_on_a_port_is_refused(single):
         other.close()
 
 
+@pytest.mark.smoke
 def test_wrong_node_id_on_a_directory(single):
     node = single[1]
     node.ok("put", "k", "v")
@@ -133,11 +132,11 @@ def test_a_wiped_node_without_a_member_list_gets_no_hint_to_bootstrap(trio):
     assert victim.status()["state"] == "unconfigured"
 
 
-def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
-    """M8: the promises of the old data are gone, so the members refuse the node. The messages name
+def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(brisk):
+    """The promises of the old data are gone, so the members refuse the node. The messages name
     both stores and say what to do."""
-    leader = trio.leader()
-    victim, other = trio.others(leader)
+    leader = brisk.leader()
+    victim, other = brisk.others(leader)
     leader.ok("put", "k", "v")
     old = victim.status()["node"]["store_id"]
     victim.kill()
@@ -165,7 +164,7 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
     wait_until(lambda: advice(victim) in (victim.status()["reason"] or ""), 10,
                "status of the node itself says what to do")
     reason = victim.status()["reason"]
-    assert re.match(rf"(forming|joining): node \d at {re.escape(trio.address)}:\d+ refused this node: ",
+    assert re.match(rf"(forming|joining): node \d at {re.escape(brisk.address)}:\d+ refused this node: ",
                     reason), reason
     assert old in reason and new in reason and f"node {victim.id}" in reason, reason
     shown = victim.run("status").stdout.decode()
@@ -178,7 +177,7 @@ def test_a_node_that_lost_its_directory_does_not_vote_under_its_old_id(trio):
     other.kill()
     assert leader.ctl("put", "k2", "v", timeout="1500ms").code in (4, 5)
     other.start()
-    trio.settled(among=[leader, other])
+    brisk.settled(among=[leader, other])
     assert len(refusals()) <= 3, "at most one line a minute for each direction"
 
 
@@ -190,7 +189,7 @@ def write_beyond_its_state(node, value):
     before = state.read_bytes()
     node.start()
     index = node.ok("put", "last", value)["index"]
-    wait_until(lambda: node.status()["applied_index"] >= index, 10, "the entry is applied")
+    node.cluster.settled([node])
     node.stop()
     state.write_bytes(before)
     checked = node.ok("check", "--data-dir", node.data)
@@ -210,7 +209,7 @@ def damage(node, text, where=0):
 
 
 def test_corrupt_entry_is_refused_with_its_index(single):
-    """D5: a flipped bit in an entry that is stored nowhere else."""
+    """A flipped bit in an entry that is stored nowhere else."""
     node = single[1]
     for i in range(20):
         node.ok("put", f"key{i}", f"MARKER-{i:04}")

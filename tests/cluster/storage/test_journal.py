@@ -44,6 +44,7 @@ def with_learner(cluster):
 
 # ---- Offline commands ----
 
+@pytest.mark.smoke
 def test_check_counts_the_journal_and_changes_nothing(single):
     node = single[1]
     done = write(node, 10, "early")

@@ -1,4 +1,4 @@
-"""M9: a data directory is put back to an earlier state, or to one that only looks like it."""
+"""A data directory is put back to an earlier state, or to one that only looks like it."""
 import filecmp
 import re
 import shutil
@@ -70,6 +70,7 @@ def add_again(cluster, victim):
     assert victim.ok("get", "late7")["value"] == "v"
 
 
+@pytest.mark.smoke
 def test_an_older_copy_of_a_follower_is_refused(trio):
     victim = trio.others(trio.leader())[0]
     fill(trio[1], "early", 20)
@@ -100,6 +101,7 @@ def test_an_older_copy_of_a_leader_is_refused(trio):
     victim = trio[2]
     make_leader(trio, victim)
     fill(victim, "early", 20)
+    trio.settled()
     copy = copy_of(victim, "copy")
     term = victim.status()["term"]
     fill(victim, "late", 20)
@@ -136,14 +138,14 @@ def test_a_copy_from_before_the_cluster_is_refused(make_cluster):
 
 
 @pytest.mark.slow
-def test_the_only_witness_was_stopped_meanwhile(trio):
+def test_the_only_witness_was_stopped_meanwhile(brisk):
     """Only one node knows of the newer data. It is stopped while the directory is put back, with
     acknowledgements unread. The newest data are accepted afterwards."""
-    leader = trio.leader()
-    victim, other = trio.others(leader)
+    leader = brisk.leader()
+    victim, other = brisk.others(leader)
     copy = copy_of(victim, "copy")
     fill(leader, "late", 20)
-    trio.settled()
+    brisk.settled()
     other.stop()
     for _ in range(5):
         with leader.batch() as batch:
@@ -161,21 +163,21 @@ def test_the_only_witness_was_stopped_meanwhile(trio):
             assert f"node {leader.id} remembers this store" in victim.logged_since(mark)
             put_back(victim, newest)
             victim.start()
-        trio.leader(among=[leader, victim])
-        trio.settled(among=[leader, victim])
+        brisk.leader(among=[leader, victim])
+        brisk.settled(among=[leader, victim])
     assert victim.ok("get", "late19")["value"] == "v"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "kill"])
-def test_the_newest_copy_is_as_good_as_the_original(trio, end):
-    for victim in trio.nodes * 2:
-        fill(trio[1], "k", 10)
-        leader = trio.leader()
+def test_the_newest_copy_is_as_good_as_the_original(brisk, end):
+    for victim in brisk.nodes * 2:
+        fill(brisk[1], "k", 10)
+        leader = brisk.leader()
         getattr(victim, end)()
         copy = copy_of(victim, "copy")
         if victim is not leader:
             fill(leader, "meanwhile", 5)
         put_back(victim, copy)
         victim.start()
-        trio.settled()
+        brisk.settled()

@@ -84,6 +84,7 @@ def test_check_reads_the_state(make_cluster):
     assert check(node)["ok"] is True
 
 
+@pytest.mark.smoke
 def test_a_state_that_can_be_rebuilt_is_no_loss(single):
     node = single[1]
     done = write(node, 50, "a")
@@ -107,8 +108,7 @@ def test_one_survivor_of_three(make_cluster, options):
     leader = cluster.leader()
     done = write(leader, 200, "a")
     states = cluster.settled()
-    for node in cluster:
-        node.kill()
+    cluster.kill()
     survivor, lost, also = cluster.others(leader)[0], leader, cluster.others(leader)[1]
     before = check(survivor)
     would = recover(survivor, survivor.id, force=False)
@@ -163,8 +163,7 @@ def test_two_survivors_of_five(make_cluster):
     two.kill()  # it misses the writes below
     done |= write(leader, 100, "b")
     cluster.settled(cluster.others(two))
-    for node in cluster.running():
-        node.kill()
+    cluster.kill()
     assert newest([one, two])[0] is one
     assert recover(one, one.id, two.id).obj["members"] == sorted([one.id, two.id])
     one.start()
@@ -201,8 +200,7 @@ def test_a_fence_that_only_lost_nodes_know_is_not_used_again(make_cluster):
     one.stop()
     two.stop()
     lost_fence = max(fence_of_a_lock(leader) for _ in range(3))
-    for node in cluster.running():
-        node.kill()
+    cluster.kill()
     made = recover(one, one.id, two.id).obj
     states = cluster.settled([one.start(), two.start()])
     assert {s["revision"] for s in states} == {made["revision"]}
@@ -212,12 +210,12 @@ def test_a_fence_that_only_lost_nodes_know_is_not_used_again(make_cluster):
     assert fence_of_a_lock(two) == made["revision"] + 1 > lost_fence
 
 
-def test_a_survivor_with_newer_data_stops(trio):
+def test_a_survivor_with_newer_data_stops(brisk):
     """recover was run on the wrong node. The other one must not answer reads from its own data."""
-    older, newer = trio.others(trio.leader())
+    older, newer = brisk.others(brisk.leader())
     older.stop()
     write(newer, 20, "a")
-    for node in (newer, *trio.others(older, newer)):
+    for node in (newer, *brisk.others(older, newer)):
         node.stop()
     assert recover(older, older.id, newer.id).code == 0
     newer.start()
@@ -243,16 +241,16 @@ def test_recover_with_given_numbers(single):
     assert (status["revision"], status["term"]) == (put["revision"] + 1, 71)
 
 
-def test_recover_refuses_invalid_members(trio):
-    node = trio[1]
+def test_recover_refuses_invalid_members(brisk):
+    node = brisk[1]
     node.ok("put", "k", "v")
     in_use = recover(node, 1)
     assert in_use.code == 1 and "another process uses the data directory" in in_use.message
-    trio[1].ok("remove-server", 3)
-    wait_until(lambda: trio[3].status()["state"] == "removed", 15, "node 3 knows that it was removed")
-    trio[3].stop()  # so the removal is on its disk
-    trio[1].kill()
-    trio[2].kill()
+    brisk[1].ok("remove-server", 3)
+    wait_until(lambda: brisk[3].status()["state"] == "removed", 15, "node 3 knows that it was removed")
+    brisk[3].stop()  # so the removal is on its disk
+    brisk[1].kill()
+    brisk[2].kill()
     before = check(node)
     refusals = [((1, 9), 7, "node 9 is not a member; the members are 1"), ((2,), 1, "has to list node 1, too"),
                 ((1, 3), 7, "node 3 is not a member"), ((1, 1), 2, "node 1 is listed twice"),
@@ -263,23 +261,23 @@ def test_recover_refuses_invalid_members(trio):
         assert answer.code == code and words in answer.message, answer
     unforced = recover(node, 1, 2, force=False)
     assert unforced.code == 6 and "No node is removed" in unforced.message
-    removed = recover(trio[3], 3)
+    removed = recover(brisk[3], 3)
     assert removed.code == 1 and removed.error == "removed" and "was removed" in removed.message
     assert check(node) == before
-    nothing = node.ctl("recover", "--data-dir", trio.dir / "none", "--members", "1", "--force")
+    nothing = node.ctl("recover", "--data-dir", brisk.dir / "none", "--members", "1", "--force")
     assert nothing.code == 1 and "there is no raftd store here" in nothing.message
-    assert not (trio.dir / "none").exists()
-    assert reset(trio[3]).code == 0
-    unconfigured = recover(trio[3], 3)
+    assert not (brisk.dir / "none").exists()
+    assert reset(brisk[3]).code == 0
+    unconfigured = recover(brisk[3], 3)
     assert unconfigured.code == 1 and unconfigured.error == "unconfigured"
 
 
 # ---- reset ----
 
-def test_reset_needs_force_unless_removed(trio):
-    leader = trio.leader()
+def test_reset_needs_force_unless_removed(brisk):
+    leader = brisk.leader()
     leader.ok("put", "k", "v")
-    gone, kept = trio.others(leader)
+    gone, kept = brisk.others(leader)
     in_use = reset(gone, "--force")
     assert in_use.code == 1 and "another process uses the data directory" in in_use.message
     gone.stop()
@@ -291,7 +289,7 @@ def test_reset_needs_force_unless_removed(trio):
     assert snapshot(gone.data) == before
     store = check(gone)["store_id"]
     gone.start()
-    trio.settled()  # a node without a link learns of its removal from a refusal, and does not store that
+    brisk.settled()  # a node without a link learns of its removal from a refusal, and does not store that
     leader.ok("remove-server", gone.id)
     wait_until(lambda: gone.status()["state"] == "removed", 15, "the node knows that it was removed")
     gone.stop()
@@ -307,8 +305,8 @@ def test_reset_needs_force_unless_removed(trio):
     assert leader.ok("add-server", gone.id, gone.address, timeout="30s")["role"] == "voter"
     kept.stop()
     assert reset(kept, "--force").obj == {}
-    nothing = leader.ctl("reset", "--data-dir", trio.dir / "none", "--force")
-    assert nothing.code == 1 and not (trio.dir / "none").exists()
+    nothing = leader.ctl("reset", "--data-dir", brisk.dir / "none", "--force")
+    assert nothing.code == 1 and not (brisk.dir / "none").exists()
     nothing = leader.ctl("reset", "--data-dir", gone.dir, "--force")
     assert nothing.code == 1 and "there is no raftd store here" in nothing.message
     assert gone.conf.exists()
@@ -456,12 +454,11 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(single):
 
 @pytest.mark.slow
 @needs_strace
-def test_a_recover_killed_anywhere_happened_or_did_not(trio):
-    node = trio.others(trio.leader())[0]
+def test_a_recover_killed_anywhere_happened_or_did_not(brisk):
+    node = brisk.others(brisk.leader())[0]
     done = write(node, 20, "a")
-    trio.settled()
-    for each in trio:
-        each.kill()
+    brisk.settled()
+    brisk.kill()
     before = check(node)
     kept = node.dir / "kept"
     shutil.copytree(node.data, kept)

@@ -83,6 +83,7 @@ def assert_whole(cluster, data):
 def test_quorum_lost(make_cluster):
     cluster = invited(make_cluster, 5)
     done = write(cluster[1], 50, "a")
+    cluster.settled()
     for number in (3, 4, 5):
         cluster[number].kill()
     run(cluster, *blocks("Quorum lost for good"))
@@ -105,6 +106,7 @@ def test_backup_and_restore(make_cluster, is_invited):
     assert cluster[3].status()["revision"] > 1_000_000_000
 
 
+@pytest.mark.smoke
 def test_full_disk(trio):
     run(trio, *blocks("A full disk"))
 

@@ -27,24 +27,26 @@ def put_all(node, keys, value=b"v"):
     return [node.ok("put", key, "-", stdin=value)["revision"] for key in keys]
 
 
-def test_a_rolling_restart_cancels_no_quiet_watch(api_trio):
+@pytest.mark.smoke
+def test_a_rolling_restart_cancels_no_quiet_watch(api_brisk):
     """The clients of HTTP resume after their last event, as etcd's libraries do."""
-    api_trio.linked()
-    before = api_trio[1].ok("put", "q/a", "old")["revision"]
+    api_brisk.linked()
+    before = api_brisk[1].ok("put", "q/a", "old")["revision"]
+    api_brisk.settled()
     with contextlib.ExitStack() as stack:
-        watches = [stack.enter_context(KeyWatch(node, "--prefix", "q/")) for node in api_trio]
-        for node in api_trio:
+        watches = [stack.enter_context(KeyWatch(node, "--prefix", "q/")) for node in api_brisk]
+        for node in api_brisk:
             has_watches(node, 1)
-        for node in api_trio:
-            other = api_trio.others(node)[0]
+        for node in api_brisk:
+            other = api_brisk.others(node)[0]
             put_all(other, "xy")
             node.stop()
             put_all(other, "xy")
             node.start()
-            api_trio.linked()
-        last = api_trio[1].ok("put", "q/a", "new")["revision"]
+            api_brisk.linked()
+        last = api_brisk[1].ok("put", "q/a", "new")["revision"]
         assert [next(watch.events(1))["revision"] for watch in watches] == [last] * 3
-    for node in api_trio:
+    for node in api_brisk:
         fields = {"range_end": b64("q0"), "start_revision": before + 1, "prev_kv": True}
         with watching(Client(node.api), "q/", **fields) as stream:
             event = stream.next()["result"]["events"][0]
@@ -57,6 +59,7 @@ def test_quiet_watches_resume_after_an_overflow_and_restarts(make_cluster):
     cluster.linked()
     start = cluster[1].ok("put", "q/a", "old")["revision"] + 1
     put_all(cluster[1], ["lost/a", *"xxxxx"], bytes(1500))
+    cluster.settled()
     for node in cluster:
         node.restart()
         cluster.linked()
@@ -76,26 +79,28 @@ def resumes(node, key, start, end=""):
         return None if result.get("canceled") else int(result["events"][0]["kv"]["mod_revision"])
 
 
-def test_quiet_watches_outlast_the_crash_of_all_nodes(api_trio):
-    start = put_all(api_trio[1], ["svc/a"])[0] + 1
+def test_quiet_watches_outlast_the_crash_of_all_nodes(api_brisk):
+    start = put_all(api_brisk[1], ["svc/a"])[0] + 1
     for number in range(2):
-        put_all(api_trio[1], ["lost/a", "other", "other"])
-        for node in api_trio:
+        put_all(api_brisk[1], ["lost/a", "other", "other"])
+        for node in api_brisk:
             node.ok("backup", node.dir / f"backup{number}")  # it waits for a checkpoint
-        api_trio.kill()
-        api_trio.formed()
-    last, = put_all(api_trio[1], ["svc/b"])
-    for node in api_trio:
+        api_brisk.kill()
+        api_brisk.formed()
+    last, = put_all(api_brisk[1], ["svc/b"])
+    for node in api_brisk:
         assert resumes(node, "svc/", start, "svc0") == last and resumes(node, "lost/", start, "lost0") is None
 
 
 @pytest.mark.parametrize("history", ["8M", "4K"])
 def test_watches_outlast_a_snapshot(make_cluster, history):
     """A waiting Campaign watches the key of the holder, which proclaims a value."""
-    cluster = make_cluster(3, api=True, options={"storage.log_keep_entries": 1, "storage.history_bytes": history})
+    options = {**CALM, "storage.log_keep_entries": 1, "storage.history_bytes": history}
+    cluster = make_cluster(3, api=True, options=options)
     leader = cluster.formed().leader()
     node = cluster.others(leader)[0]
     start = put_all(leader, ["svc/a", "election/1"])[-1] + 1
+    cluster.settled()
     node.stop()
     proclaimed, missed, *_ = put_all(leader, ["election/1", "lost/a", *"x" * 12], bytes(1500))
     wait_until(lambda: put_all(leader, "y") and leader.status()["first_index"] > proclaimed + 5, 60, "the log is cut")

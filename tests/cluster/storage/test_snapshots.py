@@ -52,28 +52,27 @@ def test_away_for_long_and_new(make_cluster):
 
 
 @pytest.mark.slow
-def test_a_restart_after_trimming(trio):
+def test_a_restart_after_trimming(brisk):
     """On disk are only the base, the rows and the rest of the log. Membership, term and data have
     to be there."""
-    for node in trio:
+    for node in brisk:
         node.options.update(SHORT)
         node.restart()
-    before = trio.settled()[0]
-    write_until(trio[1], 3000)
-    wait_until(lambda: min(n.status()["first_index"] for n in trio) > before["last_index"], 15, "the logs are trimmed")
-    states = trio.settled()
-    trio[1].ok("put", "k", "v")
-    digest = trio.settled()[0]["digest"]["value"]
-    for node in trio:
-        node.kill()
-    for node in trio:
-        node.start()
-    after = trio.settled()
+    before = brisk.settled()[0]
+    write_until(brisk[1], 3000)
+    wait_until(lambda: min(n.status()["first_index"] for n in brisk) > before["last_index"], 15, "the logs are trimmed")
+    states = brisk.settled()
+    brisk[1].ok("put", "k", "v")
+    digest = brisk.settled()[0]["digest"]["value"]
+    brisk.kill()
+    brisk.start()
+    after = brisk.settled()
     assert {s["digest"]["value"] for s in after} == {digest}
     assert after[0]["membership"] == states[0]["membership"]
-    assert trio[2].ok("get", "k")["value"] == "v"
+    assert brisk[2].ok("get", "k")["value"] == "v"
 
 
+@pytest.mark.smoke
 def test_several_receivers_at_once(make_cluster):
     cluster = make_cluster(1, options=SHORT).formed()
     first = cluster[1]

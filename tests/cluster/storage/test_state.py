@@ -3,7 +3,8 @@ import re
 
 import pytest
 from harness import EXIT_DATA, wait_until
-from journal_file import JOURNAL, LOG
+from journal_file import JOURNAL, LOG, STATE
+from offline import damage
 
 
 def began_with(node):
@@ -14,59 +15,52 @@ def began_with(node):
 
 
 @pytest.mark.slow
-def test_a_clean_stop_leaves_nothing_to_replay(trio):
+def test_a_clean_stop_leaves_nothing_to_replay(brisk):
     for i in range(50):
-        trio[1].ok("put", f"k{i}", str(i))
-    states = trio.settled()
+        brisk[1].ok("put", f"k{i}", str(i))
+    states = brisk.settled()
     digest = states[0]["digest"]["value"]
-    for node in trio:
+    for node in brisk:
         node.stop()
-    node = trio[2].start()  # alone, it does not learn what is committed
+    node = brisk[2].start()  # alone, it does not learn what is committed
     applied, last = began_with(node)
     assert applied > 50 and applied <= last
     state = node.status()
     assert (state["applied_index"], state["commit_index"]) == (applied, applied)
     assert state["digest"]["value"] == digest and state["leader"] is None
     assert node.ok("get", "k49", "--stale")["value"] == "49"
-    trio[1].start()
-    trio[3].start()
-    assert {s["digest"]["value"] for s in trio.settled()} == {digest}
+    brisk[1].start()
+    brisk[3].start()
+    assert {s["digest"]["value"] for s in brisk.settled()} == {digest}
 
 
 @pytest.mark.slow
-def test_after_a_kill_the_log_completes_the_state(trio):
-    trio[1].ok("put", "early", "1")
+def test_after_a_kill_the_log_completes_the_state(brisk):
+    brisk[1].ok("put", "early", "1")
 
     def flushed():
-        victim = trio.others(trio.leader())[0]
+        victim = brisk.others(brisk.leader())[0]
         victim.kill()
         victim.start()
         return began_with(victim)[0] > 0
     wait_until(flushed, 20, "the state was flushed in time")
     for i in range(200):
-        trio[1].ok("put", f"late{i}", str(i))
-    digest = trio.settled()[0]["digest"]["value"]
-    for node in trio:
-        node.kill()
-    for node in trio:
-        node.start()
-    assert {s["digest"]["value"] for s in trio.settled()} == {digest}
-    assert trio[3].ok("get", "late199")["value"] == "199"
+        brisk[1].ok("put", f"late{i}", str(i))
+    digest = brisk.settled()[0]["digest"]["value"]
+    brisk.kill()
+    brisk.start()
+    assert {s["digest"]["value"] for s in brisk.settled()} == {digest}
+    assert brisk[3].ok("get", "late199")["value"] == "199"
 
 
+@pytest.mark.smoke
 def test_damaged_rows_are_rebuilt_from_the_log(trio):
     marker = "a-value-that-can-be-found-in-the-file"
     trio[1].ok("put", "k", marker)
     digest = trio.settled()[0]["digest"]["value"]
     victim = trio.others(trio.leader())[0]
     victim.stop()
-    file = victim.data / "state" / "data.mdb"
-    data = bytearray(file.read_bytes())
-    places = [m.start() for m in re.finditer(marker.encode(), data)]
-    assert places, "the row is on disk"
-    for at in places:
-        data[at] ^= 1
-    file.write_bytes(data)
+    damage(victim.data / STATE, marker.encode())
     mark = victim.log_mark()
     victim.start()
     assert "rebuilding it from the log" in victim.logged_since(mark)

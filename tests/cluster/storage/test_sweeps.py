@@ -68,6 +68,7 @@ class Kills(Rounds):
                    "each writer writes again")
 
 
+@pytest.mark.smoke
 def test_a_writer_that_starts_late_survives_the_first_kill(make_cluster, monkeypatch):
     cluster = make_cluster(1)
     cluster.formed()

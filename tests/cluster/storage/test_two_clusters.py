@@ -1,6 +1,7 @@
 """Founders that lost their data form a new cluster, while a member of the earlier one is left."""
 import shutil
 
+import pytest
 from harness import Node, wait_until
 
 
@@ -8,19 +9,20 @@ def health(node: Node) -> str:
     return node.run("health").stdout.decode()
 
 
-def test_both_clusters_report_the_conflict_until_it_ends(trio):
-    founders = list(trio)
-    survivor = trio.add_node()
-    trio.leader(among=founders).ok("add-server", survivor.id, survivor.address, timeout="30s")
+@pytest.mark.smoke
+def test_both_clusters_report_the_conflict_until_it_ends(brisk):
+    founders = list(brisk)
+    survivor = brisk.add_node()
+    brisk.leader(among=founders).ok("add-server", survivor.id, survivor.address, timeout="30s")
     survivor.ok("put", "k", "old")
-    trio.settled()
-    trio.kill()
+    brisk.settled()
+    brisk.kill()
     for node in founders:
         shutil.rmtree(node.data)
         node.log_path.unlink()  # the new cluster uses the terms again
         node.start()
-    leader = trio.leader(among=founders)
-    added = trio.add_node()
+    leader = brisk.leader(among=founders)
+    added = brisk.add_node()
     leader.ok("add-server", added.id, added.address, timeout="30s")
     survivor.log_path.unlink()
     survivor.start()
@@ -37,7 +39,7 @@ def test_both_clusters_report_the_conflict_until_it_ends(trio):
     assert done.returncode == 0, done.stderr
     survivor.start()
     wait_until(lambda: survivor.ctl("get", "k").code == 0, 15, "the survivor serves its data")
-    for node in trio:
+    for node in brisk:
         wait_until(lambda: "two clusters" not in health(node), 15, f"the report of node {node.id} ends")
     survivor.stop()
     survivor.log_path.unlink()
