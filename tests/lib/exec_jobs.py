@@ -21,8 +21,8 @@ LOST, WAITED, FAILED, NOT_RUNNABLE, NOT_FOUND = 75, 124, 125, 126, 127
 
 def claims_expire(timeout_s=harness.ELECTION_TIMEOUT_S):
     """Wait until all earlier claims have expired. The answer to `status` is a claim, too, and is
-    never released early."""
-    end = time.monotonic() + timeout_s * SLOWDOWN
+    never released early. `timeout_s` is the election timeout of the cluster."""
+    end = time.monotonic() + timeout_s
     wait_until(lambda: time.monotonic() > end, timeout_s + 5, "earlier claims have expired")
 
 
@@ -177,6 +177,12 @@ class Exec:
                 os.kill(pid, signal.SIGKILL)
             except ProcessLookupError:
                 pass
+
+
+def processes(job):
+    """Of raftctl, its helpers, and all that they have started."""
+    commands, helpers = Scanner({job.mark}).scan()
+    return [command.pid for command in commands] + helpers
 
 
 def run(node, *command, options=(), **rest):

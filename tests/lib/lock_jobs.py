@@ -27,5 +27,10 @@ def finish(job):
     assert job.wait() == 128 + signal.SIGTERM, job.err
 
 
+def until_file(path):
+    """A line for sh that waits until this file exists."""
+    return f"until [ -e {path} ]; do sleep 0.02; done"
+
+
 def leases(node):
     return [each["lease"] for each in node.ok("leases")["leases"]]

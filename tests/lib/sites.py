@@ -5,7 +5,7 @@ import subprocess
 import time
 
 import pytest
-from exec_jobs import Exec, Scanner
+from exec_jobs import Exec
 from harness import RAFTCTL, SLOWDOWN, enter_network, new_network, wait_until
 from lan import AddressEvents, Host, make_bridge
 from shaped import can_make_namespaces
@@ -24,12 +24,6 @@ def stays_true(predicate, seconds, what):
         assert predicate(), f"no longer true: {what}"
         return time.monotonic() > end
     wait_until(is_over, seconds + 10, what)
-
-
-def processes(job):
-    """Of raftctl, its helpers, and all that they have started."""
-    commands, helpers = Scanner({job.mark}).scan()
-    return [command.pid for command in commands] + helpers
 
 
 class Site(contextlib.ExitStack):

@@ -97,9 +97,9 @@ def let_raftd_look(node, new_group):
     until_revoked(node, last)
 
 
-def test_the_end_of_a_group_moves_its_lock(trio, new_group):
-    leader = trio.leader()
-    node = trio.others(leader)[0]
+def test_the_end_of_a_group_moves_its_lock(brisk, new_group):
+    leader = brisk.leader()
+    node = brisk.others(leader)[0]
     holder, waiter, third, fourth = (named(node, new_group(), "db") for _ in range(4))
     waiter.group.kill()
     until_revoked(node, waiter)
@@ -113,16 +113,17 @@ def test_the_end_of_a_group_moves_its_lock(trio, new_group):
     assert "\nraftd_cgroup_revocations_total 2\n" in node.get("/metrics").text
 
     node.restart()
-    trio.leader()
+    brisk.settled()
     third.step()
     third.step()
-    (leader if trio.leader() is node else trio.leader()).kill()
+    (leader if brisk.leader() is node else brisk.leader()).kill()
     third.group.kill()
     wait_until(lambda: node.ctl("holder", "db").obj.get("lease") == f"{fourth.lease:x}", 30, "the lock has moved")
     assert exists(node, restarted.lease)
-    trio.kill()
+    brisk.kill()
 
 
+@pytest.mark.smoke
 def test_a_unit_with_raftctl_lock_is_killed(single, new_group):
     node, unit = single[1], new_group()
     with subprocess.Popen(unit.command(*node.command("lock", "--ttl", "1h", "db", "--", "sleep", HOUR_S))):

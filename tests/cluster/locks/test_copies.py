@@ -66,6 +66,7 @@ def test_patience_is_only_for_the_same_host(tmp_path: pathlib.Path, host: int, v
         assert run(copies, host, 8) == violations
 
 
+@pytest.mark.smoke
 def test_lock_rounds_finds_a_copy_under_another_lock(make_cluster: Callable[[int], Cluster]) -> None:
     cluster = make_cluster(1).formed()
     application = lock_rounds.Application(cluster, "mail", seed=1)

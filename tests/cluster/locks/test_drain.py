@@ -6,9 +6,9 @@ import pytest
 from api_v1 import send
 from exec_jobs import Exec
 from gateway import Client
-from harness import BUILD, CALM, RAFTCTL, as_nobody, wait_until
+from harness import BUILD, CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
 from inject import Attached
-from lock_jobs import LONG, holding, waiting
+from lock_jobs import LONG, holding, until_file, waiting
 from needs import needs_strace
 from offline import recover, reset, restored
 from releases import VERSIONS, change_to, make_old, second_version, with_each
@@ -37,10 +37,6 @@ def is_drained(node):
 
 def once(node, *command, program=RAFTCTL):
     return [program, "-s", node.sock, "once", "job", "--every", "1000h", "--", *command]
-
-
-def until_file(path):
-    return f"until [ -e {path} ]; do sleep 0.02; done"
 
 
 # ---- The flag ----
@@ -132,6 +128,7 @@ def test_all_holders_stop_at_the_same_time_and_the_lines_are_left(pair, start, t
     assert {lock["member"] for lock in a.ok("locks")["locks"]} == {2}
 
 
+@pytest.mark.smoke
 def test_a_lock_without_a_standby_needs_force(pair, start):
     a, b = pair
     holders = {name: holding(start(a, name=name)) for name in ("alone", "beside", "fine", b"\xff")}
@@ -213,11 +210,12 @@ def test_other_clients_are_named_on_each_page(api_node):
 # ---- Jobs ----
 
 def test_a_running_job_ends_and_the_next_is_left_to_the_others(pair, tmp_path):
-    a, b = pair
+    a = pair[0]
+    timeout = f"{500 * SLOWDOWN:.0f}ms"  # each request of drain has to be answered in this time, too
     with subprocess.Popen(once(a, "sh", "-c", until_file(tmp_path / "end"))) as job:
         try:
             wait_until(lambda: a.ctl("once", "job").obj.get("state") == "running", 30, "the job runs")
-            assert drain(a, timeout="500ms") == drain(a, "--force", timeout="500ms") == (5, {"job": "job"})
+            assert drain(a, timeout=timeout) == drain(a, "--force", timeout=timeout) == (5, {"job": "job"})
         finally:
             (tmp_path / "end").touch()
         assert drain(a)[0] == 0 and job.wait() == 0

@@ -6,6 +6,7 @@ from harness import CALM, wait_until
 from lock_jobs import holding, waiting
 
 
+@pytest.mark.smoke
 def test_the_holder_has_its_grace_and_ends_before_the_next_one(node, start):
     stops_slowly = f"trap 'sleep 0.5; touch {node.dir}/stopped; exit' TERM; touch {node.dir}/runs; sleep 1d & wait"
     first = holding(start(node, command=("sh", "-c", stops_slowly)))

@@ -9,11 +9,13 @@ import time
 
 import pytest
 from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Exec, Scanner, comm, give_up, run
-from harness import SLOWDOWN, process_state, wait_until
+from harness import CALM, SLOWDOWN, process_state, wait_until
 
 T_S = 3  # raft.election_timeout: the load of the machine does not end a lease early
 CLAIM_S = 0.8 * T_S  # a claim ends at most this long after its last renewal
-SLACK_S = 0.4  # time to end processes; the sum is less than T_S, so they are gone before there is a new leader
+# The time to end processes. Without a slowdown the sum is less than T_S, so they are gone before there is a new leader.
+SLACK_S = 0.4 * SLOWDOWN
+NO_HURRY = ("--grace", "1h")
 
 GROUP = ("sh", "-c", "sleep 1d & sleep 1d")
 SCATTERED = ("sh", "-c", "setsid sleep 1d & trap '' TERM; setsid sh -c '(sleep 1d &) ; sleep 1d' & sleep 1d")
@@ -23,6 +25,7 @@ EACH = pytest.mark.parametrize("command, count", [(GROUP, 3), (STUBBORN, 3), (SC
 
 @pytest.fixture
 def trio(make_cluster):
+    """Three nodes whose claims last CLAIM_S, in each build."""
     return make_cluster(3, options={"raft.election_timeout": f"{T_S}s"}).formed()
 
 
@@ -30,6 +33,12 @@ def trio(make_cluster):
 def single(make_cluster):
     """One node with a lease that is longer than any pause of a busy machine."""
     return make_cluster(1, options={"raft.election_timeout": "5s"}).formed()
+
+
+@pytest.fixture
+def lasting(make_cluster):
+    """A node whose claims last four minutes. With NO_HURRY, no deadline ends a command while a test waits."""
+    return make_cluster(1, options={"raft.election_timeout": "300s"}).formed()[1]
 
 
 def gone_in(job, seconds):
@@ -91,7 +100,7 @@ def test_the_command_gets_its_arguments_unchanged(single):
 
 def test_input_and_output_pass_through(single):
     with Exec(single[1], "cat", stdin=subprocess.PIPE, stdout=subprocess.PIPE) as job:
-        out, _ = job.process.communicate(b"x" * (1 << 20), timeout=20)
+        out, _ = job.process.communicate(b"x" * (1 << 20), timeout=20 * SLOWDOWN)
         assert out == b"x" * (1 << 20) and job.wait() == 0
 
 
@@ -109,6 +118,7 @@ def test_a_reader_of_its_output_sees_the_end(single):
 
 # ---- Waiting ----
 
+@pytest.mark.smoke
 def test_only_the_leader_runs_it(trio):
     leader = trio.leader()
     jobs = {node.id: Exec(node, *GROUP) for node in trio}
@@ -133,7 +143,7 @@ def test_waits_until_the_timeout(trio):
 
 
 def test_waits_for_raftd(make_cluster):
-    cluster = make_cluster(1)
+    cluster = make_cluster(1, options=CALM)
     node = cluster[1]
     status, _, err = run(node, "true", options=["--wait-timeout", "300ms"])
     assert status == FAILED and err.count("waiting for raftd") == 1 and "the socket does not exist" in err
@@ -220,12 +230,13 @@ def test_a_hand_over(trio):
 def test_the_command_can_stop_cleanly(trio):
     """The command gets SIGTERM first. Its own exit status does not matter then."""
     leader = trio.leader()
-    with Exec(leader, "sh", "-c", "trap 'echo bye; exit 0' TERM; while :; do sleep 0.01; done") as job:
-        job.running()
+    with Exec(leader, "sh", "-c", "trap 'echo bye; exit 0' TERM; echo ready; while :; do sleep 0.01; done") as job:
+        wait_until(lambda: job.out == "ready\n", 10, "the trap is set")
         trio[1].ok("step-down")
-        assert job.wait() == LOST and job.out == "bye\n"
+        assert job.wait() == LOST and job.out == "ready\nbye\n"
 
 
+@pytest.mark.measures
 def test_the_grace_is_short_where_the_lease_allows_more(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "10s"}).formed()
     leader = cluster.leader()
@@ -236,6 +247,7 @@ def test_the_grace_is_short_where_the_lease_allows_more(make_cluster):
         assert job.wait() == LOST and "sh was killed within" in job.err
 
 
+@pytest.mark.measures
 @EACH
 def test_raftd_is_killed(trio, command, count):
     leader = trio.leader()
@@ -246,6 +258,7 @@ def test_raftd_is_killed(trio, command, count):
         assert job.wait() == LOST and "closed the connection" in job.err
 
 
+@pytest.mark.measures
 @EACH
 def test_raftd_is_silent(trio, command, count):
     leader = trio.leader()
@@ -264,6 +277,7 @@ def test_raftd_is_stopped(trio):
         assert job.wait() == LOST
 
 
+@pytest.mark.measures
 def test_the_others_are_silent(trio):
     leader = trio.leader()
     with Exec(leader, *STUBBORN) as job:
@@ -277,13 +291,14 @@ def test_the_others_are_silent(trio):
 # ---- raftctl and its guardian ----
 
 @EACH
-def test_raftctl_is_killed(single, command, count):
-    with Exec(single[1], *command) as job:
+def test_raftctl_is_killed(lasting, command, count):
+    with Exec(lasting, *command, options=NO_HURRY) as job:
         job.running(count)
         job.signal(signal.SIGKILL)
-        gone_in(job, 0)
+        job.gone()
 
 
+@pytest.mark.measures
 @EACH
 def test_raftctl_is_stopped(trio, command, count):
     with Exec(trio.leader(), *command) as job:
@@ -295,14 +310,15 @@ def test_raftctl_is_stopped(trio, command, count):
 
 
 @EACH
-def test_the_guardian_is_killed(single, command, count):
-    with Exec(single[1], *command) as job:
+def test_the_guardian_is_killed(lasting, command, count):
+    with Exec(lasting, *command, options=NO_HURRY) as job:
         job.running(count)
         os.kill(job.guardian, signal.SIGKILL)
-        gone_in(job, 0)
+        job.gone()
         assert job.wait() == LOST and "guardian of sh was killed" in job.err
 
 
+@pytest.mark.measures
 @EACH
 def test_the_guardian_is_stopped(trio, command, count):
     """raftctl ends the command then."""
@@ -315,12 +331,12 @@ def test_the_guardian_is_stopped(trio, command, count):
         assert job.wait() == LOST and "sh was killed" in job.err
 
 
-def test_a_stopped_guardian_notices_the_end_of_raftctl(single):
-    with Exec(single[1], *SCATTERED) as job:
+def test_a_stopped_guardian_notices_the_end_of_raftctl(lasting):
+    with Exec(lasting, *SCATTERED, options=NO_HURRY) as job:
         job.running(5)
         os.kill(job.guardian, signal.SIGSTOP)
         job.signal(signal.SIGKILL)
-        job.gone(2)
+        job.gone()
 
 
 def test_earlier_children_keep_running(single):
@@ -356,6 +372,7 @@ def test_the_whole_group_gets_signals(single):
 def test_the_command_is_stopped_and_continues(single):
     with Exec(single[1], *GROUP) as job:
         pids = [c.pid for c in job.running(3)]
+        wait_until(lambda: [comm(pid) for pid in pids].count("sleep") == 2, 10, "sh no longer waits in vfork()")
         job.signal(signal.SIGTSTP)
         wait_until(lambda: all(process_state(pid) == "T" for pid in pids), 5, "all are stopped")
         time.sleep(1)  # raftctl still runs
@@ -396,5 +413,4 @@ def test_leftovers_may_take_their_grace_while_it_leads(single):
 
 
 def test_no_process_of_these_tests_is_left():
-    commands, others = Scanner(Exec.marks).scan()
-    assert not commands and not others
+    wait_until(lambda: not any(Scanner(Exec.marks).scan()), 10, "the processes that were killed have ended")

@@ -121,17 +121,17 @@ def test_tells_the_start_and_each_change(make_cluster, follow):
         assert one.end() == 0 and one.said() == "", node.id
 
 
-def test_newest_state_wins(trio, follow):
+def test_newest_state_wins(brisk, follow):
     """Several states pass while a hook runs. The next run gets the newest one."""
-    leader = trio.leader()
+    leader = brisk.leader()
     one = follow(leader, "--hook-timeout", "10m")
     one.hook(before='if mkdir first 2>/dev/null; then while ! [ -e go ]; do sleep 0.02; done; fi')
     one.start()
     wait_until((one.dir / "first").exists, 10, "the first run has begun")
     for _ in range(2):  # leadership moves away and back
-        trio.leader().ok("step-down")
-        trio.leader().ok("transfer", leader.id)
-    trio.leader()
+        brisk.leader().ok("step-down")
+        brisk.leader().ok("transfer", leader.id)
+    brisk.leader()
     wait_until(lambda: leader.status()["is_leader"], 10, "it leads again")
     fence = leader.status()["fence"]
     assert not one.runs()
@@ -162,14 +162,14 @@ def test_hook_that_fails_runs_again(trio, follow):
     wait_until(lambda: len(one.runs()) >= 2, 10, "the hook runs again for the same state")
     assert {r["EVENT"] for r in one.runs()} == {"start"} and all(leads(r) for r in one.runs())
     assert ": exit status 3; again in 1.0s" in one.said()
-    leader.ok("step-down")
+    newest = str(leader.ok("step-down")["to"])
     one.until(lambda r: not leads(r), "the hook runs at once after a change")
     (one.dir / "good").touch()
-    newest = str(trio.leader().id)
     one.until(lambda r: r["LEADER_ID"] == newest, "the hook gets the new leader")
     assert one.end() == 0
 
 
+@pytest.mark.smoke
 def test_directory(trio, follow):
     leader = trio.leader()
     one = follow(leader)
@@ -181,8 +181,7 @@ def test_directory(trio, follow):
     assert [r["hook"] for r in one.runs()] == ["10-a.sh", "20-b", "B"]
     one.hook("d/15-new")
     (one.dir / "d" / "B").unlink()
-    leader.ok("step-down")
-    newest = str(trio.leader().id)
+    newest = str(leader.ok("step-down")["to"])
     one.until(lambda r: r["LEADER_ID"] == newest and r["hook"] == "20-b", "all hooks get the new leader")
     later = [r["hook"] for r in one.runs()][3:]
     assert later == ["10-a.sh", "15-new", "20-b"] * (len(later) // 3)
@@ -216,8 +215,9 @@ def test_raftd_restarts(trio, follow):
     one.hook()
     one.start(options=())
     first = one.until(lambda r: r["LEADER_ID"] != "", "the hook runs at the start")
-    node.restart()
+    node.stop()
     gone = one.until(lambda r: r["STATE"] == "unreachable", "raftd is gone")
+    node.start()
     assert gone["EVENT"] == "change" and not leads(gone) and gone["LEADER_ID"] == gone["FENCE"] == ""
     assert gone["TERM"] == first["TERM"] and gone["told"]["leader"] is None
     assert gone["told"]["reason"] and gone["told"]["is_leader"] is False
@@ -228,9 +228,9 @@ def test_raftd_restarts(trio, follow):
 
 
 @pytest.mark.parametrize("how", ["kill", "pause"])
-def test_leader_that_is_gone(trio, follow, how):
+def test_leader_that_is_gone(brisk, follow, how):
     """If raftd is killed or hangs, the hooks learn that the node no longer leads."""
-    leader = trio.leader()
+    leader = brisk.leader()
     one = follow(leader)
     one.hook()
     one.start()
@@ -271,6 +271,7 @@ def test_signal_waits_for_the_hook(single, follow):
     assert one.said() == ""
 
 
+@pytest.mark.measures
 def test_second_signal_ends_the_hook(single, follow):
     one = follow(single[1])
     one.hook(before="echo $$ > pid; touch begun; exec sleep 60")
@@ -278,7 +279,7 @@ def test_second_signal_ends_the_hook(single, follow):
     wait_until((one.dir / "begun").exists, 10, "the hook runs")
     one.process.send_signal(signal.SIGTERM)
     wait_until(lambda: not signal_is_pending(one.process.pid), 5, "raftctl has read the signal")
-    assert one.end(signal.SIGTERM, 4) == 0
+    assert one.end(signal.SIGTERM, 4) == 0  # the first signal alone ends the hook after 5 s
     assert "took too long, ended after" in one.said() and "again in" not in one.said()
     assert not os.path.exists(f"/proc/{(one.dir / 'pid').read_text().strip()}")
 

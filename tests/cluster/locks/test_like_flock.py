@@ -168,6 +168,7 @@ def test_a_hang_up_ends_the_command(place, tool, line):
 
 # ---- What the lock adds ----
 
+@pytest.mark.smoke
 def test_each_signal_arrives_once(place):
     """SIGWINCH takes the way of a second copy, and so arrives after it."""
     with place.terminal("sh", "-c", "exec $L ./signals") as terminal:

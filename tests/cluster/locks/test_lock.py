@@ -212,6 +212,7 @@ def test_a_contestant_whose_lease_is_gone_enters_again(node, start):
     assert holding(second).fence > third.fence
 
 
+@pytest.mark.smoke
 def test_writes_under_a_lock(node, start):
     first, second = holding(start(node)), waiting(start(node))
     lease = node.ok("holder", "m")["lease"]
@@ -346,16 +347,16 @@ def test_a_key_that_lost_its_lease_has_lost_its_place(api_node):
 # ---- Three nodes ----
 
 @pytest.mark.slow
-def test_holder_and_line_outlast_restarts_and_elections(trio, start):
-    line = [holding(start(trio[1])), *(waiting(start(trio[i])) for i in (3, 1, 2))]
+def test_holder_and_line_outlast_restarts_and_elections(brisk, start):
+    line = [holding(start(brisk[1])), *(waiting(start(brisk[i])) for i in (3, 1, 2))]
     before = line[0].commands()
-    with Conversation(trio[2], ["holder", "m", "--watch"], "60s") as watch:
+    with Conversation(brisk[2], ["holder", "m", "--watch"], "60s") as watch:
         assert watch.line(30)["fence"] == line[0].fence
-        for node in trio:
+        for node in brisk:
             node.restart()
-            trio.settled()
-        trio.kill()
-        trio.formed()
+            brisk.settled()
+        brisk.kill()
+        brisk.formed()
         assert line[0].commands() == before
         while line:
             finish(line.pop(0))
@@ -363,26 +364,26 @@ def test_holder_and_line_outlast_restarts_and_elections(trio, start):
             assert not any(job.commands() for job in line[1:])
 
 
-def test_the_guardian_outlasts_a_restart_and_an_election(trio, start):
-    first, second = holding(start(trio[1])), waiting(start(trio[2]))
-    trio.kill()
+def test_the_guardian_outlasts_a_restart_and_an_election(brisk, start):
+    first, second = holding(start(brisk[1])), waiting(start(brisk[2]))
+    brisk.kill()
     first.signal(signal.SIGKILL)
     first.gone()
-    trio.formed()
+    brisk.formed()
     holding(second)
 
 
-def test_without_a_quorum_the_command_ends_and_the_next_one_waits(trio, start):
-    first = holding(start(trio[1], "--ttl", f"{2 * lock_rounds.TTL_S:g}s"))
-    trio[2].kill()
-    trio[3].kill()
-    second = start(trio[1])
+def test_without_a_quorum_the_command_ends_and_the_next_one_waits(brisk, start):
+    first = holding(start(brisk[1], "--ttl", f"{2 * lock_rounds.TTL_S:g}s"))
+    brisk[2].kill()
+    brisk[3].kill()
+    second = start(brisk[1])
     second.said("waiting for raftd", 30)
     assert first.wait(30) == LOST and not first.commands() and not second.commands()
-    assert trio[1].ctl("holder", "m", timeout="200ms").code in (4, 5)
+    assert brisk[1].ctl("holder", "m", timeout="200ms").code in (4, 5)
     for lock in ("m", None):
-        assert run_exec(trio[1], "true", options=("--wait-timeout", "200ms"), lock=lock)[0] == FAILED
-    trio[2].start()
+        assert run_exec(brisk[1], "true", options=("--wait-timeout", "200ms"), lock=lock)[0] == FAILED
+    brisk[2].start()
     assert holding(second).fence > first.fence
 
 

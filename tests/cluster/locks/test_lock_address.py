@@ -68,7 +68,9 @@ def test_raftd_waits_for_the_kernel_after_a_kill_of_all(group, lan):
     assert lan.stays(V4) == [lan.a, lan.b]
 
 
+@pytest.mark.measures
 def test_a_frozen_holder_loses_it_in_time_and_for_good(group, lan):
+    """With a slowdown, raftd raises the TTL, and the address has more time to end."""
     first, second = lan.pair(V6, *SHORT, prefix=group.command())
     group.freeze()
     holding(second)
@@ -125,6 +127,7 @@ def test_it_outlasts_raftd_and_comes_back_but_needs_a_carrier(lan):
     assert lan.stays(V4) == [lan.a, lan.a, lan.b]
 
 
+@pytest.mark.smoke
 def test_in_a_subnet_of_its_own(lan):
     jobs = [holding(lan.lock(lan.a, each, "--interface", "eth1", name=each[:2]))
             for each in ("10.8.0.1/24", "fd08::1/64")]

@@ -3,7 +3,7 @@ import os
 import signal
 
 import pytest
-from exec_jobs import FAILED, LOST, Exec, Scanner, comm
+from exec_jobs import FAILED, LOST, Exec, comm, processes
 from harness import wait_until
 from lock_jobs import LONG, holding, leases, run, waiting
 
@@ -12,15 +12,11 @@ AT_ONCE = ("--check-start", "0", "--check-failures", "1")
 HANGS = "setsid sleep 1d & sleep 1d & wait"  # three processes; one has left the group
 
 
-def processes(job):
-    commands, helpers = Scanner({job.mark}).scan()
-    return [command.pid for command in commands] + helpers
-
-
 def checker(job):
     return next(pid for pid in processes(job) if comm(pid) == "exec-check")
 
 
+@pytest.mark.smoke
 def test_a_failing_check_moves_the_lock(node, start, tmp_path):
     sick, log = tmp_path / "sick", tmp_path / "log"
     script = (f"test -e {sick} && fail=7; echo $RAFTD_LOCK $RAFTD_FENCE $RAFTD_COMMAND_PID >> {log}; cat; "

@@ -2,6 +2,7 @@
 import signal
 import subprocess
 
+import pytest
 from harness import CALM, wait_until
 from lock_jobs import finish, holding, run, waiting
 from viewing import DOUBTFUL, PROVEN, SERVICE, STARTS, STUCK, contend, noted
@@ -23,6 +24,7 @@ def lines(node):
     return [line for line in node.log_text().splitlines() if " lock=m " in line and "cause=" in line]
 
 
+@pytest.mark.smoke
 def test_all_members_agree_on_a_service_that_loses_its_holders(make_cluster, start):
     cluster = make_cluster(3, options=CALM).formed()
     first = holding(start(cluster[1]))
@@ -86,7 +88,7 @@ def test_the_hosts_of_a_service(make_cluster):
 def test_remove_server_names_the_locks_of_the_member(make_cluster, start):
     cluster = make_cluster(3, options=CALM).formed()
     holding(start(cluster[3]))
-    shown(cluster[1], 1)
+    cluster.settled()
     done = cluster[1].run("remove-server", 2, text=True)
     assert done.returncode == 0 and "locks" not in done.stderr
     done = cluster[3].run("remove-server", 3, text=True)
@@ -141,7 +143,7 @@ def test_a_snapshot(make_cluster):
     leader = cluster.leader()
     absent = cluster.others(leader)[0]
     first, _ = contend(leader, "m", "first"), contend(leader, "m", "second")
-    shown(absent, 1)
+    cluster.settled()
     absent.stop()
     leader.ok("remove-lease", first)
 

@@ -4,10 +4,11 @@ import os
 import pathlib
 import signal
 
-from exec_jobs import FAILED, comm
+import pytest
+from exec_jobs import FAILED, comm, processes
 from harness import wait_until
 from lan import INDEXES, ip
-from sites import ADDRESS, QUICK, V4, V6, processes, stays_true
+from sites import ADDRESS, QUICK, V4, V6, stays_true
 
 OTHER = "10.1.0.100"
 ALL = (V4, V6, OTHER)
@@ -29,7 +30,8 @@ def test_all_addresses_move_together(site):
     options = {number: with_three_addresses(site, number) for number in (1, 2)}
     first, second = (site.enter(number, *options[number]) for number in (1, 2))
     until_all_on(site, 1)
-    assert f"holding {OTHER}/24 on back" in first.err and "other addresses" not in second.err
+    first.said(f"holding {OTHER}/24 on back")
+    assert "other addresses" not in second.err
     site.node.ok("step-down", "--lock", "m")
     until_all_on(site, 2)
     site.until_line(2, 1)
@@ -101,6 +103,7 @@ def test_notify_gets_each_role_in_order(site):
     wait_until(lambda: not processes(job), 10, "nothing is left")
 
 
+@pytest.mark.smoke
 def test_master_and_backup_enclose_the_address(site):
     log = Log(site)
     job = site.enter(1, *ADDRESS, "--notify", f"echo $3 $(ip address | grep -c {V4}/) >> {log.path}; exit 3")

@@ -75,6 +75,7 @@ def test_the_kernel_silences_the_address_of_a_holder_without_processes(group, la
     group.freeze(False)
 
 
+@pytest.mark.smoke
 def test_it_moves_and_leaves_no_filter(lan):
     first, second = lan.pair(V4, *BOTH)
     assert (filters(lan.a), filters(lan.b)) == (2, 0)
@@ -100,7 +101,9 @@ def test_the_filter_returns_covers_new_interfaces_and_keeps_those_of_others(lan)
     assert filters(lan.a) == filters(lan.a, "new") == 0 and "bytecode" in tc(lan.a, "filter show dev eth1 egress")
 
 
+@pytest.mark.measures
 def test_the_next_holder_on_the_same_host_waits_for_the_kernel(group, lan):
+    """With a slowdown, the TTL is so long that the address ends before it."""
     holding(lan.lock(lan.a, V4, *SHORT, prefix=group.command()))
     second = waiting(lan.lock(lan.a, V4, *SHORT))
     echo(lan, lan.a, V4)

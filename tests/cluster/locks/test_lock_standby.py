@@ -3,14 +3,14 @@ import signal
 import time
 
 import pytest
-from exec_jobs import FAILED, LOST
-from harness import SLOWDOWN, wait_until
-from sites import ADDRESS, LAST_RESORT, PORT, QUICK, V4, Site, checked, processes, refusal, stays_true
+from exec_jobs import FAILED, LOST, processes
+from harness import CALM, SLOWDOWN, wait_until
+from sites import ADDRESS, LAST_RESORT, PORT, QUICK, V4, Site, checked, refusal, stays_true
 
 
 @pytest.fixture(name="members")
 def _members(make_cluster):
-    with Site(make_cluster(3, options={"raft.shutdown_transfer_timeout": "100ms"}).formed()) as site:
+    with Site(make_cluster(3, options=CALM).formed()) as site:
         yield site
 
 
@@ -33,6 +33,9 @@ def test_a_broken_standby_is_passed(site, event):
 
 
 def test_a_move_refuses_an_unfit_host_and_says_why(members):
+    def unready():
+        return {host["member"]: host["state"] for host in members.node.ok("locks")["locks"][0].get("unready", [])}
+
     members.set_broken(2)
     members.set_broken(3)
     checked(members, 1)
@@ -40,6 +43,7 @@ def test_a_move_refuses_an_unfit_host_and_says_why(members):
     members.start(3, *ADDRESS, "--ready", members.script(3))
     reason = 'The one on n3 is outside the line: --ready fails: exit status 1, "no web server"'
     wait_until(lambda: reason in refusal(members, "transfer", "n3"), 30, "raftd knows the reason")
+    wait_until(lambda: unready().get(2) == "unfit", 30, "raftd has stored the note, which it does after its answer")
     for words in (["step-down"], ["transfer", "n2"]):
         assert "on n2) fails its check, so the holder keeps the lock" in refusal(members, *words)
     members.set_broken(2, False)
@@ -47,6 +51,7 @@ def test_a_move_refuses_an_unfit_host_and_says_why(members):
     assert reason in refusal(members, "step-down") and members.stays() == [1, 2]
 
 
+@pytest.mark.smoke
 def test_a_last_resort_holds_until_another_host_passes(site):
     site.set_broken(1)
     site.set_broken(2)

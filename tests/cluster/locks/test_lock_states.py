@@ -1,4 +1,5 @@
 """What `locks`, the metrics and systemd show of real contestants. test_lock_history.py has the rarer notes."""
+import pytest
 from address_hosts import V4
 from harness import CALM, wait_until
 from lock_jobs import LONG, holding, waiting
@@ -33,6 +34,7 @@ def test_a_service_whose_standby_is_out_and_then_drained(make_cluster, start, tm
     shows(two, "NO STANDBY", "m: n2 is drained")
 
 
+@pytest.mark.smoke
 def test_a_holder_is_starting_until_its_check_has_passed(single, start, tmp_path):
     node = single[1]
     check = f"test -e {tmp_path}/works || {{ touch {tmp_path}/failed; false; }}"

@@ -22,6 +22,7 @@ def pair(hosts, *options):
     return first, second
 
 
+@pytest.mark.smoke
 def test_units_start_in_order_stop_in_reverse_and_raftctl_returns_to_the_line(hosts):
     a, b = hosts
     pair(hosts, "--ttl", "1h")
@@ -37,10 +38,11 @@ def test_a_copy_without_the_lock_is_stopped_and_a_later_one_is_killed(hosts):
     a, b = hosts
     earlier = b.start_stray()
     _, second = pair(hosts, "--ttl", "1h")
-    assert earlier.wait(0) == -signal.SIGTERM
+    assert not b.runs() and earlier.wait(30) == -signal.SIGTERM
     (b.dir / "deaf").touch()
     assert b.start_stray().wait(30) == -signal.SIGKILL
-    assert "db.service has started although this host does not hold the lock" in second.err and a.runs()
+    second.said("db.service has started although this host does not hold the lock")
+    assert a.runs()
 
 
 def test_the_guardian_kills_while_raftctl_is_frozen(hosts):

@@ -3,8 +3,9 @@ import os
 import subprocess
 import time
 
+import pytest
 from exec_jobs import LOST
-from harness import SLOWDOWN, wait_until
+from harness import CALM, SLOWDOWN, wait_until
 from lock_jobs import LONG, holding, leases, waiting
 
 SHORT = ("--ttl", "3s", "--grace", "1h")
@@ -43,6 +44,7 @@ def test_without_renewals_the_grace_ends_before_the_lease(make_cluster, start, t
     assert first.wait() == LOST and "sh was killed" in first.err
 
 
+@pytest.mark.smoke
 def test_a_step_down_waits_for_the_first_check(node, start, tmp_path):
     first = holding(start(node))
     waiting(start(node, *LONG, "--check-interval", "20ms", "--check-start", "1h",
@@ -57,7 +59,7 @@ def test_a_step_down_waits_for_the_first_check(node, start, tmp_path):
 
 
 def test_a_contestant_that_is_passed_enters_again(make_cluster, start):
-    cluster = make_cluster(2).formed()
+    cluster = make_cluster(2, options=CALM).formed()
     first, passed, chosen = holding(start(cluster[1])), waiting(start(cluster[1])), waiting(start(cluster[2]))
     cluster[1].ok("transfer", "2", "--lock", "m")
     assert first.wait() == LOST and holding(chosen) and not passed.commands()

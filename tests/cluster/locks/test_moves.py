@@ -4,11 +4,12 @@ import signal
 import pytest
 from exec_jobs import LOST
 from gateway import Client, b64
-from harness import BUILD, CALM, RAFTCTL, wait_until
+from harness import BUILD, CALM, RAFTCTL, SLOWDOWN, wait_until
 from lock_jobs import holding, waiting
 from releases import change_to, make_old, second_version
 
 
+@pytest.mark.smoke
 def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_cluster, start):
     a, b, c = make_cluster(3, options=CALM).formed().nodes
     log = a.dir / "starts"
@@ -38,7 +39,7 @@ def test_a_release_passes_a_contestant_that_has_lost_its_raftd(make_cluster, sta
     cluster[1].ok("transfer", nodes[leader].id, timeout="30s")
     first, second = holding(start(nodes["holder"])), waiting(start(nodes["next"]))
     third = waiting(start(nodes["third"]))
-    wait_until(lambda: nodes["holder"].ok("locks")["locks"][0]["waiting"] == 2, 10, "raftd knows of the line")
+    cluster.settled()
     nodes["next"].kill()
     wait_until(lambda: not nodes["holder"].status()["members"][1]["connected"], 10, "raftd knows of the loss")
     first.signal(signal.SIGTERM)
@@ -56,7 +57,7 @@ def test_a_move_says_what_it_waits_for_and_what_went_wrong(node, start):
     assert "cannot run its program" in node.run("step-down", "--lock", "m", text=True).stderr
     waiting(start(node, command=("true",)))
     wait_until((node.dir / "runs").exists, 10, "the trap is set")
-    slow = node.run("step-down", "--lock", "m", timeout="500ms", text=True)
+    slow = node.run("step-down", "--lock", "m", timeout=f"{500 * SLOWDOWN:.0f}ms", text=True)
     assert slow.returncode == 5 and "until the program on n1 has stopped. The move continues" in slow.stderr
     assert node.run("step-down", "--lock", "m", "--no-wait", text=True).stdout == "m is moving from n1 to n1\n"
     assert node.ok("holder", "m")["stopping"]
@@ -93,7 +94,7 @@ def test_a_lock_can_be_moved_as_soon_as_the_last_member_is_upgraded(make_cluster
     cluster = make_cluster(3, options=CALM)
     make_old([cluster[3]], old)
     a, b, c = cluster.formed().nodes
-    wait_until(lambda: all(m["connected"] for n in (a, b) for m in n.status()["members"]), 20, "all links are up")
+    cluster.linked(20)
     first, second = holding(start(a, "--ttl", "8s")), waiting(start(b, "--ttl", "8s"))
     assert len(c.ok("list", "")["kvs"]) == 2 and a.ok("holder", "m")["member"] is None
     assert "while a member runs raftd 0.2.0" in a.run("step-down", "--lock", "m", text=True).stderr

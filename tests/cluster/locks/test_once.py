@@ -9,6 +9,7 @@ import threading
 import once_rounds
 import pytest
 from harness import wait_until
+from lock_jobs import until_file
 from offline import restored
 from timers import DAY, MONDAY, Timer
 
@@ -23,10 +24,6 @@ def until_state(node, state):
     wait_until(lambda: node.ctl("once", "job").obj.get("state") == state, 30, f"the last run is {state}")
 
 
-def until_file(path):
-    return f"until [ -e {path} ]; do sleep 0.02; done"
-
-
 def descriptors(pid):
     for name in os.listdir(f"/proc/{pid}/fd"):
         with contextlib.suppress(FileNotFoundError):
@@ -37,6 +34,7 @@ def test_once_rounds(make_cluster):
     print(once_rounds.Rounds(make_cluster(3), seed=1).run(9).summary())
 
 
+@pytest.mark.smoke
 def test_the_others_do_not_wait_for_the_runner(single, tmp_path):
     node = single[1]
     assert node.ctl("once", "job").code == 7
@@ -90,9 +88,10 @@ def test_a_long_run_delays_the_next_period(single, tmp_path):
 
 
 @pytest.mark.parametrize("fault", ["evict", "kill"])
-def test_retry_repeats_a_run_that_was_ended(single, fault):
+def test_retry_repeats_a_run_that_was_ended(single, tmp_path, fault):
     node = single[1]
-    runner = timer(node, "exec sleep 1d")
+    runner = timer(node, f"touch {tmp_path}/runs; exec sleep 1d")
+    wait_until((tmp_path / "runs").exists, 30, "the command has started")
     until_state(node, "running")
     if fault == "evict":
         node.ok("evict", "job", "--no-wait")
@@ -165,19 +164,19 @@ def test_a_full_quota_refuses_neither_an_end_nor_a_start(make_cluster, tmp_path)
     assert timer(node, day=1).result() == (0, "ran\n")
 
 
-def test_errors_never_look_like_success(trio):
+def test_errors_never_look_like_success(brisk):
     def run(*words):
         return subprocess.run(node.command(*words, as_json=False), capture_output=True, text=True, check=False)
 
-    node = trio[1]
+    node = brisk[1]
     for words in (["job", "--every", "1h", "--"], ["job", "--", "true"], ["job", "--every", "1ms", "true"],
                   ["--forget"], ["job", "--every", "1h", "--forget", "true"], ["", "--every", "1h", "true"]):
         assert run("once", *words).returncode == 125, words
     inside = run("lock", "job", *node.command("once", "job", "--every", "1h", "true", as_json=False))
     assert inside.returncode == 125 and "would wait for itself" in inside.stderr
-    for each in trio.others(node):
+    for each in brisk.others(node):
         each.kill()
     wait_until(lambda: node.ctl("get", "key", timeout="300ms").code != 7, 30, "the quorum is lost")
-    for each in (node, trio[2]):
+    for each in (node, brisk[2]):
         status, output = timer(each, "echo ran", "--timeout", "300ms").result()
         assert status == 125 and output.startswith("raftctl: once: ")

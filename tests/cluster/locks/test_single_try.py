@@ -4,6 +4,7 @@ from exec_jobs import Exec
 from harness import CALM
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("lock", ["m", None], ids=["lock", "exec"])
 def test_a_single_try_outlasts_a_restart_of_raftd(make_cluster, lock):
     node = make_cluster(1, options=CALM).formed()[1]

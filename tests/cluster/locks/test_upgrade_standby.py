@@ -1,8 +1,9 @@
 """Standbys, their checks and their notes beside raftd and raftctl of 0.3.0."""
 import signal
 
+import pytest
 from exec_jobs import LOST
-from harness import BUILD, RAFTCTL, wait_until
+from harness import BUILD, CALM, RAFTCTL, wait_until
 from releases import make_old, third_version
 from sites import ADDRESS, LAST_RESORT, QUICK, V4, V6, Site, checked, refusal
 
@@ -31,6 +32,7 @@ def test_a_new_raftctl_with_an_earlier_raftd(make_cluster, old):
         assert site.stays(V4) == site.stays(V6) == [1, 2, 1]
 
 
+@pytest.mark.smoke
 @third_version
 def test_contestants_of_both_versions(single, old):
     with Site(single) as site:
@@ -53,7 +55,7 @@ def test_contestants_of_both_versions(single, old):
 
 @third_version
 def test_an_earlier_member_shows_no_note(make_cluster, old):
-    cluster = make_cluster(2, options={"raft.shutdown_transfer_timeout": "100ms"})
+    cluster = make_cluster(2, options=CALM)
     make_old([cluster[2]], old)
     cluster.formed().linked()
     new, other = cluster
