@@ -61,39 +61,39 @@ def test_a_healthy_cluster_fires_nothing(trio, tmp_path):
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
-def test_a_frozen_member(trio, tmp_path, role):
-    all_judge(trio, "healthy")
-    before = scrape(trio)
-    leader = trio.leader()
-    frozen = leader if role == "leader" else trio.others(leader)[0]
+def test_a_frozen_member(brisk, tmp_path, role):
+    all_judge(brisk, "healthy")
+    before = scrape(brisk)
+    leader = brisk.leader()
+    frozen = leader if role == "leader" else brisk.others(leader)[0]
     frozen.pause()
-    all_judge(trio.others(frozen), "degraded")
-    trio.leader()
-    assert firing(tmp_path, before, scrape(trio)) == {
+    all_judge(brisk.others(frozen), "degraded")
+    brisk.leader()
+    assert firing(tmp_path, before, scrape(brisk)) == {
         "RaftdDown", "RaftdDegraded", "RaftdMemberSilent", "RaftdToleratesNoFailure"}
 
 
-def test_a_lost_quorum(trio, tmp_path):
-    all_judge(trio, "healthy")
-    before = scrape(trio)
-    left, *others = trio
+def test_a_lost_quorum(brisk, tmp_path):
+    all_judge(brisk, "healthy")
+    before = scrape(brisk)
+    left, *others = brisk
     for node in others:
         node.pause()
     all_judge([left], "no_quorum")
-    found = firing(tmp_path, before, scrape(trio))
+    found = firing(tmp_path, before, scrape(brisk))
     assert found == {"RaftdDown", "RaftdNoLeader", "RaftdNoQuorum", "RaftdMemberSilent", "RaftdToleratesNoFailure"}
 
 
-def test_a_removed_leader(trio, tmp_path):
-    all_judge(trio, "healthy")
-    before = scrape(trio)
-    leader = trio.leader()
+def test_a_removed_leader(brisk, tmp_path):
+    all_judge(brisk, "healthy")
+    before = scrape(brisk)
+    leader = brisk.leader()
     leader.ok("remove-server", leader.id)
-    all_judge(trio.others(leader), "fragile")
-    trio.leader(trio.others(leader))
+    all_judge(brisk.others(leader), "fragile")
+    brisk.leader(brisk.others(leader))
     wait_until(lambda: leader.status()["state"] == "removed", 5, "it is removed")
     wait_until(lambda: "\nraftd_handovers_total 1\n" in leader.get("/metrics").text, 5, "its hand-over is over")
-    assert firing(tmp_path, before, scrape(trio)) == {"RaftdRemovedNodeRuns"}
+    assert firing(tmp_path, before, scrape(brisk)) == {"RaftdRemovedNodeRuns"}
 
 
 def test_a_full_disk(small_disks, make_cluster, tmp_path):
@@ -173,7 +173,7 @@ def test_a_failed_job(make_cluster, tmp_path):
     wait_until(lambda: node.run("once", "z", "--every", "1s", "--value", 'db"2', "--", "false").returncode, 30, "a run")
     node.stop()
     node.start()
-    wait_until(lambda: node.ctl("once", "z").code == 0, 30, "it has the record")
+    node.cluster.settled()
     failed = scrape([node])
     labels = '{job="raftd",instance="n1",name="z"'
     assert float(failed[f"raftd_job_last_success_timestamp_seconds{labels}}}"]) == success / 1000
@@ -184,7 +184,7 @@ def test_a_failed_job(make_cluster, tmp_path):
     node.stop()
     node.options["http.show_locks"] = "no"
     node.start()
-    wait_until(lambda: node.ctl("once", "z").code == 0, 30, "it has the record")
+    node.cluster.settled()
     hidden = scrape([node])
     assert not any(series.startswith("raftd_job_") for series in hidden) and not node.get("/v1/overview").obj["jobs"]
 

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from certs import Certs
-from harness import BUILD, RAFTCTL, RAFTD, ROOT, wait_until
+from harness import BUILD, CALM, RAFTCTL, RAFTD, ROOT, wait_until
 
 CONF = ROOT / "conf"
 EXAMPLES = CONF / "examples"
@@ -118,7 +118,7 @@ def test_page_names_what_exists(page):
 
 
 def test_readme_shows_what_status_prints(make_cluster, tmp_path):
-    trio = make_cluster(3)
+    trio = make_cluster(3, options=CALM)
     Certs(tmp_path / "certs").use(trio)
     trio.formed()
     sample = re.search(r"^\$ raftctl status\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S).group(1)

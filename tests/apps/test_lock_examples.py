@@ -214,7 +214,7 @@ def test_lock_by_curl(api_node, shell):
 
 
 @pytest.mark.heavy
-def test_examples_through_a_fail_over(api_trio, shell):
+def test_examples_through_a_fail_over(api_brisk, shell):
     def start(node):
         return {command.split()[-1]: shell(node, "exec " + command) for command in commands}
 
@@ -228,9 +228,9 @@ def test_examples_through_a_fail_over(api_trio, shell):
             process.terminate()
         return statuses(processes)
 
-    commands = built_examples(shell, api_trio[1])
-    hanging = api_trio.leader()
-    asked, other = api_trio.others(hanging)
+    commands = built_examples(shell, api_brisk[1])
+    hanging = api_brisk.leader()
+    asked, other = api_brisk.others(hanging)
     first = start(hanging)
     until_working(first)
     second, impatient = start(other), start(asked)

@@ -29,18 +29,18 @@ def _browser():
         yield browser
 
 
-def test_it_follows_the_cluster(browser, trio):
-    own = trio[1]
+def test_it_follows_the_cluster(browser, brisk):
+    own = brisk[1]
     with browser.visit(f"http://{own.http}/"):
         browser.shows("#verdict", "Healthy")
         contend(own, "mail", "host-a")
         wait_until(lambda: own.ctl("step-down").code == 0, 30, "a hand-over")
         browser.shows("#changes", r"Node \d handed over")
-        wait_until(lambda: f"n{trio.leader().id}" in browser.text("#leader"), 30, "it names the leader")
-        trio[2].kill()
+        wait_until(lambda: f"n{brisk.leader().id}" in browser.text("#leader"), 30, "it names the leader")
+        brisk[2].kill()
         browser.shows("#members tr:nth-child(2)", "silent for")
         browser.shows("#quorum", "2 of 3")
-        trio[3].kill()
+        brisk[3].kill()
         browser.shows("#verdict", "No quorum")
         browser.shows("#changes", "reached no majority")
         browser.shows("#locks", r"held\?")

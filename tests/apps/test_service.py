@@ -47,21 +47,21 @@ def test_clients_pass_a_broken_standby(make_cluster):
 def test_a_silent_holder_is_reported_and_does_not_answer(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
-    with Calm(make_cluster(3), seed=1, ttl_s=2) as trio:
-        with trio.fault("silence"), cut_off_and_killed(trio.machines[trio.holder], None):
-            trio.until(lambda: trio.copies.starts()[1:], "another copy starts")
+    with Calm(make_cluster(3), seed=1, ttl_s=2) as calm:
+        with calm.fault("silence"), cut_off_and_killed(calm.machines[calm.holder], None):
+            calm.until(lambda: calm.copies.starts()[1:], "another copy starts")
             now = time.monotonic()
-            trio.until(lambda: trio.witness.hears_all(now), "its host answers")
-        trio.finish()
-        assert trio.buckets["+Inf"]
+            calm.until(lambda: calm.witness.hears_all(now), "its host answers")
+        calm.finish()
+        assert calm.buckets["+Inf"]
         with pytest.raises(AssertionError, match="stop 1: silence: n. was stopped"):
-            trio.summary()
+            calm.summary()
 
-        other = trio.machines[trio.cluster.others(trio.holder)[0]].host
+        other = calm.machines[calm.cluster.others(calm.holder)[0]].host
         other.cut()
         ip(f"address add {ADDRESS}/24 dev {other.interface}", other.inside)
         with pytest.raises(AssertionError, match="two hosts answer"):
-            trio.until(lambda: None, "a violation")
+            calm.until(lambda: None, "a violation")
         other.join()
 
 

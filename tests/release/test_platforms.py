@@ -90,6 +90,7 @@ def test_both_processors_agree_on_the_state(make_cluster, arm64):
             cluster.leader().ok("transfer", node.id)
         node.ok("put", f"schlüssel/{node.id}", "ÿ" * 5000)
         node.ok("put", f"leased/{node.id}", "v", "--ttl", "10m")
+    cluster.settled()
     cluster[1].kill()
     cluster[1].start()
     assert len({status["digest"]["value"] for status in cluster.settled()}) == 1
