@@ -23,6 +23,8 @@ from releases import (LEVEL_1_FOUNDERS, PROTOCOL, PROTOCOLS, VERSIONS, change_to
                       upgraded_node, with_each)
 from slow_links import Writers
 
+LEASE_PROTOCOL = 4  # the first peer protocol with leases
+
 
 # ---- Upgrades and downgrades ----
 
@@ -84,6 +86,7 @@ def test_a_rolling_upgrade_and_downgrade_with_leases_and_a_lock(make_cluster, ol
     cluster.settled()
 
 
+@pytest.mark.smoke
 @second_version
 def test_once_is_refused_while_a_member_would_list_its_record(make_cluster, old):
     cluster = make_cluster(3)
@@ -138,7 +141,7 @@ def test_an_old_version_skips_the_payload_of_a_no_op(make_cluster, old):
     make_old(cluster, old)
     new, other = cluster.formed()
     change_to(new, BUILD)
-    has_leases = PROTOCOLS[old.name] == PROTOCOL
+    has_leases = PROTOCOLS[old.name] >= LEASE_PROTOCOL
     lease = new.ok("put", "k", "v", *["--ttl", "1h"] * has_leases).get("lease")
     for node in (other, new):
         if cluster.leader() is not node:
@@ -207,7 +210,7 @@ def test_founders_of_two_versions(make_cluster, old, old_founder):
     make_old(cluster, BUILD)
     cluster[old_founder].build = old
     cluster.formed()
-    level = 2 if old_founder != 1 and PROTOCOLS[old.name] >= 4 else founding_level(old)
+    level = 2 if old_founder != 1 and PROTOCOLS[old.name] >= LEASE_PROTOCOL else founding_level(old)
     assert cluster[2].status()["level"] == level
     assert ("level 1" in cluster[2].run("status", text=True).stdout) == (level == 1)
     assert cluster[old_founder].ok("put", "k", "v")["revision"] == level
