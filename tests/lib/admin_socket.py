@@ -63,12 +63,6 @@ class AdminSocket:
         self.socket.close()
 
 
-def request(number, command, key=b"", value=None):
-    """A frame with an admin request."""
-    envelope = bytes([0x08, number, 0x12, len(command)]) + command.encode()
-    if key:
-        envelope += bytes([0x22, len(key)]) + key
-    if value is not None:
-        envelope += b"\x28\x01"
-    payload = value or b""
-    return struct.pack("<IBBH", 4 + len(envelope) + len(payload), 1, 0, len(envelope)) + envelope + payload
+def request(number: int, command: str) -> bytes:
+    """The frame of a command without arguments."""
+    return frame(number, command, {})

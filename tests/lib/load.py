@@ -22,6 +22,12 @@ def percentiles(values, unit="ms"):
     return f"median {at(0.5):.0f} {unit}, p99 {at(0.99):.0f} {unit}, max {ordered[-1]:.0f} {unit}"
 
 
+def current_revision(node):
+    """The status of a follower may be behind. After a read, the node has applied all that was acknowledged."""
+    node.ok("list", "no such prefix", timeout="30s")
+    return node.status()["revision"]
+
+
 class Client(threading.Thread):
     """Writes <name><number>/<count> = count until it is stopped."""
 
@@ -105,7 +111,7 @@ class Load:
         self.clients = [Client(self, i) for i in range(count)]
 
     def __enter__(self):
-        self.revision_before = self.nodes()[0].status()["revision"]
+        self.revision_before = current_revision(self.nodes()[0])
         for client in self.clients:
             client.start()
         return self

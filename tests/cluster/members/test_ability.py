@@ -44,11 +44,11 @@ def test_a_voter_whose_disk_hangs(make_cluster):
         leader.ok("put", "k", "still")
 
 
+@pytest.mark.smoke
 def test_a_disk_that_hangs_in_an_idle_cluster_stops_no_writes(make_cluster):
     cluster = make_cluster(3).formed()
     leader = cluster.leader()
     sick, other = cluster.others(leader)
-    cluster.settled()
     with hung(sick):
         assert "would_lose_quorum" in leader.run("remove-server", other.id, "--json", text=True).stdout
         leader.ok("put", "k", "v")
@@ -58,7 +58,6 @@ def test_a_disk_that_hangs_in_an_idle_cluster_stops_no_writes(make_cluster):
 def test_health_finds_a_disk_that_hangs_in_an_idle_cluster(make_cluster):
     cluster = make_cluster(3).formed()
     leader = cluster.leader()
-    cluster.settled()
     with hung(cluster.others(leader)[0]):
         wait_until(lambda: leader.status()["health"]["tolerates"] == 0, 40, "the disk is found without a write")
 

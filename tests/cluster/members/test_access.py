@@ -8,8 +8,9 @@ import time
 
 import harness
 import pytest
-from admin_socket import request
+from admin_socket import frame
 from harness import SLOWDOWN, as_nobody, wait_until
+from peer import is_closed
 
 CONNECTIONS_MAX = 256
 LINES_PER_S = 20  # of refused commands
@@ -63,6 +64,7 @@ def test_the_group_may_be_a_number(single, other_user):
     assert other_user("put", "k", "v").code == 0
 
 
+@pytest.mark.smoke
 def test_batch_of_another_user_continues_after_a_refusal(single, other_user):
     single[1].ok("put", "k", "v")
     done = other_user("batch", stdin=b"leader\n")
@@ -102,16 +104,6 @@ def connect(node):
     return s
 
 
-def is_closed(s):
-    """Reads what is left (a last reply), up to the end of the stream."""
-    try:
-        while s.recv(65536):
-            pass
-    except ConnectionResetError:
-        pass
-    return True
-
-
 @pytest.mark.parametrize("data", [
     struct.pack("<I", 0) + bytes(16), struct.pack("<I", 0xffffffff) + bytes(16), b"GET / HTTP/1.1\r\n\r\n",
     bytes(64), struct.pack("<IBBH", 8, 9, 0, 4) + bytes(4), struct.pack("<IBBH", 4, 1, 0, 60000),
@@ -127,6 +119,7 @@ def test_garbage_closes_that_connection_only(single, data):
         assert batch.ask("get k")["value"] == "v"
 
 
+@pytest.mark.measures
 def test_random_garbage(single):
     node = single[1]
     rss = node.status()["process"]["rss_bytes"]
@@ -176,6 +169,7 @@ def test_connections_are_bounded(single):
     carried out. When the others close, the socket works again."""
     node = single[1]
     before = node.ok("put", "k", "v")["revision"]
+    wait_until(lambda: node.clients() == 0, 20, "earlier clients are gone")
     idle = [connect_patiently(node) for _ in range(CONNECTIONS_MAX)]
     for words in (("put", "k", "w"), ("get", "k"), ("status",), ("bench", "--duration", "200ms")):
         answer = node.ctl(*words)
@@ -198,7 +192,7 @@ def test_client_that_shuts_down_its_sending_side_is_answered(single):
     """Writes are answered, too, although they wait for the disk."""
     node = single[1]
     with connect(node) as s:
-        s.sendall(b"".join(request(n, "put", b"k%d" % n, b"v") for n in range(1, 9)))
+        s.sendall(b"".join(frame(n, "put", {"key": f"k{n}", "value": "v"}) for n in range(1, 9)))
         s.shutdown(socket.SHUT_WR)
         answers = b""
         while more := s.recv(65536):
@@ -207,6 +201,7 @@ def test_client_that_shuts_down_its_sending_side_is_answered(single):
     assert len(node.ok("list", "k")["kvs"]) == 8
 
 
+@pytest.mark.measures
 def test_slow_reader_does_not_grow_the_daemon(single):
     """A client sends requests without end and reads a little at a time."""
     node = single[1]
@@ -215,7 +210,7 @@ def test_slow_reader_does_not_grow_the_daemon(single):
     node.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"
     node.start()
     rss = node.status()["process"]["rss_bytes"]
-    data = request(1, "leader") * 20000
+    data = frame(1, "leader", {}) * 20000
     with connect(node) as s:
         s.setblocking(False)
         sent = taken = 0

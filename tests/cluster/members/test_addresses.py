@@ -7,34 +7,35 @@ from harness import RAFTD, wait_until
 from moved_nodes import addresses, move, new_addresses
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("role", ["leader", "follower"])
-def test_a_member_that_moves_is_found(trio, role):
-    leader = trio.leader()
-    mover = leader if role == "leader" else trio.others(leader)[0]
+def test_a_member_that_moves_is_found(brisk, role):
+    leader = brisk.leader()
+    mover = leader if role == "leader" else brisk.others(leader)[0]
     move(mover)
-    want = {n.id: n.address for n in trio}
-    for node in trio:
+    want = {n.id: n.address for n in brisk}
+    for node in brisk:
         wait_until(lambda n=node: addresses(n) == want, 15, f"n{node.id} knows where n{mover.id} is")
     mover.ok("put", "k", "v")
-    trio.settled()
+    brisk.settled()
 
 
-def test_all_members_move_at_once(trio):
+def test_all_members_move_at_once(brisk):
     """No member reaches another one. The one with the newest data gets the new addresses by
     `recover`."""
-    trio.leader().ok("put", "k", "v")
-    trio.settled()
+    brisk.leader().ok("put", "k", "v")
+    brisk.settled()
     for number in (3, 2, 1):  # so node 1 has all that the others have
-        trio[number].stop()
-    where = new_addresses(trio)
-    done = trio[1].run("recover", "--data-dir", trio[1].data, "--members", where, "--force", text=True)
+        brisk[number].stop()
+    where = new_addresses(brisk)
+    done = brisk[1].run("recover", "--data-dir", brisk[1].data, "--members", where, "--force", text=True)
     assert done.returncode == 0, done
     assert done.stdout.endswith("\nStart raftd on them.\n")  # all members are listed
-    for node in trio:
+    for node in brisk:
         node.start()
-    wait_until(lambda: trio[3].ctl("put", "after", "v", timeout="1s").code == 0, 20, "writes work again")
-    trio.settled()
-    assert {kv["key"] for kv in trio[2].ok("list", "")["kvs"]} == {"k", "after"}
+    wait_until(lambda: brisk[3].ctl("put", "after", "v", timeout="1s").code == 0, 20, "writes work again")
+    brisk.settled()
+    assert {kv["key"] for kv in brisk[2].ok("list", "")["kvs"]} == {"k", "after"}
 
 
 def test_a_single_node_that_moves(make_cluster):
@@ -93,9 +94,9 @@ def test_localhost_is_all_its_addresses(make_cluster):
     assert set(node.status()["node"]["listen"].split(", ")) == {f"127.0.0.1:{port}", f"[::1]:{port}"}
 
 
-def test_an_address_by_hand(trio):
-    leader = trio.leader()
-    gone = trio.others(leader)[0]
+def test_an_address_by_hand(brisk):
+    leader = brisk.leader()
+    gone = brisk.others(leader)[0]
     gone.stop()
     done = leader.ok("set-address", gone.id, "127.0.0.1:9")
     assert (done["id"], done["address"]) == (gone.id, "127.0.0.1:9")
@@ -104,7 +105,7 @@ def test_an_address_by_hand(trio):
     assert "has the address 127.0.0.1:9" in leader.run("set-address", gone.id, "127.0.0.1:9", text=True).stdout
     gone.start()
     wait_until(lambda: addresses(leader)[gone.id] == gone.address, 15, "its own address replaces the one set by hand")
-    trio.settled()
+    brisk.settled()
 
 
 def test_a_name_that_is_bound_to_loopback(make_cluster):
@@ -172,13 +173,13 @@ def test_loopback_when_a_member_is_added(make_cluster):
     assert first.log_text().count("no other host reaches this node") == 1
 
 
-def test_a_founder_moves_with_its_old_member_lines(trio):
-    mover = trio.others(trio.leader())[0]
+def test_a_founder_moves_with_its_old_member_lines(brisk):
+    mover = brisk.others(brisk.leader())[0]
     mover.stop()
-    mover.address = f"{trio.address}:{trio.new_ports(1)[0]}"
+    mover.address = f"{brisk.address}:{brisk.new_ports(1)[0]}"
     assert check_config(mover).returncode == 0
     mover.start()
-    wait_until(lambda: addresses(trio.leader())[mover.id] == mover.address, 15, "the leader has the new address")
+    wait_until(lambda: addresses(brisk.leader())[mover.id] == mover.address, 15, "the leader has the new address")
     mover.ok("reload")
     mover.ok("put", "k", "v")
 

@@ -89,6 +89,7 @@ def test_a_history_that_is_not_linearizable(name):
     assert words in judge(history_of(*records))["linearizable"]
 
 
+@pytest.mark.smoke
 def test_each_history_of_one_store_passes():
     """Each operation takes effect at one moment, anywhere in its time. The watch ends early."""
     for seed in range(30):

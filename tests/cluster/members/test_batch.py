@@ -2,9 +2,11 @@
 import json
 import subprocess
 
+import pytest
 from harness import SLOWDOWN
 
 
+@pytest.mark.smoke
 def test_lines_are_answered_in_order_and_flushed(trio):
     with trio[2].batch() as batch:
         assert batch.ask("put a 1")["revision"] == 2

@@ -1,17 +1,17 @@
-"""The costs that other processes can cause on a node: S1 to S8, in this order. raftd closes or refuses their
-connections, they cost little, and the cluster keeps working. The figures are printed (pytest -s).
+"""The costs that other processes can cause on a node. raftd closes or refuses their connections, they cost little,
+and the cluster keeps working. The figures are printed (pytest -s).
 
-S1 lengths of frames            here, on the peer port (plain, TLS; before and after a hello) and the admin socket
-S2 random, cut, changed bytes   here; a proxy changes the traffic between members
-S3 submessage bombs             here; the allocator's cap in tests/unit/wire/test_arena.c
-S4 idle and slow connections    here; the limit of 256 on the admin socket in test_access.py, HTTP in
-                                test_http_limits.py
-S5 no descriptor is left        here, for each of the ports
-S6 another uid changes things   test_access.py: test_data_and_changes_need_permission (with the log line),
-                                test_refusals_do_not_flood_the_log
-S7 certificates                 test_tls.py: test_a_dialler_is_refused, test_an_acceptor_is_refused: none, another
-                                authority, expired, another node, another cluster
-S8 absurd numbers of a member   here; the rule in tests/golden/rule-an-absurd-term.txt
+lengths of frames            here, on the peer port (plain, TLS; before and after a hello) and the admin socket
+random, cut, changed bytes   here; a proxy changes the traffic between members
+submessage bombs             here; the allocator's cap in tests/unit/wire/test_arena.c
+idle and slow connections    here; the limit of 256 on the admin socket in test_access.py, HTTP in
+                             test_http_limits.py
+no descriptor is left        here, for each of the ports
+another uid changes things   test_access.py: test_data_and_changes_need_permission (with the log line),
+                             test_refusals_do_not_flood_the_log
+certificates                 test_tls.py: test_a_dialler_is_refused, test_a_member_with_a_wrong_configuration: none,
+                             another authority, expired, another node, another cluster
+absurd numbers of a member   here; the rule in tests/golden/rule-an-absurd-term.txt
 
 test_peer_port.py has unknown processes that send a hello. test_api_bounds.py has the [api] port.
 """
@@ -147,13 +147,14 @@ def writers(nodes):
     return Load(lambda: nodes, len(nodes), name=f"w{time.monotonic_ns()}-")
 
 
-# ---- S1: lengths ----
+# ---- Lengths of frames ----
 
 BAD_LENGTHS = (0, 3, 1 << 31, (1 << 32) - 1)
 
 
+@pytest.mark.measures
 @pytest.mark.long
-def test_s1_lengths_on_the_peer_port(impostor):
+def test_lengths_on_the_peer_port(impostor):
     leader = impostor.leader
     with Cost([leader]):
         for _ in range(5):
@@ -163,7 +164,9 @@ def test_s1_lengths_on_the_peer_port(impostor):
                 closed_at_once(impostor.connect(), frame_head(length))
 
 
-def test_s1_lengths_on_the_admin_socket(steady):
+@pytest.mark.smoke
+@pytest.mark.measures
+def test_lengths_on_the_admin_socket(steady):
     node = steady[1]
     with Cost([node]):
         for _ in range(5):
@@ -178,7 +181,8 @@ def drip(s, pieces, pause, cost):
     cost.sample()
 
 
-def test_s1_the_longest_frame_comes_slowly(impostor):
+@pytest.mark.measures
+def test_the_longest_frame_comes_slowly(impostor):
     """Memory grows only with the bytes that arrive. Links and writes of other members continue. The
     cost is at most one frame."""
     leader = impostor.leader
@@ -195,9 +199,10 @@ def test_s1_the_longest_frame_comes_slowly(impostor):
     load.check([leader])
 
 
-# ---- S2: random and changed bytes ----
+# ---- Random and changed bytes ----
 
-def test_s2_random_bytes(steady):
+@pytest.mark.measures
+def test_random_bytes(steady):
     seed = random.randrange(1 << 32)
     print(f"\nseed {seed}")
     rng = random.Random(seed)
@@ -218,7 +223,7 @@ def struck(proxy, change, seconds):
     assert proxy.struck.closed.wait(seconds * SLOWDOWN), "raftd does not notice the changed bytes"
 
 
-def test_s2_a_changed_value_is_never_stored(stand):
+def test_a_changed_value_is_never_stored(stand):
     """One bit of a value changes on the way to a follower, and on the way to the leader. The
     messages stay valid, so only the checksum shows the change."""
     cluster, proxies = stand("proxied-plain").cluster, stand("proxied-plain").proxies
@@ -247,7 +252,7 @@ NOTICED_S = {"proxied-plain": 10, "proxied-tls": 15}
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind", NOTICED_S)
-def test_s2_changed_bytes(stand, kind):
+def test_changed_bytes(stand, kind):
     cluster, proxies = stand(kind).cluster, stand(kind).proxies
     seed = random.randrange(1 << 32)
     rng = random.Random(seed)
@@ -265,10 +270,11 @@ def test_s2_changed_bytes(stand, kind):
           f"silence {load.longest_silence():.0f} ms", end="")
 
 
-# ---- S3: small messages with very many empty submessages ----
+# ---- Small messages with very many empty submessages ----
 
+@pytest.mark.measures
 @pytest.mark.long
-def test_s3_submessage_bombs(impostor):
+def test_submessage_bombs(impostor):
     leader = impostor.leader
     rows = b"\x08\x01" + b"\x22\x00" * 32600  # field of a Progress
     bombs = {
@@ -288,7 +294,7 @@ def test_s3_submessage_bombs(impostor):
             cost.sample()
 
 
-# ---- S4: connections that are idle or slow ----
+# ---- Connections that are idle or slow ----
 
 class Crowd(threading.Thread):
     """Connections without a hello. As soon as one is closed, another one takes its place, so that
@@ -323,7 +329,8 @@ class Crowd(threading.Thread):
         self.join(10 * SLOWDOWN)
 
 
-def test_s4_a_thousand_idle_connections(steady):
+@pytest.mark.measures
+def test_a_thousand_idle_connections(steady):
     """The 65th connection closes the oldest one. They take places from each other, not from
     members."""
     leader = steady.leader()
@@ -344,7 +351,8 @@ def test_s4_a_thousand_idle_connections(steady):
         s.close()
 
 
-def test_s4_a_member_gets_in_through_a_crowd(steady):
+@pytest.mark.measures
+def test_a_member_gets_in_through_a_crowd(steady):
     leader = steady.leader()
     follower = steady.others(leader)[0]
     follower.stop()
@@ -356,7 +364,8 @@ def test_s4_a_member_gets_in_through_a_crowd(steady):
         print(f"\nlinked after {time.monotonic() - began:.1f} s, through {crowd.count} strangers", end="")
 
 
-def test_s4_slow_hellos(steady):
+@pytest.mark.measures
+def test_slow_hellos(steady):
     """Slow connections take nearly all places. Each is closed after 3 s, whether it sends nothing,
     stops after a few bytes, or sends a byte each 100 ms."""
     leader = steady.leader()
@@ -372,7 +381,7 @@ def test_s4_slow_hellos(steady):
             time.sleep(0.1)
             ended = has_ended(slow[i % len(slow)])
             assert not ended or time.monotonic() - began >= HELLO_S - 0.1, "too early"
-            if time.monotonic() - began > (HELLO_S + 0.5) * SLOWDOWN:
+            if time.monotonic() - began > HELLO_S + 0.5 * SLOWDOWN:
                 break
         # They close within 3 s of the start, not of the last byte: a byte does not extend the time.
         wait_until(lambda: all(has_ended(s) for s in slow), 1, "all of them are closed")
@@ -381,7 +390,8 @@ def test_s4_slow_hellos(steady):
     load.check([leader])
 
 
-def test_s4_slow_frames_of_a_member(impostor):
+@pytest.mark.measures
+def test_slow_frames_of_a_member(impostor):
     """A member may send slowly, because it takes only its own place. The connection is closed when
     the real member comes back."""
     with Cost([impostor.leader]), impostor.connect() as s:
@@ -394,7 +404,8 @@ def test_s4_slow_frames_of_a_member(impostor):
         impostor.gone.stop()
 
 
-def test_s4_slow_requests_on_the_admin_socket(steady):
+@pytest.mark.measures
+def test_slow_requests_on_the_admin_socket(steady):
     leader = steady.leader()
     with Cost([leader]), writers([leader]) as load:
         slow = [admin_connect(leader) for _ in range(200)]
@@ -408,7 +419,7 @@ def test_s4_slow_requests_on_the_admin_socket(steady):
     load.check([leader])
 
 
-# ---- S5: no descriptor is left ----
+# ---- No descriptor is left ----
 
 def admin_request(envelope):
     return struct.pack("<IBBH", 4 + len(envelope), 1, 0, len(envelope)) + envelope
@@ -421,8 +432,9 @@ PORTS = {  # how to connect, the source of the log lines, a request that is answ
 }
 
 
+@pytest.mark.measures
 @pytest.mark.parametrize("port", PORTS)
-def test_s5_descriptors_run_out(steady, port):
+def test_descriptors_run_out(steady, port):
     """Connections to one port take all descriptors. Then they close and open in turn, so that
     sometimes one is free."""
     dial, room, question = PORTS[port]
@@ -464,7 +476,7 @@ def test_s5_descriptors_run_out(steady, port):
     assert 1 <= len(lines) <= 2 and "raise LimitNOFILE" in lines[0]
 
 
-# ---- S8: absurd numbers from a member ----
+# ---- Absurd numbers from a member ----
 
 def absurd_raft(impostor, to, term, number):
     """Each Raft message with absurd numbers. Two lies are left out, because they can have an
@@ -519,8 +531,9 @@ def refused_raft(impostor, to, term):
     yield frame(FORWARD, [(1, impostor.gone.id), (2, 1), (3, (1 << 63) - 1), (4, 1)], b"x")
 
 
+@pytest.mark.measures
 @pytest.mark.parametrize("impostor", ["plain"], indirect=True)
-def test_s8_absurd_numbers(impostor):
+def test_absurd_numbers(impostor):
     """The numbers have no effect: term and leader stay, and the real member can come back."""
     nodes = impostor.cluster.running()
     term = impostor.leader.status()["term"]
@@ -545,9 +558,9 @@ def test_s8_absurd_numbers(impostor):
     assert impostor.leader.ctl("get", "p").error == "not_found"
 
 
-def test_s8_the_highest_term_that_is_accepted(trio):
+def test_the_highest_term_that_is_accepted(brisk):
     """The term causes only an election, and enough terms are left."""
-    impostor = Impostor(trio)
+    impostor = Impostor(brisk)
     term = impostor.leader.status()["term"]
     with impostor.connect() as s:
         send(s, frame(RAFT, [(1, 6), (2, impostor.id), (3, impostor.gone.id), (4, impostor.leader.id),

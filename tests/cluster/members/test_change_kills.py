@@ -3,6 +3,7 @@ import change_kills
 import pytest
 
 
+@pytest.mark.smoke
 @pytest.mark.slow
 def test_change_kills(make_cluster):
     run = change_kills.run_change_kills(8, 1, make_cluster(3), print)

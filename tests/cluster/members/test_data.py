@@ -4,7 +4,7 @@ import os
 import re
 
 import pytest
-from harness import wait_until
+from harness import CALM
 
 VALUE_MAX = 1024 * 1024
 KEY_MAX = 4096
@@ -17,6 +17,7 @@ def node(trio, request):
     return leader if request.param == "leader" else trio.others(leader)[0]
 
 
+@pytest.mark.smoke
 def test_put_get_del(node):
     put = node.ok("put", "app/limit", "20")
     assert put.keys() >= {"revision", "index", "term"} and put["revision"] == 2
@@ -107,10 +108,9 @@ def test_values_of_any_bytes(single, value, is_text):
 
 
 def test_stale_get_answers_from_this_node(trio):
-    leader = trio.leader()
-    put = leader.ok("put", "k", "v")
+    trio.leader().ok("put", "k", "v")
+    trio.settled()
     for node in trio:
-        wait_until(lambda n=node: n.status()["applied_index"] >= put["index"], 5, "it is applied")
         assert node.ok("get", "k", "--stale")["value"] == "v"
         assert [kv["key"] for kv in node.ok("list", "--stale")["kvs"]] == ["k"]
 
@@ -151,7 +151,7 @@ def test_over_limit_in_a_batch_leaves_the_connection_usable(trio):
 
 
 def test_quota_refuses_growth_and_lets_deletes_through(make_cluster):
-    cluster = make_cluster(3, options={"storage.state_max_bytes": "64K"}).formed()
+    cluster = make_cluster(3, options={**CALM, "storage.state_max_bytes": "64K"}).formed()
     node = cluster[2]
     value = b"x" * 8000
     written = 0

@@ -6,38 +6,25 @@ import time
 
 import pytest
 from harness import ELECTION_TIMEOUT_S, SLOWDOWN, wait_until
+from offline import data_of, write
 
 T = ELECTION_TIMEOUT_S
 
 
-def put_many(node, prefix, count):
-    """Write through one connection. Returns the acknowledged keys and values."""
-    done = {}
-    with node.batch() as batch:
-        for i in range(count):
-            answer = batch.ask(f"put {prefix}{i} {prefix}v{i}")
-            assert "revision" in answer, answer
-            done[f"{prefix}{i}"] = f"{prefix}v{i}"
-    return done
-
-
-def read_all(node, prefix):
-    return {kv["key"]: kv["value"] for kv in node.ok("list", prefix)["kvs"]}
-
-
-def test_leader_killed_and_restarted(trio):
-    leader = trio.leader()
-    done = put_many(leader, "a", 50)
+@pytest.mark.smoke
+def test_leader_killed_and_restarted(brisk):
+    leader = brisk.leader()
+    done = write(leader, 50, "a")
     leader.kill()
-    others = trio.others(leader)
+    others = brisk.others(leader)
     done["b"] = "after"
     others[0].ok("put", "b", "after")
-    second = trio.leader()
+    second = brisk.leader()
     assert second is not leader and second.status()["term"] > 1
     leader.start()
-    trio.settled()
-    for node in trio:
-        found = {**read_all(node, "a"), **read_all(node, "b")}
+    brisk.settled()
+    for node in brisk:
+        found = {**data_of(node, "a"), **data_of(node, "b")}
         assert found == done
 
 
@@ -46,7 +33,7 @@ def test_follower_killed_and_restarted(trio):
     follower = trio.others(leader)[0]
     term = leader.status()["term"]
     follower.kill()
-    done = put_many(leader, "a", 300)
+    done = write(leader, 300, "a")
     member = next(m for m in wait_until(
         lambda: next((s for s in [leader.status()] if s["quorum"]["reachable"] == 2), None), 10,
         "the leader notices the missing follower")["members"] if m["id"] == follower.id)
@@ -55,47 +42,45 @@ def test_follower_killed_and_restarted(trio):
     follower.start()
     states = trio.settled()
     assert {s["term"] for s in states} == {term}, "a follower that returns must not cost a term"
-    assert read_all(follower, "a") == done
+    assert data_of(follower, "a") == done
 
 
 @pytest.mark.slow
-def test_whole_cluster_killed_keeps_its_data(trio):
-    done = put_many(trio[2], "k", 200)
-    before = trio.settled()[0]
+def test_whole_cluster_killed_keeps_its_data(brisk):
+    done = write(brisk[2], 200, "k")
+    before = brisk.settled()[0]
     for _ in range(3):
-        trio.kill()
-        trio.start()
-        states = trio.settled()
+        brisk.kill()
+        brisk.start()
+        states = brisk.settled()
         assert states[0]["revision"] == before["revision"]
         assert states[0]["cluster"]["id"] == before["cluster"]["id"]
-        assert read_all(trio[1], "k") == done
+        assert data_of(brisk[1], "k") == done
 
 
-def test_all_stopped_and_started_one_by_one(trio):
-    done = put_many(trio[1], "k", 20)
-    for node in trio:
+def test_all_stopped_and_started_one_by_one(brisk):
+    done = write(brisk[1], 20, "k")
+    for node in brisk:
         node.stop()
-    trio[3].start()
-    answer = trio[3].ctl("get", "k1", timeout="1s")
+    brisk[3].start()
+    answer = brisk[3].ctl("get", "k/1", timeout="1s")
     assert answer.code == 4 and answer.error == "no_quorum"
-    trio[2].start()
-    trio.settled(among=[trio[2], trio[3]])
-    assert read_all(trio[3], "k") == done
-    trio[1].start()
-    trio.settled()
+    brisk[2].start()
+    brisk.settled(among=[brisk[2], brisk[3]])
+    assert data_of(brisk[3], "k") == done
+    brisk[1].start()
+    brisk.settled()
 
 
-def test_sigterm_is_clean_for_each_role(trio):
+def test_sigterm_is_clean_for_each_role(brisk):
     for _ in range(2):
-        leader = trio.leader()
-        for node in [trio.others(leader)[0], leader]:
-            start = time.monotonic()
+        leader = brisk.leader()
+        for node in [brisk.others(leader)[0], leader]:
             node.stop(seconds=7)
             assert "stopped exit=0" in node.log_text()
-            assert time.monotonic() - start < 7 * SLOWDOWN
             assert not node.sock.exists(), "the admin socket still exists"
             node.start()
-            trio.settled()
+            brisk.settled()
 
 
 def test_sigint_is_clean(single):
@@ -111,17 +96,16 @@ def test_sigterm_ends_while_nothing_can_be_committed(trio):
         batch.send("put k v")
         wait_until(lambda: leader.status()["last_index"] > leader.status()["commit_index"], 5,
                    "the write waits for a quorum")
-        start = time.monotonic()
         leader.signal(signal.SIGTERM)
+        leader.wait_exit(8, expect=0)  # long before the write's timeout of 60 s
         answer = batch.line(10)
         assert answer["error"]["code"] in ("unknown_outcome", "no_quorum", "no_leader"), answer
-        leader.wait_exit(10, expect=0)
-        assert time.monotonic() - start < 8 * SLOWDOWN
 
 
-def test_no_quorum_is_answered_by_the_deadline(trio):
-    leader = trio.leader()
-    for node in trio.others(leader):
+@pytest.mark.measures
+def test_no_quorum_is_answered_by_the_deadline(brisk):
+    leader = brisk.leader()
+    for node in brisk.others(leader):
         node.kill()
     start = time.monotonic()
     answer = leader.ctl("put", "k", "v", timeout="1s")
@@ -148,15 +132,15 @@ def test_no_quorum_is_answered_by_the_deadline(trio):
     text = leader.run("status", text=True)
     assert text.returncode == 0 and "NO QUORUM" in text.stdout
     # The first answer was right: the outcome was open. The refused write was not carried out.
-    for node in trio.others(leader):
+    for node in brisk.others(leader):
         node.start()
-    trio.settled()
+    brisk.settled()
     assert leader.ctl("get", "k2").code == 7
 
 
-def test_followers_without_leader_answer_truthfully(trio):
-    leader = trio.leader()
-    one, two = trio.others(leader)
+def test_followers_without_leader_answer_truthfully(brisk):
+    leader = brisk.leader()
+    one, two = brisk.others(leader)
     leader.pause()
     two.pause()
     answer = one.ctl("put", "k", "v", timeout="1s")
@@ -170,7 +154,7 @@ def test_followers_without_leader_answer_truthfully(trio):
     assert answer.code == 4 and answer.error == "no_quorum", answer
     leader.resume()
     two.resume()
-    trio.settled()
+    brisk.settled()
 
 
 @pytest.mark.parametrize("words, error", [
@@ -195,10 +179,10 @@ def test_leader_that_hangs_for_a_moment(trio, words, error):
 
 
 @pytest.mark.slow
-def test_paused_leader_never_claims_nor_reads_stale(trio):
+def test_paused_leader_never_claims_nor_reads_stale(brisk):
     """SIGSTOP for 10 s. Requests wait in the leader's sockets, and it answers them first."""
-    leader = trio.leader()
-    others = trio.others(leader)
+    leader = brisk.leader()
+    others = brisk.others(leader)
     leader.ok("put", "k", "old")
     with leader.batch() as asking, leader.batch() as reading, leader.watch() as watching:
         assert asking.ask("is-leader")["is_leader"]
@@ -223,7 +207,7 @@ def test_paused_leader_never_claims_nor_reads_stale(trio):
             answer = asking.ask("is-leader")
             assert not answer["is_leader"] or answer["fence"] > fence, answer
         watching.until(lambda line: line["leader"] and line["fence"] >= fence, 10, "a new leader")
-    trio.settled()
+    brisk.settled()
 
 
 @pytest.mark.slow
@@ -244,10 +228,10 @@ def test_a_pause_does_not_count_as_a_disk_stall(single):
 
 
 @pytest.mark.parametrize("pause_ms", [200, 450, 700, 1200])
-def test_claims_never_overlap_over_short_pauses(trio, pause_ms):
+def test_claims_never_overlap_over_short_pauses(brisk, pause_ms):
     """A claim is valid from its answer until (time of the request + lease_remaining). Claims of two
     nodes never overlap."""
-    clients = {n: n.batch() for n in trio}
+    clients = {n: n.batch() for n in brisk}
     claims = []  # (from, until, node), all by the clock of this machine
 
     def ask_all(nodes):
@@ -259,16 +243,16 @@ def test_claims_never_overlap_over_short_pauses(trio, pause_ms):
         time.sleep(0.002)
 
     for _ in range(2):
-        leader = trio.leader()
-        ask_all(trio)
+        leader = brisk.leader()
+        ask_all(brisk)
         leader.pause()
         woken = time.monotonic() + pause_ms / 1000
         while time.monotonic() < woken:
-            ask_all(trio.others(leader))
+            ask_all(brisk.others(leader))
         leader.resume()
         end = time.monotonic() + 2 * T
         while time.monotonic() < end:
-            ask_all(trio)
+            ask_all(brisk)
     for conversation in clients.values():
         conversation.end()
     ends = {}  # node -> the latest end of its claims
@@ -296,23 +280,23 @@ def test_paused_follower_costs_no_term(make_cluster):
         assert {s["leader"]["id"] for s in states} == {leader.id}
 
 
-def test_a_write_survives_a_change_of_leader(trio):
+def test_a_write_survives_a_change_of_leader(brisk):
     """The client sends its write once. Its node forwards the write to the next leader."""
-    leader = trio.leader()
-    one, two = trio.others(leader)
+    leader = brisk.leader()
+    one, two = brisk.others(leader)
     with one.batch() as batch:
         batch.ask("put warm up")
         leader.kill()
         for i in range(5):
             assert "revision" in batch.ask(f"put k{i} v")
-    assert len(read_all(two, "k")) == 5
+    assert len(data_of(two, "k")) == 5
     versions = [kv["version"] for kv in two.ok("list", "k")["kvs"]]
     assert versions == [1] * 5, "each write was applied once"
 
 
 def test_five_nodes_survive_two(make_cluster):
     cluster = make_cluster(5).formed()
-    done = put_many(cluster[1], "k", 20)
+    done = write(cluster[1], 20, "k")
     leader = cluster.leader()
     victims = [leader, cluster.others(leader)[0]]
     for node in victims:
@@ -320,15 +304,15 @@ def test_five_nodes_survive_two(make_cluster):
     rest = cluster.others(*victims)
     done["k-after"] = "x"
     rest[0].ok("put", "k-after", "x")
-    assert read_all(rest[1], "k") == done
+    assert data_of(rest[1], "k") == done
     for node in victims:
         node.start()
     cluster.settled()
-    assert read_all(victims[0], "k") == done
+    assert data_of(victims[0], "k") == done
 
 
 def test_one_winner_per_revision(trio):
-    """C2: many clients race a compare-and-set."""
+    """Many clients race a compare-and-set."""
     clients = [node.batch() for node in trio for _ in range(8)]
     revision = 0
     losers = set()

@@ -3,6 +3,7 @@ import pytest
 from firewall_rounds import Fault, run_rounds, why_unavailable
 
 
+@pytest.mark.smoke
 @pytest.mark.no_sanitizer("its clients poll all the time, which would slow down the other tests")
 def test_a_living_leader_behind_a_firewall(make_cluster):
     if reason := why_unavailable():

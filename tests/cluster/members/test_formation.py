@@ -2,12 +2,13 @@
 import shutil
 
 import pytest
-from harness import wait_until
+from harness import CALM, wait_until
 from key_watches import KeyWatch
 
 
+@pytest.mark.smoke
 def test_member_lists_form_one_cluster(make_cluster):
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, options=CALM)
     states = cluster.formed().settled()
     assert len({s["cluster"]["id"] for s in states}) == 1
     assert len({s["node"]["store_id"] for s in states}) == 3
@@ -117,10 +118,10 @@ def test_a_member_with_data_prevents_a_second_cluster(make_cluster):
     assert cluster[1].ok("get", "old")["value"] == "data"
 
 
-def test_a_later_member_prevents_a_second_cluster(trio):
+def test_a_later_member_prevents_a_second_cluster(brisk):
     """All founders lose their data. Node 4 is in no list, so they do not dial it."""
-    founders, leader = list(trio), trio.leader()
-    later = trio.add_node()
+    founders, leader = list(brisk), brisk.leader()
+    later = brisk.add_node()
     leader.ok("add-server", later.id, later.address)
     later.ok("wait", "--for", "voter")
     for node in founders:

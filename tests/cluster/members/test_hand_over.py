@@ -4,7 +4,7 @@ import time
 
 import pytest
 from hand_overs import run_hand_overs
-from harness import ELECTION_TIMEOUT_S, SLOWDOWN, wait_until
+from harness import CALM, ELECTION_TIMEOUT_S, SLOWDOWN, wait_until
 from inject import Injected, kill_traced
 from load import Load
 from needs import needs_strace
@@ -40,9 +40,9 @@ def test_no_reachable_successor(make_cluster):
         node.pause()
     wait_until(lambda: all(m["contact_ms"] > 400 for m in leader.ok("members")["members"]
                            if m["id"] != leader.id), 5, "the others are silent")
-    answer, took = timed(leader, "step-down")
+    answer = leader.ctl("step-down")
     assert answer.error == "no_target" and "0 of 2 other voters" in answer.message, answer
-    assert took < 5, "the command does not wait for them"
+    assert leader.status()["state"] == "leader", "the command has waited until the quorum was lost"
     for node in others:
         node.resume()
     wait_until(lambda: leader.ctl("put", "after", "1").code == 0, 5, "the cluster still takes writes")
@@ -56,9 +56,10 @@ def test_a_single_node_has_no_successor(single):
     assert node.ctl("transfer", 2).code == 7
 
 
-def test_to_a_paused_target(trio):
-    leader = trio.leader()
-    target = trio.others(leader)[0]
+@pytest.mark.measures
+def test_to_a_paused_target(brisk):
+    leader = brisk.leader()
+    target = brisk.others(leader)[0]
     term = leader.status()["term"]
     target.pause()
     answer, took = timed(leader, "transfer", target.id)
@@ -66,7 +67,7 @@ def test_to_a_paused_target(trio):
     if answer.error == "transfer_failed":  # the target had got the order to lead, so this leadership is over
         assert leader.status()["term"] > term
     target.resume()
-    trio.settled()
+    brisk.settled()
 
 
 @pytest.mark.long
@@ -109,9 +110,9 @@ def test_during_a_change_of_the_membership(make_cluster):
     wait_until(lambda: leader.status()["membership"]["pending"], 5, "the change is in the log")
     others[0].pause()
     assert pending.error == "unknown_outcome", pending
-    answer, took = timed(leader, "step-down")
+    answer = leader.ctl("step-down")
     assert (answer.code, answer.error) == (1, "change_pending"), answer
-    assert took < 5, "the command does not wait for them"
+    assert leader.status()["state"] == "leader", "the command has waited until the quorum was lost"
     second = leader.ctl("demote", others[1].id)
     assert (second.code, second.error) == (1, "change_pending"), second
     assert re.search(r"index \d+ is not committed", second.message)
@@ -122,7 +123,7 @@ def test_during_a_change_of_the_membership(make_cluster):
 
 
 def test_only_voters_take_over(make_cluster):
-    cluster = make_cluster(3).formed()
+    cluster = make_cluster(3, options=CALM).formed()
     leader = cluster.leader()
     other = cluster.others(leader)[0]
     leader.ok("demote", other.id)
@@ -131,6 +132,7 @@ def test_only_voters_take_over(make_cluster):
     assert leader.ctl("transfer", 99).code == 7
 
 
+@pytest.mark.smoke
 def test_watch_shows_a_hand_over(trio):
     leader = trio.leader()
     follower = trio.others(leader)[0]
@@ -145,14 +147,14 @@ def test_watch_shows_a_hand_over(trio):
 
 
 @pytest.mark.slow
-def test_two_are_never_entitled_at_once(trio):
+def test_two_are_never_entitled_at_once(brisk):
     """Each yes is valid from the answer until the time of the request plus the rest of the lease.
     These times never overlap for two nodes."""
     claims = []  # (from, until, node, fence)
 
     def poll():
         """Ask each node. Returns the highest fence so far."""
-        for node in trio:
+        for node in brisk:
             asked = time.monotonic()
             answer = node.ctl("is-leader").obj
             answered, until = time.monotonic(), asked + (answer["lease_remaining_ms"] or 0) / 1000
@@ -161,7 +163,7 @@ def test_two_are_never_entitled_at_once(trio):
         return max((fence for *_, fence in claims), default=0)
     for number in range(10):
         before = poll()
-        trio[1 + number % 3].ok("step-down")
+        brisk[1 + number % 3].ok("step-down")
         wait_until(lambda b=before: poll() > b, 15, "another node claims to lead")
         poll()
     for begin, _, node, fence in claims:
@@ -171,20 +173,21 @@ def test_two_are_never_entitled_at_once(trio):
 
 
 @pytest.mark.long
-def test_sigterm_hands_over(trio):
-    leader = trio.leader()
-    with Load(lambda: trio.others(leader), 4) as load:
+def test_sigterm_hands_over(make_cluster):
+    """The stop ends with the hand-over. It does not wait for shutdown_transfer_timeout."""
+    cluster = make_cluster(3, options={**CALM, "raft.shutdown_transfer_timeout": "600s"}).formed()
+    leader = cluster.leader()
+    with Load(lambda: cluster.others(leader), 4) as load:
         wait_until(lambda: load.count() > 20, 10, "writes are acknowledged")
-        began = time.monotonic()
         leader.stop()
-        assert time.monotonic() - began < 2 * SLOWDOWN
         count = load.count()
         wait_until(lambda: load.count() > count + 20, 10, "writes continue")
-    load.check(trio.running())
-    assert "hands over to node" in leader.log_text()
+    load.check(cluster.running())
+    assert "hands over to node" in leader.log_text() and "raft: handed over" in leader.log_text()
     leader.start()
 
 
+@pytest.mark.measures
 def test_sigterm_without_a_reachable_successor(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "2s",
                                        "raft.shutdown_transfer_timeout": "1s"}).formed()
@@ -193,4 +196,4 @@ def test_sigterm_without_a_reachable_successor(make_cluster):
         node.pause()
     began = time.monotonic()
     leader.stop()
-    assert time.monotonic() - began < 3 * SLOWDOWN
+    assert time.monotonic() - began < 1 + 2 * SLOWDOWN, "the stop ends at shutdown_transfer_timeout"

@@ -2,7 +2,7 @@
 import re
 
 import pytest
-from harness import ELECTION_TIMEOUT_S, SLOWDOWN, wait_until
+from harness import ELECTION_TIMEOUT_S, wait_until
 from views import all_say, healthy, verdict
 
 T = ELECTION_TIMEOUT_S
@@ -18,21 +18,22 @@ def logged(node, text):
     return [line for line in node.log_text().splitlines() if text in line]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("role", ["follower", "leader"])
-def test_every_node_reports_a_frozen_member(trio, role):
-    healthy(trio)
-    leader = trio.leader()
-    frozen = leader if role == "leader" else trio.others(leader)[0]
+def test_every_node_reports_a_frozen_member(brisk, role):
+    healthy(brisk)
+    leader = brisk.leader()
+    frozen = leader if role == "leader" else brisk.others(leader)[0]
     frozen.pause()
-    others = trio.others(frozen)
+    others = brisk.others(frozen)
     lines = all_say(others, 1, "degraded: 2 of 3 voters reachable, tolerates no failure; ")
     assert all(f"node {frozen.id} (n{frozen.id}) has not answered for " in line for line in lines), lines
-    now = trio.leader(among=others)
+    now = brisk.leader(among=others)
     for node in others:
         # If the leader's report is late, `status` comes without it.
         state = wait_until(lambda n=node: told_by(n, now), 10, "the leader's report is in the status")
         assert (state["health"]["status"], state["health"]["tolerates"]) == ("degraded", 0)
-        assert state["health"]["age_ms"] < 3000 * T * SLOWDOWN
+        assert state["health"]["age_ms"] < 3000 * T, "a report is dropped after three election timeouts"
         assert state["quorum"]["reachable"] == 2
         row = next(m for m in state["members"] if m["id"] == frozen.id)
         assert row["answers"] is False and row["silent_ms"] >= 1000 * T
@@ -41,16 +42,16 @@ def test_every_node_reports_a_frozen_member(trio, role):
                                                         n.run(w, text=True).stdout), 10, f"{word} shows it")
     wait_until(lambda: logged(now, "a member does not answer"), 5, "the leader logs it")
     frozen.resume()
-    healthy(trio)
+    healthy(brisk)
     wait_until(lambda: logged(now, "a member answers again"), 5, "the leader logs that the member answers")
     for text in ("a member does not answer", "a member answers again"):
-        lines = [line for node in trio for line in logged(node, text)]
+        lines = [line for node in brisk for line in logged(node, text)]
         assert len(lines) == 1 and f"id={frozen.id} name=n{frozen.id} " in lines[0], lines
 
 
-def test_a_lost_quorum_is_one_line_and_names_the_manual(trio):
-    leader = trio.leader()
-    missing = trio.others(leader)
+def test_a_lost_quorum_is_one_line_and_names_the_manual(brisk):
+    leader = brisk.leader()
+    missing = brisk.others(leader)
     for node in missing:
         node.pause()
     line = all_say([leader], 1, "NO QUORUM: 1 of 3 voters reachable, 2 needed; ", 15)[0]
@@ -66,21 +67,21 @@ def test_a_lost_quorum_is_one_line_and_names_the_manual(trio):
     assert all(re.search(rf"{n.id} \(n{n.id}\) for \d", lost[0]) for n in missing), lost
     for node in missing:
         node.resume()
-    healthy(trio)
+    healthy(brisk)
     back = wait_until(lambda: logged(leader, "quorum is back"), 10, "the end of the loss is logged")
     assert re.search(r" notice +raft: ", back[0])
     assert len(logged(leader, "quorum is")) == 2
 
 
-def test_a_removed_leader_has_handed_over(trio):
-    leader = trio.leader()
+def test_a_removed_leader_has_handed_over(brisk):
+    leader = brisk.leader()
     leader.ok("remove-server", leader.id)
     wait_until(lambda: logged(leader, "handed over"), 5, "the hand-over is logged")
     wait_until(lambda: leader.status()["state"] == "removed", 5, "it is removed")
     assert not logged(leader, "the hand-over failed")
     metrics = leader.get("/metrics").text
     assert "\nraftd_handovers_total 1\n" in metrics and "\nraftd_handovers_failed_total 0\n" in metrics
-    others = trio.others(leader)
+    others = brisk.others(leader)
     wait_until(lambda: {verdict(n) for n in others} == {(1, "2 voters, tolerates no failure")}, 5, "two voters left")
     code, line = verdict(leader)
     assert code == 1 and line.startswith("removed from the cluster")

@@ -4,6 +4,7 @@ import select
 import socket
 import subprocess
 
+import pytest
 from gateway import Client
 from harness import RAFTCTL, SLOWDOWN
 
@@ -16,6 +17,7 @@ def value_of(node, key):
     return done.stdout
 
 
+@pytest.mark.smoke
 def test_what_was_exported_is_imported_again(trio):
     """Any bytes, large values, and more keys than one answer holds."""
     node = trio.others(trio.leader())[0]

@@ -16,6 +16,7 @@ def batch(node, lines):
     assert node.run("batch", stdin="\n".join(lines).encode(), timeout="60s").returncode == 0
 
 
+@pytest.mark.smoke
 def test_the_life_of_a_lease_through_all_members(trio):
     a, b, c = trio
     assert a.ok("leases") == {"leases": []} and b.ctl("renew-lease", "4d").error == "lease_not_found"
@@ -51,30 +52,30 @@ def test_a_key_expires_but_not_early(single):
 
 
 @pytest.mark.slow
-def test_a_renewed_lease_outlives_its_leaders(trio):
+def test_a_renewed_lease_outlives_its_leaders(brisk):
     """It is renewed until an equal lease, which was granted later, has expired."""
     ttl = f"{16 * ELECTION_TIMEOUT_S:g}s"
-    lease = trio[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
-    trio[1].ok("put", "abandoned", "v", "--ttl", ttl)
-    trio[1].ok("step-down")
-    trio[2].ok("renew-lease", lease)
-    trio.leader().kill()
-    node = trio.running()[0]
+    lease = brisk[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
+    brisk[1].ok("put", "abandoned", "v", "--ttl", ttl)
+    brisk[1].ok("step-down")
+    brisk[2].ok("renew-lease", lease)
+    brisk.leader().kill()
+    node = brisk.running()[0]
     wait_until(lambda: node.ok("renew-lease", lease) and is_gone(node, "abandoned"), 60, "the other lease expires")
     assert node.ok("get", "renewed")["lease"] == lease
 
 
 @pytest.mark.slow
-def test_a_lease_ends_during_frequent_hand_overs(trio):
+def test_a_lease_ends_during_frequent_hand_overs(brisk):
     ttl = f"{8 * ELECTION_TIMEOUT_S:g}s"
-    lease = trio[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
-    trio[1].ok("put", "abandoned", "v", "--ttl", ttl)
+    lease = brisk[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
+    brisk[1].ok("put", "abandoned", "v", "--ttl", ttl)
 
     def has_ended():
-        trio[1].ctl("step-down")
-        return trio[2].ok("renew-lease", lease) and is_gone(trio[3], "abandoned")
+        brisk[1].ctl("step-down")
+        return brisk[2].ok("renew-lease", lease) and is_gone(brisk[3], "abandoned")
     wait_until(has_ended, 30, "the lease that is not renewed expires")
-    assert trio[3].ok("get", "renewed")["lease"] == lease
+    assert brisk[3].ok("get", "renewed")["lease"] == lease
 
 
 @pytest.mark.slow

@@ -64,6 +64,7 @@ def answers(node):
     return node.get("/livez").status == 200
 
 
+@pytest.mark.smoke
 @pytest.mark.long
 def test_a_log_reader_that_stops(make_cluster, reader):
     trio = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()

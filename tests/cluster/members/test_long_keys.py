@@ -1,6 +1,7 @@
 """Keys of up to 4 KiB, and level 3, which they need."""
 import urllib.parse
 
+import pytest
 from api_v1 import send
 from gateway import Client, b64, failure, named, watching
 from grpc_client import Connection, Status, field
@@ -17,6 +18,7 @@ def listed(node):
     return [kv["key"] for kv in node.ok("list", "p/")["kvs"]]
 
 
+@pytest.mark.smoke
 def test_each_entrance_has_them(api_node):
     client = Client(api_node.api)
     escaped = "".join(f"%{byte:02x}" for byte in LONGEST.encode())
@@ -88,6 +90,7 @@ def test_an_import_changes_nothing_if_its_long_key_is_refused(make_cluster, tmp_
     answer = node.ctl("import", file)
     assert answer.error == "too_large" and "No other key was imported" in answer.message and listed(node) == []
     away.start()
+    cluster.linked()
     assert node.ok("import", file)["imported"] == 3 and listed(node) == ["p/a", LONGEST, "p/z"]
 
 

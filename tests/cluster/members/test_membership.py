@@ -21,8 +21,9 @@ def value_on(node, key):
     return node.ok("get", key, "--stale")["value"]
 
 
+@pytest.mark.smoke
 def test_one_to_three_and_back(make_cluster):
-    """M1 and M2: the most common changes."""
+    """The most common changes."""
     cluster = make_cluster(1, founding=False)
     first = cluster.bootstrapped()
     for node_id in (2, 3):
@@ -107,7 +108,7 @@ def refused(cluster, through, words, code, exit_code=1):
 
 @pytest.mark.slow
 def test_refused_before_anything_is_logged(make_cluster):
-    """M5: one wrong address must never freeze a cluster."""
+    """One wrong address must never freeze a cluster."""
     cluster = make_cluster(3, options=CALM).formed()
     foreign = make_cluster(1).formed()[1]
     through = cluster.others(cluster.leader())[0]
@@ -138,7 +139,7 @@ def test_a_node_of_another_cluster_is_refused(make_cluster):
 
 
 def test_a_removed_node_is_quiet_and_says_so(make_cluster):
-    """M7. The cluster does not accept the data of a removed member."""
+    """The cluster does not accept the data of a removed member."""
     cluster = make_cluster(4).formed()
     leader = cluster.leader()
     gone, down, stays = cluster.others(leader)
@@ -170,7 +171,7 @@ def test_a_removed_node_is_quiet_and_says_so(make_cluster):
 
 
 def test_a_new_disk_under_the_old_id(make_cluster):
-    """M8: the members refuse the node, and it says what to do. After it was removed and added
+    """The members refuse the node, and it says what to do. After it was removed and added
     again, its requests work, although their numbers start again."""
     cluster = make_cluster(3).formed()
     leader = cluster.leader()
@@ -216,7 +217,7 @@ def test_a_copied_directory_is_refused_by_name(make_cluster):
 
 
 def test_the_leader_can_be_removed_and_demoted(make_cluster):
-    """M4: the leader hands over first. The command works through the leader itself and through
+    """The leader hands over first. The command works through the leader itself and through
     another node."""
     cluster = make_cluster(4).formed()
     leader = cluster.leader()
@@ -291,7 +292,7 @@ def test_new_voters_with_a_shorter_election_timeout(make_cluster):
 
 
 def test_too_few_voters_would_be_left(make_cluster):
-    """M11: the command is refused with the numbers, and works with --force."""
+    """The command is refused with the numbers, and works with --force."""
     cluster = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()
     leader = cluster.leader()
     alive, dead = cluster.others(leader)
@@ -361,8 +362,8 @@ def test_progress_is_shown(make_cluster):
 
 
 def test_every_node_shows_every_member(make_cluster):
-    cluster = make_cluster(3).formed()
-    cluster.grown(4)
+    cluster = make_cluster(3, options=CALM).formed()
+    cluster.grown(4).linked()
     for node in cluster:
         for view in (node.status()["members"], node.ok("members")["members"]):
             assert [m["id"] for m in view] == [1, 2, 3, 4]

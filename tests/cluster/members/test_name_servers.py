@@ -130,6 +130,7 @@ def test_members_find_each_other(make_cluster, case):
         cluster.leader()
 
 
+@pytest.mark.smoke
 def test_a_changed_resolv_conf_is_read_while_queries_wait(make_cluster):
     with named(make_cluster, [SILENT]) as cluster, serving(Server(RIGHT), "127.0.53.9"):
         cluster.start()

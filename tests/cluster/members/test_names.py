@@ -1,5 +1,6 @@
 """The names of members that are down."""
 import peer
+import pytest
 from admin_socket import AdminSocket
 from gateway import Client
 from harness import wait_until
@@ -16,6 +17,7 @@ def has_saved(node, name):
     return (node.data / FILE).exists() and name.encode() in (node.data / FILE).read_bytes()
 
 
+@pytest.mark.smoke
 def test_a_member_that_is_down_is_replaced_by_its_name(make_cluster):
     cluster = make_cluster(3, api=True)
     first, gone, third = cluster
@@ -42,17 +44,18 @@ def test_a_member_that_is_down_is_replaced_by_its_name(make_cluster):
     wait_until(lambda: names(new) == {1: "n1", 3: "n3", 4: "n4"}, 10, "n4 knows the others")
 
 
-def test_an_invitation_is_withdrawn_by_its_name(trio):
-    asked = trio.others(trio.leader())[0]
+def test_an_invitation_is_withdrawn_by_its_name(brisk):
+    asked = brisk.others(brisk.leader())[0]
     with AdminSocket(asked.sock) as connection:
-        connection.send(("invite", {"member_id": 9, "address": trio.add_node(9, start=False).address, "text": LONG,
+        connection.send(("invite", {"member_id": 9, "address": brisk.add_node(9, start=False).address, "text": LONG,
                                     "timeout_ms": 20000}))
         while "role" not in (answer := connection.reply())[2]:
             assert answer[0] == 0, answer
     assert names(asked)[9] == LONG
-    members = trio.running()
+    members = brisk.running()
     wait_until(lambda: all(has_saved(node, LONG) for node in members), 10, "the name is in all files")
-    trio.kill()
+    brisk.settled()
+    brisk.kill()
     for node in members:
         node.start()
     wait_until(lambda: all(names(node).get(9) == LONG for node in members), 15, "all members show it again")

@@ -1,4 +1,5 @@
 """A host that was removed still has its certificate and the cluster id."""
+import pytest
 from certs import Certs
 from harness import Cluster
 from peer import HELLO, RAFT, REFUSAL, cluster_id, frame, greeted, hello, receive, send, store_of
@@ -6,6 +7,7 @@ from peer import HELLO, RAFT, REFUSAL, cluster_id, frame, greeted, hello, receiv
 APPEND, VOTE = 5, 3
 
 
+@pytest.mark.smoke
 def test_a_removed_host_with_a_new_store_changes_no_term(tmp_path):
     with Cluster(3, name="outsider") as cluster:
         certs = Certs(tmp_path)

@@ -5,7 +5,7 @@ import random
 import struct
 
 import pytest
-from harness import SLOWDOWN, wait_until
+from harness import SLOWDOWN
 from peer import (BINDINGS, CLUSTER, CLUSTER_NAME, EMPTY, FORWARD, HELLO, ID, MEMBER_LIST, PROGRESS_ASK, RAFT, REFUSAL,
                   URI, closed_at_once, cluster_id, connect, frame, frame_head, greeted, hello, is_closed, raw_frame,
                   send, store_of, unsummed)
@@ -23,6 +23,7 @@ GARBAGE = {  # test_bounds.py has lengths and random bytes
 }
 
 
+@pytest.mark.measures
 @pytest.mark.parametrize("name", GARBAGE)
 def test_garbage_is_closed(steady, name):
     for node in steady:
@@ -88,6 +89,7 @@ def test_a_stranger_learns_nothing_that_makes_it_a_member(steady):
         assert kind == HELLO and not {CLUSTER_NAME, MEMBER_LIST, URI} & set(answer)
 
 
+@pytest.mark.smoke
 def test_a_stranger_writes_and_elects_nothing(steady):
     leader = steady.leader()
     member = steady.others(leader)[0]
@@ -118,7 +120,7 @@ def test_strangers_with_a_hello_do_not_lock_members_out(steady):
     follower.start()
     live += [greeted(leader, hello(3000 + i))[0] for i in range(72)]
     steady.settled()
-    wait_until(lambda: all(m["connected"] for n in steady for m in n.status()["members"]), 5, "all links are up")
+    steady.linked(seconds=5)
     assert leader.status()["process"]["fds"] < 300
     for s in live:
         s.close()
@@ -139,6 +141,7 @@ def test_an_impostor_does_not_end_a_members_link(steady):
     assert "link down" not in leader.logged_since(mark)
 
 
+@pytest.mark.measures
 def test_a_flood_of_hellos_costs_nothing(steady):
     """The same hello again and again, or a different one each time. The connection is closed, and
     no memory is kept."""

@@ -54,6 +54,8 @@ class Execs:
             process.wait(20)
 
 
+@pytest.mark.smoke
+@pytest.mark.measures
 @pytest.mark.long
 @pytest.mark.parametrize("how", ["step-down", "stop"])
 def test_exec_hands_over_at_once(slow, how):

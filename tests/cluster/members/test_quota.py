@@ -21,6 +21,7 @@ def used(node):
     return node.status()["disk"]["state_used_bytes"]
 
 
+@pytest.mark.smoke
 def test_a_service_starts_fails_over_and_moves(make_cluster, start):
     a, b, c = make_cluster(3, options=SMALL).formed().nodes
     fill(a)

@@ -1,7 +1,10 @@
 """Changes of the membership at the same time, and of a machine that was installed again."""
 import concurrent.futures
 
+import pytest
 
+
+@pytest.mark.smoke
 def test_changes_wait_for_each_other(make_cluster):
     """Two operators, or a script that does not wait, add members at once."""
     cluster = make_cluster(1, founding=False)
@@ -24,20 +27,20 @@ def test_a_removal_right_after_an_addition(make_cluster):
         node.stop()
 
 
-def test_a_machine_that_was_installed_again(trio):
+def test_a_machine_that_was_installed_again(brisk):
     """Its id is a member and its data is gone, so add-server must not report success."""
-    leader = trio.leader()
-    gone = trio.others(leader)[0]
+    leader = brisk.leader()
+    gone = brisk.others(leader)[0]
     gone.stop()
     assert gone.run("reset", "--data-dir", gone.data, "--force", text=True).returncode == 0
     gone.start(wait=False)
     gone.wait_ready()
-    for node in (leader, trio.others(leader, gone)[0]):
+    for node in (leader, brisk.others(leader, gone)[0]):
         answer = node.ctl("add-server", gone.id, gone.address, timeout="20s")
         assert answer.code == 1 and f"raftctl remove-server {gone.id}" in answer.message, answer
     leader.ok("remove-server", gone.id)
     assert leader.ok("add-server", gone.id, gone.address, timeout="30s")["role"] == "voter"
-    trio.settled()
+    brisk.settled()
 
 
 def test_members_by_name(trio):

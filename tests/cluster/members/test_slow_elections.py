@@ -25,6 +25,7 @@ def test_disks_that_are_slow_everywhere(make_cluster):
     lose_leaders(make_cluster, sync_ms=800)
 
 
+@pytest.mark.smoke
 @pytest.mark.slow
 def test_links_that_are_slow_everywhere(make_cluster):
     lose_leaders(make_cluster, delay_ms=260)
@@ -43,7 +44,7 @@ def test_a_hand_over_goes_to_the_fast_disk(make_cluster):
     for _ in range(2):
         leader = cluster.leader()
         leader.ok("put", "k", "v")
-        wait_until(lambda n=leader: [m["lag"] for m in n.status()["members"]] == [0, 0, 0], 10, "there is no lag")
+        cluster.settled()
         leader.ok("step-down")
         assert cluster.leader().id == ({2, 3} - {leader.id}).pop()
 

@@ -24,6 +24,7 @@ def _slow(make_cluster):
         cluster.shut_down()  # before close() ends its network
 
 
+@pytest.mark.smoke
 @pytest.mark.slow
 @pytest.mark.parametrize("via", ["leader", "follower"])
 def test_eight_writers_of_a_megabyte(slow, via):

@@ -3,9 +3,9 @@ outage."""
 import os
 import pty
 import subprocess
-import time
 
-from harness import SLOWDOWN, wait_until
+import pytest
+from harness import CALM, SLOWDOWN, wait_until
 
 PROGRESS = ("match_index", "lag", "contact_ms")
 
@@ -14,6 +14,7 @@ def members_of(node):
     return {m["id"]: m for m in node.status()["members"]}
 
 
+@pytest.mark.smoke
 def test_every_node_shows_what_the_leader_knows(trio):
     for i in range(20):
         trio[1 + i % 3].ok("put", f"key{i}", "v")
@@ -33,40 +34,37 @@ def test_every_node_shows_what_the_leader_knows(trio):
 def test_a_follower_shows_the_lag_of_others(trio):
     leader = trio.leader()
     victim, other = trio.others(leader)
-    trio.settled()
     victim.pause()
     for i in range(10):
         other.ok("put", f"key{i}", "v")
     last = leader.status()["last_index"]
-    seen = wait_until(lambda: members_of(other) if members_of(other)[victim.id]["lag"] else None, 5,
+    seen = wait_until(lambda: (shown := members_of(other))[victim.id]["lag"] and shown, 5,
                       "the follower shows the lag of the other")
     assert seen[victim.id]["match_index"] + seen[victim.id]["lag"] == last
     assert seen[leader.id]["match_index"] == last and seen[leader.id]["contact_ms"] < 1000
-    wait_until(lambda: members_of(other)[victim.id]["contact_ms"] > 1000, 5,
-               "the time without contact grows")
+    wait_until(lambda: (members_of(other)[victim.id]["contact_ms"] or 0) > 1000, 5, "the time without contact grows")
     victim.resume()
     trio.settled()
 
 
 def test_status_answers_while_the_leader_hangs(trio):
-    """The answer comes soon. It lacks only the leader's numbers."""
+    """The answer comes before the node gives up its leader. It lacks only the leader's numbers."""
     leader = trio.leader()
     leader.pause()
     for node in trio.others(leader):
-        begin = time.monotonic()
         state = node.status()
-        assert time.monotonic() - begin < 4 * SLOWDOWN
+        assert (state["leader"] or {}).get("id") == leader.id, "status has waited for the election timeout"
         assert [m["id"] for m in state["members"]] == [1, 2, 3]
     leader.resume()
     trio.settled()
 
 
-def test_an_outage_shows_the_members(trio):
+def test_an_outage_shows_the_members(brisk):
     """After a restart without a leader, an operator needs to see the members."""
-    trio[1].ok("put", "k", "v")
-    before = trio.settled()[0]
-    trio.kill()
-    survivor = trio[2]
+    brisk[1].ok("put", "k", "v")
+    before = brisk.settled()[0]
+    brisk.kill()
+    survivor = brisk[2]
     survivor.start()
     state = survivor.status()
     assert state["leader"] is None and state["commit_index"] <= before["commit_index"]
@@ -75,14 +73,14 @@ def test_an_outage_shows_the_members(trio):
     assert shown["index"] == before["membership"]["index"] and not shown["pending"]
     for members in (state["members"], shown["members"]):
         assert [m["id"] for m in members] == [1, 2, 3]
-        assert [m["address"] for m in members] == [n.address for n in trio]
+        assert [m["address"] for m in members] == [n.address for n in brisk]
         assert all(m[key] is None for m in members for key in PROGRESS), "only a leader knows this"
     text = survivor.run("members").stdout.decode()
-    assert all(n.address in text for n in trio)
-    assert all(n.address in survivor.run("status").stdout.decode() for n in trio)
-    trio[1].start()
-    trio[3].start()
-    trio.settled()
+    assert all(n.address in text for n in brisk)
+    assert all(n.address in survivor.run("status").stdout.decode() for n in brisk)
+    brisk[1].start()
+    brisk[3].start()
+    brisk.settled()
     assert members_of(survivor)[1]["match_index"] is not None
 
 
@@ -114,7 +112,7 @@ def test_terminals(make_cluster):
 
 
 def test_health_on_a_terminal(make_cluster):
-    cluster = make_cluster(3, options={"node.name": "a-rather-long-name.example.org"}).formed()
+    cluster = make_cluster(3, options={**CALM, "node.name": "a-rather-long-name.example.org"}).formed()
     node = cluster.leader()
     cluster.others(node)[0].stop()
     wait_until(lambda: node.ctl("health").code == 1, 10, "the cluster is degraded")

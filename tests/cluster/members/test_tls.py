@@ -12,8 +12,7 @@ from far_behind import bench, write_until
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
 from peer import HELLO, RAFT, REFUSAL, cluster_id, connect, frame, hello, receive, store_of
-
-SHORT = {"storage.log_keep_entries": "100"}
+from views import SHORT
 
 
 @pytest.fixture(name="certs")
@@ -29,14 +28,6 @@ def _secure(make_cluster, certs):
     return cluster.formed()
 
 
-def all_linked(nodes):
-    return all(m["connected"] for n in nodes for m in n.status()["members"])
-
-
-def wait_linked(nodes, seconds=15):
-    wait_until(lambda: all_linked(nodes), seconds, "all links are up")
-
-
 def said(node, mark, pattern, seconds=10):
     """The line of the log that matches. There has to be exactly one."""
     def lines():
@@ -49,6 +40,7 @@ def said(node, mark, pattern, seconds=10):
 
 # ---- The same as without TLS ----
 
+@pytest.mark.smoke
 def test_form_write_hand_over_restart(secure):
     leader = secure.leader()
     secure[1].ok("put", "k", "v")
@@ -64,7 +56,7 @@ def test_form_write_hand_over_restart(secure):
         node.restart()
     secure.settled()
     assert secure[2].ok("get", "k")["value"] == "v"
-    wait_linked(secure)
+    secure.linked(seconds=15)
 
 
 @pytest.mark.slow
@@ -193,6 +185,7 @@ def test_a_certificate_is_valid_for_one_id(secure, certs):
         assert receive(s)[0] == HELLO
 
 
+@pytest.mark.measures
 def test_a_thousand_idle_handshakes(secure, certs):
     """A client that stops during its handshake costs little, and takes no member's place."""
     leader = secure.leader()
@@ -299,7 +292,7 @@ def test_a_tls_node_among_plain_ones(trio, certs):
     without(node)
     node.start()
     trio.settled()
-    wait_linked(trio)
+    trio.linked(seconds=15)
 
 
 @pytest.mark.slow
@@ -311,7 +304,7 @@ def test_switched_on_node_by_node(trio, certs):
             change(node)
             node.start()
             trio.settled()
-            wait_linked(trio)
+            trio.linked(seconds=15)
             trio[1].ok("put", f"k{node.id}", "v")
 
     def begin(node):
@@ -391,7 +384,7 @@ def test_an_expired_certificate_is_not_loaded(secure, certs):
     mark = secure[1].log_mark()
     secure[1].ok("reload")
     said(secure[1], mark, "a certificate expires soon .*tls.cert .*days_left=[23]")
-    wait_linked(secure)
+    secure.linked(seconds=15)
 
 
 def test_an_expired_authority_is_not_loaded(secure, certs):
@@ -425,7 +418,7 @@ def test_certificates_that_the_others_refuse_cost_one_link(secure, certs, tmp_pa
     for name, content in old.items():
         certs.path(name).write_bytes(content)
     leader.ok("reload")
-    wait_linked(secure)
+    secure.linked(seconds=15)
     assert leader.status()["term"] == term
 
 
@@ -446,7 +439,7 @@ def reload_all(cluster):
         node.ok("reload")
         said(node, mark, "reloaded .*tls=changed")
         said(node, mark, "all connections use the certificates in force")
-        wait_linked(cluster)
+        cluster.linked(seconds=15)
 
 
 @pytest.mark.slow

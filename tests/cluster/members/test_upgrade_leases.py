@@ -1,11 +1,13 @@
 """Earlier releases follow a leader that logs its stopwatches, and then lead."""
 import time
 
+import pytest
 from harness import BUILD, ELECTION_TIMEOUT_S, wait_until
 from releases import later_versions, make_old
 from views import is_gone
 
 
+@pytest.mark.smoke
 @later_versions
 def test_an_earlier_release_skips_readings_and_ends_no_lease_early(make_cluster, old):
     cluster = make_cluster(3)

@@ -4,11 +4,11 @@ import threading
 import time
 
 import pytest
-from harness import SLOWDOWN, wait_until
+from harness import CALM, SLOWDOWN, wait_until
 
 
 def test_leader_is_the_same_everywhere(make_cluster):
-    cluster = make_cluster(3, options={"node.uri": "amqp://10.0.0.1:5672"}).formed()
+    cluster = make_cluster(3, options={**CALM, "node.uri": "amqp://10.0.0.1:5672"}).formed()
     leader = cluster.leader()
     for node in cluster:
         answer = node.ok("leader")
@@ -33,6 +33,7 @@ def test_is_leader_says_yes_to_one(trio):
 
 
 def test_members(trio):
+    trio.linked()  # a follower learns the name of the other from its hello
     for node in trio:
         answer = node.ok("members")
         assert answer["pending"] is False and answer["index"] >= 1
@@ -54,13 +55,15 @@ def test_status_for_people(trio):
 
 
 def test_wait_that_holds_already(trio):
+    """Nothing changes in this cluster, so a command that waited for a change would take an hour."""
     leader = trio.leader()
     for node in trio:
         for what in ("has-leader", "voter", "caught-up"):
-            assert node.ok("wait", "--for", what)["waited_ms"] < 5000 * SLOWDOWN
-    assert leader.ok("wait", "--for", "leader")["waited_ms"] < 1000 * SLOWDOWN
+            assert node.ok("wait", "--for", what, timeout="1h")["waited_ms"] >= 0
+    assert leader.ok("wait", "--for", "leader", timeout="1h")["waited_ms"] >= 0
 
 
+@pytest.mark.measures
 def test_wait_times_out(trio):
     follower = trio.others(trio.leader())[0]
     start = time.monotonic()
@@ -71,9 +74,9 @@ def test_wait_times_out(trio):
 
 
 @pytest.mark.slow
-def test_wait_for_leader_ends_when_this_node_leads(trio):
-    leader = trio.leader()
-    others = trio.others(leader)
+def test_wait_for_leader_ends_when_this_node_leads(brisk):
+    leader = brisk.leader()
+    others = brisk.others(leader)
     answers = {}
 
     def wait_for(node):
@@ -83,7 +86,7 @@ def test_wait_for_leader_ends_when_this_node_leads(trio):
     for thread in threads:
         thread.start()
     leader.kill()
-    second = trio.leader()
+    second = brisk.leader()
     wait_until(lambda: second in answers, 5, "the wait on the new leader ends")
     assert answers[second].code == 0
     for thread in threads:
@@ -108,9 +111,9 @@ def test_wait_for_caught_up(trio):
     assert follower.status()["applied_index"] >= index
 
 
-def test_wait_begins_before_raftd(trio):
+def test_wait_begins_before_raftd(brisk):
     """As during the boot of a host, when the socket does not exist yet."""
-    node = trio[1]
+    node = brisk[1]
     node.stop()
     assert not node.sock.exists()
     answers = []
@@ -124,8 +127,8 @@ def test_wait_begins_before_raftd(trio):
     assert answers and answers[0].code == 0, answers
 
 
-def test_wait_continues_when_raftd_restarts(trio):
-    node = trio.others(trio.leader())[0]
+def test_wait_continues_when_raftd_restarts(brisk):
+    node = brisk.others(brisk.leader())[0]
     answers = []
     thread = threading.Thread(target=lambda: answers.append(node.ctl("wait", "--for", "leader",
                                                                      timeout=f"{int(20000 * SLOWDOWN)}ms")))
@@ -146,9 +149,10 @@ def test_wait_without_raftd_says_so_at_the_end(trio):
     assert answer.code == 3 and answer.error == "unreachable" and "waited for leader for" in answer.message
 
 
-def test_watch_shows_every_change(trio):
-    leader = trio.leader()
-    one, two = trio.others(leader)
+@pytest.mark.smoke
+def test_watch_shows_every_change(brisk):
+    leader = brisk.leader()
+    one, two = brisk.others(leader)
     with one.watch() as watch:
         first = watch.line(5)
         assert first.keys() >= {"state", "term", "leader", "fence", "lease_remaining_ms"}
@@ -167,11 +171,11 @@ def test_watch_shows_every_change(trio):
         assert watch.process.wait(5) in (1, 3)
 
 
-def test_watch_shows_that_a_claim_expired(trio):
-    leader = trio.leader()
+def test_watch_shows_that_a_claim_expired(brisk):
+    leader = brisk.leader()
     with leader.watch() as watch:
         assert watch.line(5)["is_leader"]
-        for node in trio.others(leader):
+        for node in brisk.others(leader):
             node.pause()
         line = watch.until(lambda x: not x["is_leader"], 5, "the claim expires without any event")
         assert line["lease_remaining_ms"] == 0 and line["reason"]
@@ -184,9 +188,9 @@ def test_quiet_watch_is_quiet(trio):
         assert watch.line(2 / SLOWDOWN) is None
 
 
-def test_many_watchers(trio):
-    leader = trio.leader()
-    watches = [node.watch() for node in trio for _ in range(20)]
+def test_many_watchers(brisk):
+    leader = brisk.leader()
+    watches = [node.watch() for node in brisk for _ in range(20)]
     for watch in watches:
         assert watch.line(10)
     leader.kill()

@@ -11,6 +11,7 @@ from releases import first_version, upgraded_node
 COMPACTED, TOO_LARGE = 1029, 1020
 
 
+@pytest.mark.smoke
 def test_a_key_and_a_prefix(trio):
     trio.linked()
     trio[1].ok("put", "a", "before")
