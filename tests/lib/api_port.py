@@ -31,6 +31,11 @@ def until_metric(node, name, value):
     wait_until(lambda: metrics(node)[f"raftd_api_{name}"] == value, 60, f"raftd_api_{name} is {value}")
 
 
+def until_capable(node):
+    """Wait for level 2, to which the port raises a new cluster. Before that, its health checks fail."""
+    wait_until(lambda: node.status()["level"] >= 2, 30, f"n{node.id} is at level 2")
+
+
 def grant(client, *ids):
     for lease in ids:
         client.ok("lease/grant", {"ID": lease, "TTL": 3600})

@@ -5,7 +5,7 @@ import re
 import subprocess
 import threading
 
-from harness import ROOT
+from harness import ROOT, SLOWDOWN, WITH_PARENT
 
 EXAMPLES = ROOT / "conf/examples"
 
@@ -22,7 +22,7 @@ class Shell:
 
     def __init__(self, address, path=os.environ["PATH"]):
         self.process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "sh", EXAMPLES / "sidecar.sh", "sleep", "86400"],
+            [*WITH_PARENT, "sh", EXAMPLES / "sidecar.sh", "sleep", "86400"],
             env={**os.environ, "PATH": path, "RAFTD_URL": address}, stderr=subprocess.PIPE)
         self.said = ""
         self.reader = threading.Thread(target=self.read, daemon=True)
@@ -38,6 +38,6 @@ class Shell:
 
     def close(self):
         self.process.terminate()
-        self.process.wait(20)
-        self.reader.join(20)
+        self.process.wait(20 * SLOWDOWN)
+        self.reader.join(20 * SLOWDOWN)
         self.process.stderr.close()

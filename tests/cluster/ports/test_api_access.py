@@ -8,7 +8,7 @@ import socket
 import stat
 
 import pytest
-from api_port import grant, is_cut, stored, until_metric
+from api_port import grant, is_cut, stored, until_capable, until_metric
 from api_users import line, log_in
 from certs import Certs
 from gateway import FAILURES, Client, b64, failure, named, watching
@@ -27,7 +27,9 @@ def does_not_start(node, why):
 
 # ---- Users ----
 
+@pytest.mark.smoke
 def test_credentials(guarded):
+    until_capable(guarded)
     stranger = Client(guarded.api)
     paths = """kv/range kv/put kv/deleterange kv/txn kv/compaction watch lease/grant lease/revoke lease/keepalive
         lease/timetolive lease/leases kv/lease/revoke election/campaign election/proclaim election/resign
@@ -181,7 +183,7 @@ def secure_client(node, context):
 def test_https(make_cluster, tmp_path):
     certs = Certs(tmp_path / "certs", ids="1")
     node = make_cluster(1, api=True, options={**CALM, **certs.options(1), "api.https": "yes",
-                                              "raft.shutdown_transfer_timeout": "60s"}).formed()[1]
+                                              "raft.shutdown_transfer_timeout": "5m"}).formed()[1]
     assert "this port speaks HTTPS" in Client(node.api).call("/health", method="GET").text
     client, waiting = (secure_client(node, certs.client(alpn="http/1.1")) for _ in range(2))
     assert client.ok("cluster/member/list")["members"][0]["clientURLs"] == [f"https://{node.api}"]

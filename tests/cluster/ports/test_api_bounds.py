@@ -1,4 +1,5 @@
-"""The limits of the [api] port, and S1 to S8 of test_bounds.py for it. S6 and S7 are in test_api_access.py."""
+"""The limits of the [api] port, and the costs that its clients can cause. test_bounds.py has the other ports, and
+test_api_access.py has users and certificates."""
 import concurrent.futures
 import contextlib
 import json
@@ -56,6 +57,7 @@ def until_counted(node, name):
 
 # ---- Limits ----
 
+@pytest.mark.smoke
 def test_sizes_of_requests(api_node):
     client = Client(api_node.api)
     for path, make, most in (
@@ -153,6 +155,7 @@ def test_memory_for_bodies(api_node):
     client.ok("kv/txn", large)
 
 
+@pytest.mark.measures
 def test_memory_for_answers(api_node):
     client = Client(api_node.api)
     client.ok("kv/put", named("k", value=LARGEST))
@@ -165,9 +168,10 @@ def test_memory_for_answers(api_node):
     assert stored(client, "k")["value"] == LARGEST
 
 
-# ---- S1 to S8 ----
+# ---- Clients that send nonsense, are slow, or are too many ----
 
-def test_s1_lengths(api_node):
+@pytest.mark.measures
+def test_absurd_lengths(api_node):
     lengths = (-1, 1 << 31, 1 << 32, (1 << 63) - 1, 1 << 64)
     heads = [b"Content-Length: %d\r\n\r\n" % n for n in lengths] + [b"X: " + b"x" * 9000, b"a:b\r\n" * 1000]
     heads += [b"Transfer-Encoding: chunked\r\n\r\n%x\r\n" % n for n in lengths]
@@ -180,7 +184,8 @@ def test_s1_lengths(api_node):
     assert not stored(Client(api_node.api), "k")
 
 
-def test_s2_changed_bytes_and_clients_that_leave(api_node):
+@pytest.mark.measures
+def test_changed_bytes_and_clients_that_leave(api_node):
     seed = int(os.environ.get("RAFTD_TEST_SEED", random.randrange(1 << 32)))
     print(f"\nRAFTD_TEST_SEED={seed}")
     rng = random.Random(seed)
@@ -200,7 +205,8 @@ def test_s2_changed_bytes_and_clients_that_leave(api_node):
         until_metric(api_node, "streams", 0)
 
 
-def test_s3_bombs(api_node):
+@pytest.mark.measures
+def test_json_bombs(api_node):
     bombs = (b"[" * MIB, b'{"a":' * 30000, b'{"success":[' + b"{}," * 500000 + b"{}]}", nested(100))
     with Cost([api_node], memory=8 * MIB), Client(api_node.api) as client:
         for bomb in bombs:
@@ -209,7 +215,8 @@ def test_s3_bombs(api_node):
 
 
 @pytest.mark.long
-def test_s4_slow_clients_are_closed_and_idle_ones_stay(api_node):
+@pytest.mark.measures
+def test_slow_clients_are_closed_and_idle_ones_stay(api_node):
     idle = Client(api_node.api)
     idle.ok("kv/put", named("k", value=LARGEST))
     quiet = watching(idle, "quiet")
@@ -231,7 +238,8 @@ def test_s4_slow_clients_are_closed_and_idle_ones_stay(api_node):
     assert stored(idle, "quiet") == quiet.next()["result"]["events"][0]["kv"]
 
 
-def test_s4_connections_make_room_for_new_ones(make_cluster):
+@pytest.mark.measures
+def test_connections_make_room_for_new_ones(make_cluster):
     node = make_cluster(1, api=True, options={**CALM, "api.max_streams": 1}).formed()[1]
     watch = watching(Client(node.api), "k")
     with Cost([node], memory=8 * MIB) as cost, crowd(node, 1100, b"GET /health HTTP/1.1\r\n\r\n"):
@@ -242,7 +250,7 @@ def test_s4_connections_make_room_for_new_ones(make_cluster):
         assert watch.next()["result"]["events"]
 
 
-def test_s4_more_bytes_do_not_hide_that_a_client_has_left(api_node):
+def test_more_bytes_do_not_hide_that_a_client_has_left(api_node):
     client = Client(api_node.api)
     grant(client, 1, 2)
     assert contestant(client, 1).receive().status == 200
@@ -253,7 +261,8 @@ def test_s4_more_bytes_do_not_hide_that_a_client_has_left(api_node):
     assert not stored(client, "e/2")
 
 
-def test_s5_descriptors_run_out(api_node):
+@pytest.mark.measures
+def test_descriptors_run_out(api_node):
     client = Client(api_node.api)
     grant(client, 1)
     limits = resource.prlimit(api_node.pid, resource.RLIMIT_NOFILE)
@@ -267,7 +276,7 @@ def test_s5_descriptors_run_out(api_node):
     resource.prlimit(api_node.pid, resource.RLIMIT_NOFILE, limits)
 
 
-def test_s8_absurd_numbers(api_node):
+def test_absurd_numbers(api_node):
     client = Client(api_node.api)
     for n in map(str, (-1 << 63, -1, 9 * 10 ** 9, (1 << 63) - 1, 1 << 63, 1 << 64)):
         calls = [("kv/range", named("k", **{field: n})) for field in ("limit", "revision", "max_mod_revision")]

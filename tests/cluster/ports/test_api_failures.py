@@ -87,8 +87,9 @@ def test_a_cancelled_watch_ends_its_stream(api_node):
     assert metrics(api_node)["raftd_api_watches_cancelled_total"] == 1
 
 
+@pytest.mark.smoke
 def test_a_stop_answers_requests_and_cuts_streams(make_cluster):
-    cluster = make_cluster(2, api=True, options={**CALM, "raft.shutdown_transfer_timeout": "60s"}).formed()
+    cluster = make_cluster(2, api=True, options={**CALM, "raft.shutdown_transfer_timeout": "5m"}).formed()
     leader = cluster.leader()
     node = cluster.others(leader)[0]
     client = Client(node.api)

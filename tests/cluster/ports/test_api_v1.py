@@ -5,6 +5,7 @@ import socket
 import subprocess
 import urllib.request
 
+import pytest
 from api_port import examples_of_the_manual, is_cut, until_metric
 from api_users import line, log_in
 from api_v1 import ask, error, new_lease, ok, send, status_of
@@ -12,6 +13,7 @@ from gateway import Client, Stream
 from harness import CALM, SLOWDOWN, WITH_PARENT, wait_until
 
 
+@pytest.mark.smoke
 def test_keys_have_the_json_of_raftctl(api_node):
     client = Client(api_node.api)
     put = ok(client, "PUT keys/a/b%20c+d", b"\xff\0")

@@ -6,6 +6,7 @@ import json
 import socket
 import threading
 
+import pytest
 from api_port import until_metric
 from api_v1 import NDJSON, ask, blocks, error, events, new_lease, ok, send
 from gateway import FAILURES, Client, Stream, watching
@@ -94,19 +95,19 @@ def test_a_client_behind_the_history(make_cluster):
     until_metric(node, "watches_cancelled_total", 2)
 
 
-def test_streams_resume_under_load(api_trio):
+def test_streams_resume_under_load(api_brisk):
     def write():
-        client = Client(api_trio[3].api)
+        client = Client(api_brisk[3].api)
         while not done.wait(0.002):
             ask(client, "PUT keys/busy")
 
-    node, done = api_trio[1], threading.Event()
+    node, done = api_brisk[1], threading.Event()
     first = node.ok("list")["revision"] + 1
     busy, idle = Follower(node, "busy"), Follower(node, "idle")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         writers = [pool.submit(write) for _ in range(2)]
         try:
-            for end, successor in ((node.restart, node), (node.restart, node), (node.kill, api_trio[2])):
+            for end, successor in ((node.restart, node), (node.restart, node), (node.kill, api_brisk[2])):
                 busy.read(50)
                 ended = pool.submit(end)
                 for follower in (busy, idle):
@@ -120,10 +121,11 @@ def test_streams_resume_under_load(api_trio):
             done.set()
     assert not any(writer.exception() for writer in writers)
     assert len(busy.revisions) > 100 and busy.revisions == list(range(first, first + len(busy.revisions)))
-    last = api_trio[2].ok("put", "idle", "v")["revision"]
+    last = api_brisk[2].ok("put", "idle", "v")["revision"]
     assert (idle.revisions, events(idle.stream, 1)[0]["id"]) == ([], str(last))
 
 
+@pytest.mark.smoke
 def test_a_restart_behind_an_inherited_socket(make_cluster):
     node = make_cluster(1, api=True, options=CALM)[1]
     with socket.create_server((node.cluster.address, node.api_port)) as listener:

@@ -5,9 +5,10 @@ import pytest
 from api_port import is_cut, until_metric
 from api_v1 import NDJSON, ask, contestants, error, new_lease, ok, send, waiting
 from gateway import Client, Stream
-from harness import SLOWDOWN
+from harness import CALM, SLOWDOWN
 
 
+@pytest.mark.smoke
 def test_holder_and_fence(api_node):
     def observed():
         return next(event for event in iter(stream.next, None) if event != {"event": "hb"})
@@ -74,14 +75,16 @@ def test_clients_that_leave(api_node):
     assert {x["lease"] for x in ok(client, "GET leases")["leases"]} == {held["lease"], lease}
 
 
-def test_a_stop_keeps_only_contestants_that_know_their_lease(api_node):
-    held, lease = ok(Client(api_node.api), "POST locks/a?ttl=1h"), new_lease(Client(api_node.api))
-    knows, does_not = waiting(api_node, f"lease={lease}"), waiting(api_node)
-    api_node.restart()
+def test_a_stop_keeps_only_contestants_that_know_their_lease(make_cluster):
+    """The stop has to write a revocation, so it gets the time for a slow disk."""
+    node = make_cluster(1, api=True, options={**CALM, "raft.shutdown_transfer_timeout": "20s"}).formed()[1]
+    held, lease = ok(Client(node.api), "POST locks/a?ttl=1h"), new_lease(Client(node.api))
+    knows, does_not = waiting(node, f"lease={lease}"), waiting(node)
+    node.restart()
     assert error(does_not.receive()) == (503, "not_ready") and is_cut(Stream(knows))
-    assert contestants(api_node) == 2
-    api_node.ok("remove-lease", held["lease"])
-    assert ok(Client(api_node.api), f"POST locks/a?lease={lease}")["fence"] == held["fence"] + 1
+    assert contestants(node) == 2
+    node.ok("remove-lease", held["lease"])
+    assert ok(Client(node.api), f"POST locks/a?lease={lease}")["fence"] == held["fence"] + 1
 
 
 @pytest.mark.slow

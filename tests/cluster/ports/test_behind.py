@@ -28,6 +28,7 @@ def has_said(raftctl, words):
     wait_until(lambda: words in (raftctl.process.stderr.read() or b""), 30, f"raftctl says {words}")
 
 
+@pytest.mark.smoke
 @pytest.mark.long
 @needs_strace
 def test_a_follower_whose_disk_hangs(make_cluster):

@@ -5,6 +5,7 @@ import urllib.parse
 
 import pytest
 from admin_socket import ERRORS, AdminSocket
+from api_port import until_capable
 from api_v1 import NDJSON, error, send
 from gateway import Client, Stream, named
 from harness import CALM, wait_until
@@ -137,6 +138,7 @@ REQUESTS = [
 ]
 
 
+@pytest.mark.smoke
 def test_the_same_requests_get_the_same_answers_and_metrics(make_cluster):
     options = {**CALM, "storage.state_max_bytes": "3M"}
     requests = [(command, fields) for command, fields, _ in REQUESTS]
@@ -169,6 +171,7 @@ NEED_A_LEADER = [("put", {"key": "k", "value": b""}), ("get", {"key": "k"}), ("a
 def test_without_a_quorum_only_the_published_codes_differ(make_cluster):
     cluster = make_cluster(3, api=True).formed()
     node = cluster[1]
+    until_capable(node)
     for other in cluster.others(node):
         other.kill()
     wait_until(lambda: Client(node.api).call("/health", method="GET").status == 503, 30, "the node has no leader")
@@ -182,6 +185,7 @@ def test_without_a_quorum_only_the_published_codes_differ(make_cluster):
         assert re.search("1 of 3 voters reachable, 2 needed: .*recovery", port["error"]["message"])
 
 
+@pytest.mark.measures
 def test_a_removed_node_says_so_at_once(make_cluster):
     """With these options, a node without a leader would end its streams only after 50 s."""
     cluster = make_cluster(3, api=True, options=CALM).formed()

@@ -95,6 +95,7 @@ def test_raftctl_follows_the_holder(make_cluster, start, tmp_path):
         hook_gets("unreachable 0")
 
 
+@pytest.mark.smoke
 def test_a_holder_that_stops_fails_the_check_and_one_that_starts_passes_it(make_cluster, start):
     node = with_dns(make_cluster(1, options=CALM))[1]
     runs, stops, passes = (node.dir / name for name in ("runs", "stops", "passes"))

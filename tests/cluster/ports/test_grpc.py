@@ -8,6 +8,7 @@ import struct
 import time
 
 import pytest
+from api_port import until_capable
 from api_users import line
 from cost import MIB, Cost, anonymous_bytes
 from gateway import b64
@@ -20,16 +21,14 @@ WATCH = field(1, field(1, b"app/k"))
 CANCEL = struct.pack(">I", 8)
 
 
-def test_users(make_cluster, tmp_path):
-    users = tmp_path / "users"
-    users.touch(0o600)
-    users.write_text(line("app", "app/"))
-    node = make_cluster(1, api=True, options={**CALM, "api.users": users}).formed()[1]
-    with Connection(node.api) as c:
+@pytest.mark.smoke
+def test_users(guarded, users):
+    until_capable(guarded)
+    with Connection(guarded.api) as c:
         assert c.ok("/grpc.health.v1.Health/Check") == {1: [1]}
         assert c.call("KV/Put", PUT) == Status(3, "etcdserver: user name is empty")
         assert c.call("KV/Put", PUT, token="app:00") == Status(16, "etcdserver: invalid auth token")
-        assert "wrong secret or token" in node.log_text()
+        assert "wrong secret or token" in guarded.log_text()
         assert c.call("Auth/Authenticate", field(1, b"app") + field(2, b"wrong")).code == 3
         token = c.ok("Auth/Authenticate", field(1, b"app") + field(2, b"secret"))[2][0].decode()
         for metadata in ({"token": token}, {"authorization": token}, {"authorization": "Basic " + b64("app:secret")}):
@@ -39,14 +38,14 @@ def test_users(make_cluster, tmp_path):
         watch = c.open("Watch/Watch", WATCH, token=token)
         assert fields(c.next(watch))[3] == [1]
         users.write_text(line("app", "app/", "new"))
-        node.ok("reload")
+        guarded.ok("reload")
         assert c.next(watch) == Status(14, "raftd: the line of this user in [api] users has changed")
         assert c.call("KV/Put", PUT, token=token).code == 16
 
 
-def test_health_can_be_watched(api_trio):
+def test_health_can_be_watched(api_brisk):
     health, unknown = "/grpc.health.v1.Health/", field(1, b"other")
-    node = api_trio[1]
+    node = api_brisk[1]
     with Connection(node.api) as c:
         assert c.call(health + "Check", unknown) == Status(5, "unknown service")
         assert fields(c.next(c.open(health + "Watch", unknown, END_STREAM))) == {1: [3]}
@@ -56,10 +55,10 @@ def test_health_can_be_watched(api_trio):
             while fields(c.next(stream)) != {1: [status]}:
                 pass
         until(1)
-        for other in api_trio.others(node):
+        for other in api_brisk.others(node):
             other.kill()
         until(2)
-        api_trio[2].start()
+        api_brisk[2].start()
         until(1)
         node.signal(signal.SIGTERM)
         wait_until(lambda: isinstance(c.next(stream), Status), 30, "the stream ends")
@@ -125,22 +124,23 @@ def flood(address, seconds):
 
 
 @pytest.mark.long
-def test_floods_cost_bounded_memory_and_no_election(api_trio):
-    leader = api_trio.leader()
+@pytest.mark.measures
+def test_floods_cost_bounded_memory_and_no_election(api_brisk):
+    leader = api_brisk.leader()
     term = leader.status()["term"]
-    with Cost([leader], memory=224 * MIB, space=320 * MIB) as cost, Connection(leader.api) as trio:
-        trio.ok("KV/Put", field(1, b"large") + field(2, bytes(500_000)))
-        trio.ok("Lease/LeaseGrant", field(1, 60) + field(2, 7))
-        renewals = trio.open("Lease/LeaseKeepAlive", field(1, 7))
+    with Cost([leader], memory=224 * MIB, space=320 * MIB) as cost, Connection(leader.api) as modest:
+        modest.ok("KV/Put", field(1, b"large") + field(2, bytes(500_000)))
+        modest.ok("Lease/LeaseGrant", field(1, 60) + field(2, 7))
+        renewals = modest.open("Lease/LeaseKeepAlive", field(1, 7))
         with concurrent.futures.ThreadPoolExecutor() as pool:
             flooding = pool.submit(flood, leader.api, 4)
             while not concurrent.futures.wait([flooding], 0.05).done:
-                assert fields(trio.next(renewals))[3] == [60]
-                trio.send(data(renewals, prefixed(field(1, 7))))
-                trio.ok("KV/Put", field(1, b"calm"))
+                assert fields(modest.next(renewals))[3] == [60]
+                modest.send(data(renewals, prefixed(field(1, 7))))
+                modest.ok("KV/Put", field(1, b"calm"))
                 cost.sample()
             flooding.result()
-    assert api_trio.leader() is leader and leader.status()["term"] == term
+    assert api_brisk.leader() is leader and leader.status()["term"] == term
     wait_until(lambda: "\nraftd_api_streams 0\n" in leader.get("/metrics").text, 10, "all streams end")
 
 

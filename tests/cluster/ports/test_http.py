@@ -4,7 +4,7 @@ import socket
 import time
 
 import pytest
-from harness import EXIT_CONFIG, UnixHTTPConnection, wait_until
+from harness import EXIT_CONFIG, SLOWDOWN, UnixHTTPConnection, wait_until
 from views import metrics
 
 JSON = "application/json"
@@ -26,7 +26,7 @@ class Stream:
     """A stream of /v1/watch: events as (name, id, data)."""
 
     def __init__(self, node, accept=None, timeout=20):
-        self.connection = UnixHTTPConnection(node.http_sock, timeout)
+        self.connection = UnixHTTPConnection(node.http_sock, timeout * SLOWDOWN)
         self.connection.request("GET", "/v1/watch", headers={"Accept": accept} if accept else {})
         self.response = self.connection.getresponse()
 
@@ -59,6 +59,7 @@ class Stream:
         self.connection.close()
 
 
+@pytest.mark.smoke
 def test_every_path_says_the_same_as_raftctl(three):
     leader = three.leader()
     for node in three:
@@ -141,8 +142,9 @@ def test_long_poll(three):
     assert answer.headers["ETag"] == f'"{etag}"'
     assert time.monotonic() - began >= 0.299, "raftd counts whole milliseconds"
     assert node.get("/v1/leader?wait=60s&after=ffff").status == 200, "another state is answered at once"
-    connection = UnixHTTPConnection(node.http_sock, 20)
-    connection.request("GET", f"/v1/leader?wait=60s&after=%22{etag}%22")
+    connection = UnixHTTPConnection(node.http_sock, 20 * SLOWDOWN)
+    connection.request("GET", f"/v1/leader?wait=10m&after=%22{etag}%22")
+    wait_until(lambda: metrics(node)["raftd_http_watchers"] == 1, 10, "the request waits")
     leader.ok("step-down")
     response = connection.getresponse()
     told = json.loads(response.read())
@@ -185,6 +187,7 @@ def test_stream_of_lines(three):
         assert json.loads(stream.line()) == {"event": "hb"}
 
 
+@pytest.mark.measures
 def test_watchers_have_a_limit_and_free_their_places(make_cluster):
     cluster = make_cluster(1, options={"http.max_watchers": 2})
     node = cluster[1].start()
@@ -201,8 +204,7 @@ def test_watchers_have_a_limit_and_free_their_places(make_cluster):
     assert node.get("/metrics").status == 200
     Stream(node).close()
     before = metrics(node)["process_cpu_seconds_total"]
-    end = time.monotonic() + 0.5
-    wait_until(lambda: time.monotonic() > end, 10, "half a second has passed")
+    time.sleep(0.5)
     assert metrics(node)["process_cpu_seconds_total"] - before < 0.25, "raftd uses the processor without work"
 
 

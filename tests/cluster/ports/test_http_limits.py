@@ -14,7 +14,7 @@ import time
 
 import pytest
 from cost import KEPT_BY_SANITIZER, MIB, anonymous_bytes, cpu_seconds, descriptors
-from harness import ROOT, SLOWDOWN, wait_until
+from harness import ROOT, SLOWDOWN, WITH_PARENT, wait_until
 from load import Load
 from peer import send
 from raw_sockets import read_all, status_of
@@ -26,12 +26,10 @@ LINES_MAX = 128
 WATCHERS = 1000
 SPARE = 256  # more connections than max_watchers
 
-
 pytestmark = pytest.mark.usefixtures("many_descriptors")
 
 
 # ---- Measuring a node ----
-
 
 class Watchman(threading.Thread):
     """Asks /v1/leader at least once and all the time, each time over a new connection, as a health
@@ -66,7 +64,7 @@ class Watchman(threading.Thread):
 @pytest.fixture(name="leader")
 def _leader(trio, request):
     """A leader under attack, while one client writes and another asks for the leader. At the end it
-    leads in the same term, and no request of these clients has failed."""
+    leads in the same term, no request of these clients has failed, and its memory has not grown much."""
     leader = trio.leader()
     wait_until(lambda: leader.get("/health/leader").status == 200, 10, "the leader may act")
     term, fds, memory = leader.status()["term"], descriptors(leader), anonymous_bytes(leader)
@@ -91,7 +89,6 @@ def _leader(trio, request):
 
 # ---- Clients ----
 
-
 def refused(node, data):
     """Send the data over a new connection. Returns the status of the answer, None if there was
     none."""
@@ -108,6 +105,7 @@ def reset(s):
 # ---- Attacks ----
 
 @pytest.mark.long
+@pytest.mark.measures
 def test_slow_loris(leader):
     crowd = [leader.connect_http() for _ in range(300)]
     began, open_ones = time.monotonic(), list(crowd)
@@ -116,7 +114,7 @@ def test_slow_loris(leader):
         selector.register(s, selectors.EVENT_READ)
     next_byte = began
     while open_ones:
-        assert time.monotonic() - began < (REQUEST_S + 3) * SLOWDOWN, f"{len(open_ones)} still open"
+        assert time.monotonic() - began < REQUEST_S + 3 * SLOWDOWN, f"{len(open_ones)} still open"
         if time.monotonic() >= next_byte:
             next_byte += 0.5
             for s in open_ones:
@@ -130,6 +128,7 @@ def test_slow_loris(leader):
         s.close()
 
 
+@pytest.mark.measures
 def test_headers_that_are_too_large(leader):
     start = b"GET /livez HTTP/1.1\r\n"
     for data in (start + b"a: " + b"x" * 9000 + b"\r\n\r\n",
@@ -149,6 +148,8 @@ def test_headers_that_are_too_large(leader):
         s.close()
 
 
+@pytest.mark.smoke
+@pytest.mark.measures
 def test_bodies_and_methods(leader):
     post = b"POST /livez HTTP/1.1\r\nHost: x\r\n"
     for head, status in ((b"Content-Length: 4000000\r\n\r\n", 413),
@@ -168,6 +169,7 @@ def test_bodies_and_methods(leader):
         assert refused(leader, method + b" /livez HTTP/1.1\r\n\r\n") == 501, method[:10]
 
 
+@pytest.mark.measures
 def test_a_long_poll_that_is_reset_costs_nothing(leader):
     etag = leader.get("/v1/leader").obj["etag"]
     for _ in range(50):
@@ -178,6 +180,7 @@ def test_a_long_poll_that_is_reset_costs_nothing(leader):
         wait_until(lambda: metrics(leader)["raftd_http_watchers"] == 0, 5, "the client has left")
 
 
+@pytest.mark.measures
 def test_pipelined(leader):
     count = 10000
     with leader.connect_http() as s:
@@ -200,6 +203,7 @@ def test_pipelined(leader):
     print(f"\n{count} pipelined requests: {count / took:.0f}/s")
 
 
+@pytest.mark.measures
 def test_two_thousand_connections(leader):
     crowd = [leader.connect_http() for _ in range(2000)]
     wait_until(lambda: metrics(leader)["raftd_http_connections"] <= 1024 + SPARE, 5,
@@ -221,6 +225,7 @@ def not_reset(s):
         return False
 
 
+@pytest.mark.measures
 def test_five_hundred_that_ask_as_fast_as_they_can(leader):
     """Each client sends its next request when it has an answer."""
     selector, answers = selectors.DefaultSelector(), 0
@@ -241,6 +246,7 @@ def test_five_hundred_that_ask_as_fast_as_they_can(leader):
         s.close()
 
 
+@pytest.mark.measures
 def test_random_bytes(leader):
     seed = random.randrange(1 << 32)
     print(f"\nseed {seed}")
@@ -258,6 +264,7 @@ def test_random_bytes(leader):
                 reset(s)
 
 
+@pytest.mark.measures
 def test_thousands_of_connections_one_after_the_other(leader):
     began = time.monotonic()
     for i in range(6000):
@@ -277,8 +284,7 @@ class Streams:
 
     def __init__(self, node, count):
         self.process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", sys.executable,
-             ROOT / "tests/lib/http_streams.py", node.http, str(count)],
+            [*WITH_PARENT, sys.executable, ROOT / "tests/lib/http_streams.py", node.http, str(count)],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.last = None
         threading.Thread(target=self.read, daemon=True).start()
@@ -298,7 +304,7 @@ class Streams:
 
     def __exit__(self, *_):
         self.process.stdin.close()
-        self.process.wait(10)
+        self.process.wait(10 * SLOWDOWN)
         self.process.stdout.close()
 
 
@@ -312,6 +318,7 @@ def slow_reader(node):
 
 
 @pytest.mark.long
+@pytest.mark.measures
 def test_a_thousand_streams(make_cluster):
     cluster = make_cluster(3, options={"http.max_watchers": WATCHERS, "raft.election_timeout": "3s",
                                        "raft.heartbeat_interval": "500ms"}).formed()

@@ -127,6 +127,7 @@ def watchers(node):
 
 # ---- The same as by HTTP ----
 
+@pytest.mark.smoke
 def test_every_path_as_by_the_unix_socket(one):
     for path in PATHS:
         code, status, body = curl(one, path)
@@ -213,6 +214,7 @@ def test_sidecars(one, monkeypatch):
     try:
         wait_until(sidecar.fence, 5, "the Python sidecar acts")
         wait_until(shell.runs, 5, "the shell sidecar acts")
+        wait_until(lambda: told, 5, "the Python sidecar calls its application")
         assert told == [sidecar.fence()]
     finally:
         shell.close()
@@ -332,6 +334,7 @@ def stalled_reader(node):
 
 
 @pytest.mark.long
+@pytest.mark.measures
 def test_slow_clients_cost_little(secure):
     """300 clients send nothing after their handshake, 100 send nothing or half a hello, one reads
     nothing, and some send nonsense. One client writes and another one asks. The leader still leads,

@@ -5,6 +5,7 @@ from api_v1 import ask, status_of
 from gateway import Client
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("head", [
     "HTTP/1.1\r\nContent-Length: 2\r\nContent-Length: 2", "HTTP/1.1\r\nContent-Length:\t2\t",
     "HTTP/1.1 \r\nContent-Length: 2"], ids=["repeat", "tabs", "blank"])

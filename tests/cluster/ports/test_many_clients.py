@@ -136,6 +136,7 @@ def test_waiting_for_a_lock_has_room_of_its_own(make_cluster, stack, limit):
     assert refusal.code == 14 and f"too many {limit} are open" in refusal.text and reached(node) == [limit]
 
 
+@pytest.mark.smoke
 def test_one_connection_does_not_take_all(make_cluster, stack):
     node = make_cluster(1, api=True, options={**CALM, "api.max_streams": 8}).formed()[1]
     greedy, other = (stack.enter_context(Connection(node.api)) for _ in range(2))

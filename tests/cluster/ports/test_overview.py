@@ -37,15 +37,10 @@ def records(node, **fields):
                       f"n{node.id} records {fields}")
 
 
-@pytest.fixture(name="alone")
-def _alone(make_cluster):
-    return make_cluster(1, options=CALM).formed()[1]
-
-
-def test_only_browsers_get_the_page(alone):
+def test_only_browsers_get_the_page(node):
     for accept in ("*/*", "text/plain", "text/html;q=0"):
-        assert alone.get("/", {"Accept": accept}).text.startswith("raftd is running")
-    page = alone.get("/", {"Accept": "text/html,*/*;q=0.8"})
+        assert node.get("/", {"Accept": accept}).text.startswith("raftd is running")
+    page = node.get("/", {"Accept": "text/html,*/*;q=0.8"})
     policy = page.headers["Content-Security-Policy"]
     assert page.text.startswith("<!doctype html>")
     assert policy.startswith("default-src 'none'") and "unsafe" not in policy
@@ -76,8 +71,6 @@ def test_hand_overs_with_100_pages(make_cluster):
     assert changes(second)[:3] == before
     assert [c["reason"] for c in changes(second)[3:6]] == [
         f"node {second.id} handed over before it stopped", "this node stopped", "this node started"]
-    for node in cluster:  # on SIGTERM, the last leader would wait for a successor
-        node.kill()
 
 
 def test_failures(make_cluster):
@@ -100,6 +93,7 @@ def test_failures(make_cluster):
     records(second.start(), reason="this node started; no stop was recorded")
 
 
+@pytest.mark.measures
 def test_a_dead_leader_is_replaced_before_the_timeout(make_cluster):
     cluster = make_cluster(1, founding=False, options={"raft.election_timeout": "20s"})
     first = cluster.bootstrapped()
@@ -115,59 +109,58 @@ def test_a_dead_leader_is_replaced_before_the_timeout(make_cluster):
     for node in others:
         records(node, cause="leader_lost", reason=reason)
         assert records(node, cause="election", previous=first.id)["gap_ms"] < 20000
-    for node in others:  # on SIGTERM, the leader would wait for a successor
-        node.kill()
 
 
 @pytest.mark.parametrize("damage", [lambda path: path.write_bytes(b"\1\0" * 50000), os.mkfifo, os.mkdir],
                          ids=["bytes", "fifo", "directory"])
-def test_a_damaged_history_begins_again(alone, damage):
-    alone.stop()
-    (alone.data / FILE).unlink()
-    damage(alone.data / FILE)
-    alone.ok("check", "--data-dir", alone.data)
-    alone.start().ok("put", "k", "v")
-    assert causes(alone) == ["started", "election"]
+def test_a_damaged_history_begins_again(node, damage):
+    node.stop()
+    (node.data / FILE).unlink()
+    damage(node.data / FILE)
+    node.ok("check", "--data-dir", node.data)
+    node.start().ok("put", "k", "v")
+    assert causes(node) == ["started", "election"]
 
 
-def test_the_history_of_another_cluster_is_not_shown(alone):
-    alone.ok("backup", alone.dir / "backup")
-    alone.stop()
-    old = (alone.data / FILE).read_bytes()
-    alone.ok("reset", "--data-dir", alone.data, "--force")
-    assert not (alone.data / FILE).exists()
-    alone.data = alone.dir / "restored"
-    alone.ok("restore", alone.dir / "backup", "--data-dir", alone.data)
-    (alone.data / FILE).write_bytes(old)
-    alone.start().ok("put", "k", "v")
-    assert causes(alone) == ["started", "election"]
+def test_the_history_of_another_cluster_is_not_shown(node):
+    node.ok("backup", node.dir / "backup")
+    node.stop()
+    old = (node.data / FILE).read_bytes()
+    node.ok("reset", "--data-dir", node.data, "--force")
+    assert not (node.data / FILE).exists()
+    node.data = node.dir / "restored"
+    node.ok("restore", node.dir / "backup", "--data-dir", node.data)
+    (node.data / FILE).write_bytes(old)
+    node.start().ok("put", "k", "v")
+    assert causes(node) == ["started", "election"]
 
 
 @first_version
 def test_an_earlier_version_ignores_the_file(make_cluster, old):
-    alone = upgraded_node(make_cluster, old)
-    alone.stop()
-    assert (alone.data / FILE).exists()
-    make_old([alone], old)
-    alone.ok("check", "--data-dir", alone.data)
-    alone.start().ok("put", "k", "v")
-    alone.stop()
-    alone.ok("reset", "--data-dir", alone.data, "--force")
-    assert not (alone.data / FILE).exists()
+    node = upgraded_node(make_cluster, old)
+    node.stop()
+    assert (node.data / FILE).exists()
+    make_old([node], old)
+    node.ok("check", "--data-dir", node.data)
+    node.start().ok("put", "k", "v")
+    node.stop()
+    node.ok("reset", "--data-dir", node.data, "--force")
+    assert not (node.data / FILE).exists()
 
 
 @needs_strace
 @pytest.mark.parametrize("fault", ["error=ENOSPC", "delay_enter=600s"])
-def test_the_file_does_not_hold_up_a_stop(alone, fault):
-    alone.env |= NO_LEAK_CHECK
-    alone.restart()
-    with Attached(alone, f"fallocate:{fault}", alone.dir / "strace", thread="raftd-memo"):
-        alone.process.terminate()
-        wait_until(lambda: "raftd: stopped" in alone.log_text().partition("continues without it")[2], 20, "it stops")
-    alone.wait_exit(expect=0)
-    assert causes(alone.start())[:3] == ["started", "formation", "stopped"]
+def test_the_file_does_not_hold_up_a_stop(node, fault):
+    node.env |= NO_LEAK_CHECK
+    node.restart()
+    with Attached(node, f"fallocate:{fault}", node.dir / "strace", thread="raftd-memo"):
+        node.process.terminate()
+        wait_until(lambda: "raftd: stopped" in node.log_text().partition("continues without it")[2], 20, "it stops")
+    node.wait_exit(expect=0)
+    assert causes(node.start())[:3] == ["started", "formation", "stopped"]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("has_users, setting, shown", [(False, [], True), (False, "no", False), (True, [], False),
                                                        (True, "yes", True)])
 def test_which_clients_see_locks(make_cluster, has_users, setting, shown):

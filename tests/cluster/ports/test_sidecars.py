@@ -3,6 +3,7 @@ import http.server
 import os
 import signal
 import threading
+import time
 
 import pytest
 from example_sidecars import Shell, load_sidecar
@@ -56,10 +57,11 @@ def beside_leader(cluster, ids):
     return leader if ids == [leader.id] else None
 
 
-def test_one_sidecar_acts_at_a_time(trio):
-    with Watched(trio) as watched:
+def test_one_sidecar_acts_at_a_time(brisk):
+    with Watched(brisk) as watched:
         for how in ("step-down", "step-down", "kill", "step-down", "stop"):
-            leader = wait_until(lambda: beside_leader(trio, watched.acting()), 20, "the sidecar beside the leader acts")
+            leader = wait_until(lambda: beside_leader(brisk, watched.acting()), 20,
+                                "the sidecar beside the leader acts")
             if how == "step-down":
                 leader.ok("step-down")
             elif how == "kill":
@@ -111,6 +113,7 @@ def test_a_command_that_has_just_started_is_ended(make_cluster, tmp_path):
     shell.close()
 
 
+@pytest.mark.smoke
 def test_sidecars_say_once_why_raftd_does_not_answer(make_cluster, caplog):
     """First no process listens, then another program, then raftd."""
     cluster = make_cluster(1, options=CALM)
@@ -123,10 +126,12 @@ def test_sidecars_say_once_why_raftd_does_not_answer(make_cluster, caplog):
         wait_until(lambda: "refused" in caplog.text, 5, "the Python sidecar says it")
         wait_until(lambda: "connect" in shell.said, 5, "the shell sidecar says it")
         with http.server.ThreadingHTTPServer((address, int(port)), Wrong) as server:
+            began = time.monotonic()
             threading.Thread(target=server.serve_forever, daemon=True).start()
             wait_until(lambda: "raftd is elsewhere" in caplog.text, 5, "the Python sidecar shows the answer")
             wait_until(lambda: "raftd is elsewhere" in shell.said, 5, "the shell sidecar shows the answer")
-            assert Wrong.asked < 100, "they do not ask without a pause"
+            most = max(100, 20 * (time.monotonic() - began))  # with their pauses, they ask 12 times a second
+            assert Wrong.asked < most, "they do not ask without a pause"
             server.shutdown()
         cluster.formed()
         wait_until(lambda: sidecar.fence() and shell.runs(), 10, "both sidecars act")

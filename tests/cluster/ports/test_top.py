@@ -6,7 +6,8 @@ import shutil
 import signal
 
 import pytest
-from harness import RAFTCTL, as_nobody, process_state, wait_until
+from harness import RAFTCTL, as_nobody, wait_until
+from inject import has_ended
 from tmux import Terminal
 
 LIVE = (r"^health ", r"^q quit .*\n\Z")
@@ -38,13 +39,6 @@ def hold(node, locks):
     return lease
 
 
-def has_ended(pid):
-    try:
-        return process_state(pid) == "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return True
-
-
 def left_with(terminal, status):
     terminal.shows("ready>$", without="q quit")
     terminal.enter("echo status=$?")
@@ -55,9 +49,9 @@ def left_with(terminal, status):
 # ---- The cluster ----
 
 @pytest.mark.parametrize("size", [(80, 24), (200, 50)], ids=["80x24", "200x50"])
-def test_a_hand_over_and_a_loss_of_quorum(trio, terminal, size):
-    node = trio[1]
-    trio.linked()
+def test_a_hand_over_and_a_loss_of_quorum(brisk, terminal, size):
+    node = brisk[1]
+    brisk.linked()
     lease = hold(node, {"mailer": "host-a"})
     terminal.resize(*size)
     terminal.enter(top(node))
@@ -66,22 +60,22 @@ def test_a_hand_over_and_a_loss_of_quorum(trio, terminal, size):
                    rf"^-- Locks.{{{size[0] - 9}}}-$")
 
     def handed_over():
-        target = trio.others(trio.leader())[0]
+        target = brisk.others(brisk.leader())[0]
         return node.ctl("transfer", target.id).code == 0 and target
     new = wait_until(handed_over, 60, "a hand-over").id
     change = rf"\d\d:\d\d:\d\d +\d+ +{new} .*hand"
     terminal.shows(change)
     assert re.search(change, node.run("history", text=True).stdout)
-    wait_until(lambda: re.search(r"leader +{0} .* {0} +n{0} +leader ".format(trio.leader().id), terminal.text(), re.S),
+    wait_until(lambda: re.search(r"leader +{0} .* {0} +n{0} +leader ".format(brisk.leader().id), terminal.text(), re.S),
                30, "the screen names the leader")
 
-    trio[2].kill()
+    brisk[2].kill()
     terminal.shows("^health +degraded", r" n2 .* NO, for ")
-    trio[3].kill()
+    brisk[3].kill()
     terminal.shows("^health +NO QUORUM: 1 of 3", "^leader +none", "^mailer ", r":\d\d +\d+ +none ")
     assert "may be out of date" in node.run("locks", text=True).stderr
-    trio[2].start()
-    trio[3].start()
+    brisk[2].start()
+    brisk[3].start()
     terminal.shows("^health +healthy", without="NO, for")
     terminal.press("q")
     left_with(terminal, 0)
@@ -136,6 +130,7 @@ def test_a_user_without_rights(make_cluster, terminal):
 
 # ---- The terminal ----
 
+@pytest.mark.smoke
 def test_keys_and_sizes(node, terminal):
     hold(node, {f"job{i}": f"host{41 - i}" for i in range(1, 41)})
     terminal.enter(f"LINES=10 COLUMNS=30 {top(node)}")
