@@ -2,6 +2,7 @@
 #include <malloc.h>
 #include <stdio.h>
 
+#include "../../lib/scale.h"
 #include "../api/fixture.h"
 #include "../call/desk.h"
 #include "base/minmax.h"
@@ -278,6 +279,7 @@ static void open_and_cancel(int64_t first, int64_t count)
 static void a_million_watches_leave_nothing_behind(void **state)
 {
     enum { AT_ONCE = 200, SLACK = 4 * KIB };
+    const uint32_t count = DESK_WATCHES_MAX + scaled(MILLION - DESK_WATCHES_MAX);
 
     open_desk(state);
     open_and_cancel(IDS, AT_ONCE); /* fills the caches */
@@ -291,7 +293,7 @@ static void a_million_watches_leave_nothing_behind(void **state)
         cancel(id);
     }
     settle();
-    for (int64_t id = DESK_WATCHES_MAX + 1; got.created < MILLION; id += AT_ONCE) {
+    for (int64_t id = DESK_WATCHES_MAX + 1; got.created < count; id += AT_ONCE) {
         open_and_cancel(id, AT_ONCE);
     }
     assert_true(got.cancelled == got.created - 1 && got.refused == 0);

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../../lib/scale.h"
 #include "base/mem.h"
 #include "raftctl/client/error.h"
 #include "raftctl/data/backup_file.h"
@@ -217,10 +218,12 @@ static void a_short_file_is_refused(void **state)
 
 static void each_changed_bit_is_detected(void **state)
 {
+    const size_t stride = (100 / scaled(100)) | 1; /* odd, so it meets each bit of a byte */
+
     (void)state;
     write_one();
     struct buf bytes = read_bytes();
-    for (size_t bit = 0; bit < 8 * bytes.size; bit++) {
+    for (size_t bit = 0; bit < 8 * bytes.size; bit += stride) {
         bytes.data[bit / 8] ^= (uint8_t)(1U << (bit % 8));
         assert_refused(&bytes, bytes.size);
         bytes.data[bit / 8] ^= (uint8_t)(1U << (bit % 8));

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../../lib/scale.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "fixture.h"
@@ -422,7 +423,7 @@ static void assert_base(const struct fixture_log *log, uint64_t round, raft_inde
 /* After a kill at any moment the entries of the batch in flight are all there, or none is. */
 static void a_killed_writer_leaves_whole_batches(void **state)
 {
-    for (int life = 0; life < 8; life++) {
+    for (unsigned life = 0; life < scaled(8); life++) {
         struct fixture_log log = {0};
         struct store_info info;
         char dir[4096];
@@ -430,7 +431,7 @@ static void a_killed_writer_leaves_whole_batches(void **state)
         int report[2];
         int status;
 
-        (void)snprintf(name, sizeof name, "life%d", life);
+        (void)snprintf(name, sizeof name, "life%u", life);
         fixture_path(dir, sizeof dir, *state, name);
         assert_int_equal(pipe(report), 0);
         pid_t pid = fork();
@@ -440,7 +441,7 @@ static void a_killed_writer_leaves_whole_batches(void **state)
         }
         (void)close(report[1]);
         assert_int_equal(poll(&(struct pollfd){.fd = report[0], .events = POLLIN}, 1, 60000), 1);
-        (void)usleep(20000 + 7001 * (unsigned)life);
+        (void)usleep(20000 + 7001 * life);
         assert_int_equal(kill(pid, SIGKILL), 0);
         assert_int_equal(waitpid(pid, &status, 0), pid);
         uint64_t told = last_report(report[0]);

@@ -8,6 +8,7 @@
 
 #include <poll.h>
 
+#include "../../lib/scale.h"
 #include "base/err.h"
 #include "rig.h"
 
@@ -314,7 +315,7 @@ static void random_batches_survive_crashes(void **state)
     (void)state;
     prng_seed(&rig.story.prng, fixture_seed());
     rig_start();
-    for (int step = 0; step < 500; step++) {
+    for (uint32_t step = 0; step < scaled(500); step++) {
         struct store_batch batch = fixture_story_next(&rig.story, one_in(15) ? QUARTER / 2 : 3000);
 
         batch.reset = batch.base && batch.base->index == rig.story.log.count && one_in(2);

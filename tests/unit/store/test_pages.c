@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "../../lib/scale.h"
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -178,7 +179,7 @@ static void every_file_of_lmdb_is_valid(void **state)
 {
     char path[PATH_MAX];
     const char *seeds = getenv("PAGES_SEEDS"); /* to test more seeds */
-    unsigned long count = seeds ? strtoul(seeds, NULL, 10) : 12;
+    unsigned long count = seeds ? strtoul(seeds, NULL, 10) : scaled(12);
 
     for (unsigned long seed = 1; seed <= count; seed++) {
         fixture_path(path, sizeof path, *state, "env");

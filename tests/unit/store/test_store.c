@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "../../lib/chance.h"
+#include "../../lib/scale.h"
 #include "fixture.h"
 
 /* ---- Starts ---- */
@@ -197,7 +198,7 @@ static void nothing_completed_is_lost_by_a_kill(void **state)
 {
     uint64_t seed = fixture_seed();
 
-    for (uint64_t round = 0; round < KILL_ROUNDS; round++) {
+    for (uint64_t round = 0; round < scaled(KILL_ROUNDS); round++) {
         char dir[PATH_MAX];
         char name[32];
 

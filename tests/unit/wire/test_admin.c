@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "../../lib/replies.h"
+#include "../../lib/scale.h"
 #include "admin.pb-c.h"
 #include "base/err.h"
 #include "samples.h"
@@ -23,7 +24,7 @@ static void test_request_identity(void **arg)
     struct buf b = BUF_INIT;
 
     (void)arg;
-    for (int round = 0; round < 3000; round++) {
+    for (uint32_t round = 0; round < scaled(3000); round++) {
         struct admin_request in, out;
         sample_request(&p, &in);
         b.size = 0;
@@ -43,7 +44,7 @@ static void test_reply_identity(void **arg)
     struct buf b = BUF_INIT, put = BUF_INIT;
 
     (void)arg;
-    for (int round = 0; round < 3000; round++) {
+    for (uint32_t round = 0; round < scaled(3000); round++) {
         struct admin_reply in, out;
         char message[ADMIN_MESSAGE_MAX + 1] = "";
         sample_reply(&p, &in);
