@@ -11,6 +11,7 @@ import pytest
 import releases
 import small_disk
 from address_hosts import Lan
+from api_port import capable
 from api_users import line
 from exec_jobs import Exec
 from lock_jobs import LONG
@@ -83,19 +84,19 @@ def single(make_cluster):
 @pytest.fixture
 def api_trio(make_cluster):
     """As `trio`, with [api] ports."""
-    return make_cluster(3, api=True, options=harness.CALM).formed()
+    return capable(make_cluster(3, api=True, options=harness.CALM))
 
 
 @pytest.fixture
 def api_brisk(make_cluster):
     """As `brisk`, with [api] ports."""
-    return make_cluster(3, api=True).formed()
+    return capable(make_cluster(3, api=True))
 
 
 @pytest.fixture
 def api_node(make_cluster):
     """The only node of a cluster, with an [api] port."""
-    return make_cluster(1, api=True, options=harness.CALM).formed()[1]
+    return capable(make_cluster(1, api=True, options=harness.CALM))[1]
 
 
 @pytest.fixture
@@ -139,7 +140,7 @@ def users(tmp_path):
 
 @pytest.fixture
 def guarded(make_cluster, users):
-    return make_cluster(1, api=True, options={**harness.CALM, "api.users": users}).formed()[1]
+    return capable(make_cluster(1, api=True, options={**harness.CALM, "api.users": users}))[1]
 
 
 @pytest.fixture

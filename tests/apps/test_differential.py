@@ -1,4 +1,4 @@
-"""Short runs of differential.py; scripts/soak sends 100,000 requests."""
+"""Short runs of differential.py; scripts/soak sends more requests."""
 import pytest
 
 import differential

@@ -1,4 +1,4 @@
-"""A few rounds of haproxy_rounds.py (scripts/soak runs twenty of each), and the default check of
+"""A few rounds of haproxy_rounds.py (scripts/soak runs more), and the default check of
 HAProxy."""
 import pytest
 from harness import wait_until

@@ -84,11 +84,11 @@ def test_each_guarantee_has_tests_that_exist():
     table = text.partition("| promise |")[2].partition("\n\n")[0]
     cells = " ".join(row.split("|")[2] for row in table.splitlines()[2:])
     names = [command.split()[0] for command in re.findall(r"`(.*?)`", cells)]
-    parts = re.findall(r'^ *part "?([a-z-]+)', (ROOT / "scripts/soak").read_text(), re.M)
+    parts = re.findall(r"^\S+", run(ROOT / "scripts/soak", "--list").stdout, re.M)
     assert len(names) > 20
     for name in names:
         assert (any(part.startswith(name) for part in parts) or (ROOT / name).exists() or
-                (ROOT / "tests/cluster" / name).exists()), name
+                any((ROOT / "tests/cluster").glob(f"*/{name}"))), name
 
 
 def test_every_option_of_the_configuration(tmp_path):

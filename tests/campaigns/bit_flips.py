@@ -31,7 +31,7 @@ from typing import NamedTuple
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
 from harness import EXIT_CONFIG, EXIT_DATA, EXIT_IO, Cluster
-from journal_file import BLOCK, FILES, JOURNAL, LOG, NEEDED, STATE, JournalFile, crash_after, wait_until_stored
+from journal_file import BLOCK, FILES, JOURNAL, LOG, NEEDED, STATE, JournalFile, crash_after
 from lmdb_file import DataFile
 
 REFUSALS = {EXIT_CONFIG, EXIT_DATA, EXIT_IO}
@@ -118,7 +118,6 @@ class BitFlips:
             for i, size in enumerate([10, 5000, 200, 20000]):
                 self.put(batch, f"k{800 + i}", "j" * size)
             self.digest = self.cluster.settled()[0]["digest"]
-            wait_until_stored(self.victim)
 
     def put(self, batch, key, value):
         answer = batch.ask(f"put {key} {value}")

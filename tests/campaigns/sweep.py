@@ -26,7 +26,7 @@ from typing import NamedTuple
 from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
 from inject import NO_LEAK_CHECK, Attached, Injected, calls_on, left_in_a_call
-from journal_file import JOURNAL, NO_SPACE, crash_after, wait_for_lmdb, wait_until_stored
+from journal_file import JOURNAL, NO_SPACE, crash_after, wait_for_lmdb
 
 KINDS = ("fdatasync,fsync,sync_file_range,pwrite64,pwritev,pwritev2,write,writev,rename,renameat,"
          "renameat2,link,linkat,unlink,unlinkat,rmdir,mkdir,mkdirat,ftruncate,truncate,fallocate,"
@@ -258,7 +258,7 @@ class Replay(Start):
         bench.make_lead(bench.partner)
         with crash_after(bench.victim):
             bench.put(bench.partner, [10, 20000, 1500, 10])
-            wait_until_stored(bench.victim)
+            bench.victim.cluster.settled([bench.victim], 30)
             bench.stored = bench.as_partner_knows()[0] or 0
 
     def evidence(self, bench: Bench, logged: str) -> bool:

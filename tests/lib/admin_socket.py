@@ -61,8 +61,3 @@ class AdminSocket:
     def __exit__(self, *_: object) -> None:
         self.input.close()
         self.socket.close()
-
-
-def request(number: int, command: str) -> bytes:
-    """The frame of a command without arguments."""
-    return frame(number, command, {})

@@ -31,9 +31,12 @@ def until_metric(node, name, value):
     wait_until(lambda: metrics(node)[f"raftd_api_{name}"] == value, 60, f"raftd_api_{name} is {value}")
 
 
-def until_capable(node):
-    """Wait for level 2, to which the port raises a new cluster. Before that, its health checks fail."""
-    wait_until(lambda: node.status()["level"] >= 2, 30, f"n{node.id} is at level 2")
+def capable(cluster):
+    """Form the cluster, and wait for level 2, to which the port raises it. Before that, its health checks fail."""
+    cluster.formed()
+    wait_until(lambda: all(node.status()["level"] >= 2 for node in cluster), 30, "all nodes are at level 2")
+    cluster.settled()
+    return cluster
 
 
 def grant(client, *ids):

@@ -537,7 +537,8 @@ def has_all(state, leader):
     """Of two results of `status`: has the first node applied and stored each entry of this leader?"""
     last = leader["last_index"]
     stored = {m["id"]: m["match_index"] for m in leader["members"]}.get(state["node"]["id"])
-    return is_leader_of(leader, state) and state["applied_index"] == stored == last and state["digest"] == leader["digest"]
+    is_same = state["applied_index"] == stored == last and state["digest"] == leader["digest"]
+    return is_same and is_leader_of(leader, state)
 
 
 class Cluster:

@@ -57,11 +57,6 @@ def wait_for_lmdb(node: Node) -> None:
     wait_until(lambda: not node.is_running() or lmdb_has_all(node), 30, f"LMDB of n{node.id} has every batch")
 
 
-def wait_until_stored(node: Node) -> None:
-    """Wait until the node has acknowledged every entry of the leader. Its journal is enough for that."""
-    node.cluster.settled([node], 30)
-
-
 def at_syncs(node: Node, fault: str, file: str) -> Attached:
     """A context in which each sync of the file has this fault of strace."""
     thread = THREADS[file]

@@ -63,7 +63,7 @@ def closed_at_once(s, data):
         began = time.monotonic()
         send(s, data)
         assert is_closed(s), data[:20]
-        assert time.monotonic() - began < HELLO_S / 2 * SLOWDOWN, data[:20]
+        assert time.monotonic() - began < HELLO_S - HELLO_S / 2 / SLOWDOWN, data[:20]
 
 
 def varint(n: int) -> bytes:

@@ -1,4 +1,6 @@
 """Plain connections to a node, and ways to damage what is sent over them."""
+import socket
+import struct
 
 
 def flip(rng, data):
@@ -39,3 +41,8 @@ def read_all(s):
 
 def status_of(said):
     return int(said.split()[1]) if said.startswith(b"HTTP/1.") else None
+
+
+def reset(s):
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    s.close()

@@ -1,4 +1,4 @@
-"""A few rounds of exec_rounds.py; scripts/soak runs hundreds."""
+"""A few rounds of exec_rounds.py; scripts/soak runs more."""
 import exec_rounds
 import pytest
 

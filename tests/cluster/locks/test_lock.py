@@ -408,5 +408,5 @@ def test_all_clients_notice_changes_after_an_isolation(make_cluster, start, requ
 
 @pytest.mark.slow
 def test_lock_rounds(make_cluster):
-    """scripts/soak runs hundreds."""
+    """scripts/soak runs more."""
     print(lock_rounds.Rounds(make_cluster(3), seed=1).run(6).summary())

@@ -1,4 +1,4 @@
-"""The checks of attack.py on histories that are made by hand, and one short run. scripts/soak runs hundreds."""
+"""The checks of attack.py on histories that are made by hand, and one short run. scripts/soak runs more."""
 import itertools
 import random
 import shutil

@@ -1,4 +1,4 @@
-"""A few rounds of change_kills.py; scripts/soak runs hundreds."""
+"""A few rounds of change_kills.py; scripts/soak runs more."""
 import change_kills
 import pytest
 

@@ -1,4 +1,4 @@
-"""Two rounds of firewall_rounds.py; scripts/soak runs hundreds."""
+"""Two rounds of firewall_rounds.py; scripts/soak runs more."""
 import pytest
 from firewall_rounds import Fault, run_rounds, why_unavailable
 

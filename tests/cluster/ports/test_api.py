@@ -7,8 +7,7 @@ import socket
 import subprocess
 
 import pytest
-from api_port import (contestant, dial, examples_of_the_manual, exchange, grant, request, stored, until_capable,
-                      until_metric)
+from api_port import contestant, dial, examples_of_the_manual, exchange, grant, request, stored, until_metric
 from gateway import Client, b64, failure, named, watching
 from harness import CALM, WITH_PARENT, wait_until
 from inject import CALL, Attached
@@ -44,7 +43,6 @@ def test_bytes_of_answers(api_node):
 
 
 def test_paths(api_node):
-    until_capable(api_node)
     client = Client(api_node.api)
     version = client.call("/version", b"{}", "GET").obj
     assert version.pop("raftd") and version == {"etcdserver": "3.6.0", "etcdcluster": "3.6.0"}
@@ -204,7 +202,6 @@ def test_a_request_costs_one_read_and_one_write(api_node, tmp_path):
 
 
 def test_a_request_is_carried_out_after_its_client_has_left(api_node):
-    until_capable(api_node)
     api_node.pause()
     with dial(api_node) as s:
         s.sendall(request("kv/put", named("k")))
@@ -213,7 +210,6 @@ def test_a_request_is_carried_out_after_its_client_has_left(api_node):
 
 
 def test_checks_of_haproxy(api_node):
-    until_capable(api_node)
     for check in (b"OPTIONS /", b"OPTIONS /health", b"HEAD /health", b"GET /health"):
         assert exchange(api_node, check + b" HTTP/1.0\r\n\r\n").startswith(b"HTTP/1.0 200 "), check
 

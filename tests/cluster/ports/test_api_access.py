@@ -8,7 +8,7 @@ import socket
 import stat
 
 import pytest
-from api_port import grant, is_cut, stored, until_capable, until_metric
+from api_port import grant, is_cut, stored, until_metric
 from api_users import line, log_in
 from certs import Certs
 from gateway import FAILURES, Client, b64, failure, named, watching
@@ -29,7 +29,6 @@ def does_not_start(node, why):
 
 @pytest.mark.smoke
 def test_credentials(guarded):
-    until_capable(guarded)
     stranger = Client(guarded.api)
     paths = """kv/range kv/put kv/deleterange kv/txn kv/compaction watch lease/grant lease/revoke lease/keepalive
         lease/timetolive lease/leases kv/lease/revoke election/campaign election/proclaim election/resign

@@ -5,7 +5,7 @@ import urllib.parse
 
 import pytest
 from admin_socket import ERRORS, AdminSocket
-from api_port import until_capable
+from api_port import capable
 from api_v1 import NDJSON, error, send
 from gateway import Client, Stream, named
 from harness import CALM, wait_until
@@ -169,9 +169,8 @@ NEED_A_LEADER = [("put", {"key": "k", "value": b""}), ("get", {"key": "k"}), ("a
 
 @pytest.mark.slow
 def test_without_a_quorum_only_the_published_codes_differ(make_cluster):
-    cluster = make_cluster(3, api=True).formed()
+    cluster = capable(make_cluster(3, api=True))
     node = cluster[1]
-    until_capable(node)
     for other in cluster.others(node):
         other.kill()
     wait_until(lambda: Client(node.api).call("/health", method="GET").status == 503, 30, "the node has no leader")

@@ -8,7 +8,6 @@ import struct
 import time
 
 import pytest
-from api_port import until_capable
 from api_users import line
 from cost import MIB, Cost, anonymous_bytes
 from gateway import b64
@@ -23,7 +22,6 @@ CANCEL = struct.pack(">I", 8)
 
 @pytest.mark.smoke
 def test_users(guarded, users):
-    until_capable(guarded)
     with Connection(guarded.api) as c:
         assert c.ok("/grpc.health.v1.Health/Check") == {1: [1]}
         assert c.call("KV/Put", PUT) == Status(3, "etcdserver: user name is empty")

@@ -6,7 +6,6 @@ import json
 import random
 import selectors
 import socket
-import struct
 import subprocess
 import sys
 import threading
@@ -17,7 +16,7 @@ from cost import KEPT_BY_SANITIZER, MIB, anonymous_bytes, cpu_seconds, descripto
 from harness import ROOT, SLOWDOWN, WITH_PARENT, wait_until
 from load import Load
 from peer import send
-from raw_sockets import read_all, status_of
+from raw_sockets import read_all, reset, status_of
 from views import metrics
 
 GET = b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -95,11 +94,6 @@ def refused(node, data):
     with node.connect_http() as s:
         send(s, data)
         return status_of(read_all(s))
-
-
-def reset(s):
-    s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-    s.close()
 
 
 # ---- Attacks ----

@@ -5,7 +5,6 @@ import random
 import re
 import socket
 import ssl
-import struct
 import subprocess
 import time
 
@@ -15,6 +14,7 @@ from cost import anonymous_bytes, descriptors
 from example_sidecars import Shell, load_sidecar
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
+from raw_sockets import reset
 from views import metrics
 
 SHAKE_S = 5  # the time limit of a handshake
@@ -106,11 +106,6 @@ class Stream:
     def close(self):
         self.lines.close()
         self.sock.close()
-
-
-def reset(s):
-    s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-    s.close()
 
 
 def client_hello():

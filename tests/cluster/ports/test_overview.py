@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from admin_socket import request
+from admin_socket import frame
 from harness import CALM, as_nobody, wait_until
 from inject import NO_LEAK_CHECK, Attached
 from needs import needs_strace
@@ -23,9 +23,9 @@ sys.stdout.buffer.write(s.makefile("rb").read())"""
 
 
 def ask(node, command, prefix=()):
-    frame = subprocess.run([*prefix, sys.executable, "-c", ASK, node.sock], input=request(1, command), cwd="/",
+    reply = subprocess.run([*prefix, sys.executable, "-c", ASK, node.sock], input=frame(1, command, {}), cwd="/",
                            capture_output=True, check=True, timeout=60).stdout
-    return json.loads(frame[frame.index(b'{"now_ms"'):])
+    return json.loads(reply[reply.index(b'{"now_ms"'):])
 
 
 def causes(node):

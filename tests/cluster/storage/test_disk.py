@@ -2,7 +2,7 @@
 import pytest
 from harness import CALM, EXIT_DISK_FULL, EXIT_IO, wait_until
 from inject import Attached, Injected, kill_traced
-from journal_file import JOURNAL, LOG, at_syncs, wait_until_stored
+from journal_file import JOURNAL, LOG, at_syncs
 from needs import needs_strace
 
 pytestmark = needs_strace
@@ -141,7 +141,7 @@ def test_follower_with_a_smaller_map_ends_and_says_why(make_cluster):
         for i in range(150):
             assert "revision" in batch.ask(f"put k{i} {'v' * 10000}")
             if "the log fills" not in victim.log_text():  # one large batch would pass both limits
-                wait_until_stored(victim)
+                victim.cluster.settled([victim], 30)
     victim.wait_exit(20, expect=EXIT_DISK_FULL)
     assert "raise storage.map_size" in victim.log_text()
     assert "the log fills storage.map_size" in victim.log_text(), "it logged a warning before"

@@ -5,8 +5,7 @@ import signal
 
 import pytest
 from harness import EXIT_DATA, EXIT_DISK_FULL, EXIT_IO, process_state, wait_until
-from journal_file import (FORMAT, JOURNAL, LOG, NO_SPACE, contents, crash_after, hung, lmdb_has_all, wait_for_lmdb,
-                          wait_until_stored)
+from journal_file import FORMAT, JOURNAL, LOG, NO_SPACE, contents, crash_after, hung, lmdb_has_all, wait_for_lmdb
 from needs import needs_strace
 from offline import SMALL_LOG, check, damage, data_of, recover, reset, write
 from proxy import behind_proxies
@@ -23,7 +22,7 @@ def crash(node, count=20, prefix="late"):
     """Kill the node after writes that only its journal has. Returns these writes."""
     with crash_after(node):
         done = write(node, count, prefix)
-        wait_until_stored(node)
+        node.cluster.settled([node], 30)
     assert check(node)["journal_entries"] >= count
     return done
 
@@ -69,7 +68,7 @@ def test_recover_keeps_the_entries_and_the_term_of_the_journal(trio):
     with crash_after(node):
         other.ok("transfer", other.id, timeout="30s")
         done = write(other, 20, "late")
-        wait_until_stored(node)
+        node.cluster.settled([node], 30)
         state = other.status()
     for lost in trio.others(node):
         lost.kill()
@@ -182,7 +181,7 @@ def test_the_journal_counts_against_the_map(make_cluster):
     node.restart()
     with crash_after(node):
         put(leader, "first", LARGE[:600_000])
-        wait_until_stored(node)
+        node.cluster.settled([node], 30)
         stored = leader.status()["last_index"]
         put(leader, "second", LARGE[:600_000])
         wait_until(lambda: disk_state(node) == "stalled", 30, "the second entry waits for LMDB")
@@ -226,7 +225,7 @@ def test_if_only_lmdb_hangs_the_journal_fills_and_the_leader_hands_over(trio):
     other = trio.others(node)[0]
     with crash_after(node):
         write(node, 20, "late")
-        wait_until_stored(node)
+        node.cluster.settled([node], 30)
         for _ in range(17):
             put(other, "k", LARGE)
         wait_until(lambda: disk_state(node) == "stalled", 30, "the node sees that its disk hangs")
@@ -260,7 +259,7 @@ def test_a_snapshot_replaces_what_the_journal_has(request, make_cluster, crashes
     with hung(leader, LOG):
         with crash_after(node, with_state=True) if crashes else hung(node, LOG):
             done = write(leader, 20, "a")
-            wait_until_stored(node)
+            node.cluster.settled([node], 30)
             had = leader.status()["last_index"]
             proxies[1].is_cut = proxies[2].is_cut = True
             done |= write(leader, 100, "b")
@@ -270,7 +269,7 @@ def test_a_snapshot_replaces_what_the_journal_has(request, make_cluster, crashes
         if crashes:
             assert check(node)["journal_entries"] >= 20
             node.start()
-        wait_until_stored(node)
+        node.cluster.settled([node], 30)
     done |= crash(node)
     assert check(node)["base_index"] > had
     node.start()

@@ -1,5 +1,4 @@
-"""Short runs of kill_sweep.py, error_sweep.py, power_cuts.py and bit_flips.py. scripts/soak runs
-them in full."""
+"""Short runs of kill_sweep.py, error_sweep.py, power_cuts.py and bit_flips.py. scripts/soak runs more."""
 import contextlib
 import re
 import shutil
