@@ -30,7 +30,10 @@ import tomllib
 
 from weave import mutants
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+
+from changes import NO_BASE, ROOT, base_commit, changed_files, files_at, text_at  # noqa: E402
+
 TRACES = ROOT / "tests/golden"
 FOUND = re.compile(r"^FAILED seed (\d+)", re.M)
 KNOWN_SEEDS = {row["number"]: row["seed"] for row in mutants() if "seed" in row}
@@ -80,27 +83,16 @@ UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
 SEEKERS = {"sim": simulate, "golden": compare} | {name: functools.partial(run_unit, name) for name in UNITS}
 
 
-def git(*words):
-    return subprocess.run(["git", "-C", ROOT, *words], check=True, capture_output=True, text=True).stdout.splitlines()
-
-
-def base_commit():
-    for branch in ("origin/main", "main"):
-        try:
-            return git("merge-base", "HEAD", branch)[0]
-        except (OSError, subprocess.CalledProcessError):
-            continue
-    print("git finds no branch main to compare with", file=sys.stderr)
-    sys.exit(77)
-
-
 def changed(rows):
     """The rows that --changed selects."""
     base = base_commit()
-    files = {*git("diff", "--name-only", "--relative", base), *git("ls-files", "--others", "--exclude-standard")}
-    tables = [name for name in git("ls-tree", "-r", "--name-only", base, "tests/mutants") if name.endswith(".toml")]
+    if not base:
+        print(NO_BASE, file=sys.stderr)
+        sys.exit(77)
+    files = changed_files(base)
+    tables = [name for name in files_at(base, "tests/mutants") if name.endswith(".toml")]
     before = {row["name"]: {"by": "sim", **row} for name in tables
-              for row in tomllib.loads("\n".join(git("show", f"{base}:./{name}")))["mutant"]}
+              for row in tomllib.loads(text_at(base, name))["mutant"]}
 
     def is_changed(row):
         unit_test = f"tests/unit/{row['by'].replace('/', '/test_')}.c"

@@ -8,7 +8,8 @@ import shutil
 import subprocess
 
 import pytest
-from harness import BUILD, ROOT
+from harness import BUILD, ROOT, wait_until
+from inject import has_ended
 
 PROJECT = """project('sample', default_options: ['buildtype=debug'])
 custom_target('made', output: 'made', command: ['touch', '@OUTPUT@'], build_by_default: true)
@@ -121,19 +122,53 @@ def no_apt(project):
     return WithoutApt(project)
 
 
-@pytest.mark.slow
-def test_without_apt_the_tests_run(no_apt):
-    for name, text in {"build/tests/sim/sim": "#!/bin/sh\n", "tests/cluster/test_one.py": "def test(): pass\n"}.items():
-        path = no_apt.project / name
+def with_tests(project, cluster_test, simulator=""):
+    for name, text in {"build/tests/sim/sim": f"#!/bin/sh\n{simulator}\n",
+                       "tests/cluster/test_one.py": f"import os, time\ndef test(): {cluster_test}\n"}.items():
+        path = project / name
         path.parent.mkdir(parents=True)
         path.write_text(text)
         path.chmod(0o755)
+
+
+@pytest.mark.slow
+def test_without_apt_the_tests_run(no_apt):
+    with_tests(no_apt.project, "pass")
     done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
     assert done.returncode == 0 and re.search(r"cluster +1 passed, 0 failed", done.stdout), done
-    assert re.search(r"sim +10 passed, 0 failed", done.stdout), done
-    parts, slowest = done.stdout.partition("time of each part:\n")[2].split("slowest tests:\n")
-    assert re.findall(r"\d s  (\S+)", parts) == ["packages", "build", "unit", "cluster", "sim"]
+    assert re.search(r"sim +10 passed, 0 failed", done.stdout) and done.stdout.endswith("\n13 passed, 0 failed\n"), done
+    steps, slowest = done.stdout.partition("time of each step")[2].split("slowest tests:\n")
+    assert re.findall(r"\d s  (\w+) +(\S+)\n", steps) == [
+        ("main", "build"), ("main", "cluster"), ("side", "unit"), ("idle", "sim")]
     assert set(re.findall(r"\d s  (.*)", slowest)) == {"unit: unit", "cluster: tests.cluster.test_one::test"}
+
+
+@pytest.mark.slow
+def test_a_failure_in_any_lane_fails_the_run(no_apt):
+    with_tests(no_apt.project, "assert False", simulator='[ "$2" != 21..40 ]')
+    (no_apt.project / "meson.build").write_text(SMALL_RAFTD.replace("'true'", "'false'"))
+    done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
+    assert done.returncode == 1 and done.stdout.endswith("\n10 passed, 3 failed\n"), done
+    assert set(re.findall(r"^failed: (\w+): ", done.stdout, re.M)) == {"unit", "sim", "cluster"}
+
+    (no_apt.project / "meson.build").write_text(SMALL_RAFTD + "error('broken')\n")
+    done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
+    assert done.returncode == 1 and done.stdout.endswith("\n0 passed, 1 failed\n"), done
+
+
+@pytest.mark.slow
+def test_an_interrupt_ends_the_steps_of_all_lanes(no_apt):
+    files = [no_apt.project / name for name in ("test.pid", "sim.pid")]
+    with_tests(no_apt.project, f"print(os.getpid(), file=open('{files[0]}', 'w'), flush=True); time.sleep(3600)",
+               simulator=f"echo $$ >>{files[1]}; exec sleep 1h")
+    with subprocess.Popen([no_apt.project / "scripts/test", "--only", "sim", "--only", "cluster"], env=no_apt.env,
+                          stdout=subprocess.PIPE, text=True) as run:
+        try:
+            wait_until(lambda: all(file.exists() and file.read_text() for file in files), 240, "both steps run")
+        finally:
+            run.terminate()
+        assert "interrupted" in run.communicate(timeout=60)[0] and run.returncode == 130
+    wait_until(lambda: all(has_ended(int(pid)) for file in files for pid in file.read_text().split()), 60, "both end")
 
 
 def missing(done):
@@ -212,6 +247,7 @@ def check_circles(build, **files):
     return found
 
 
+@pytest.mark.smoke
 def test_files_of_a_room_do_not_call_each_other_in_a_circle(tmp_path):
     assert check_circles(tmp_path, first="void g(void); void f(void) { g(); }",
                          second="void h(void); void g(void) { h(); }", third="void h(void) {}") == []
