@@ -11,8 +11,13 @@ permissions:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, these are the parts of .ci/run.
+        parts: [static, unit sim mutants tsan, cluster upgrade, apps, package systemd, asan]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 45
     container:
       image: debian:12
       # The tests mount file systems, make network namespaces and trace processes. The init process reaps orphans.
@@ -23,11 +28,11 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases
-      - run: .ci/run
+      - run: for part in ${{ matrix.parts }}; do set -- "$@" --only "$part"; done; .ci/run "$@"
       - uses: actions/upload-artifact@v6
         if: failure()
         with:
-          name: test-logs
+          name: test-logs ${{ matrix.parts }}
           path: build/test-logs
 
   arm64:
@@ -38,7 +43,7 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
-      - run: scripts/test --only unit --only sim --only docs --only cluster
+      - run: .ci/run --only unit --only sim --only docs --only cluster
 
   archives:
     if: github.ref_type == 'tag'

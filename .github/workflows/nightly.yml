@@ -1,0 +1,54 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  soak:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container:
+      image: debian:12
+      options: --privileged --init # as in ci.yml
+    steps:
+      - name: Install git, without which the checkout has no history, and Python for the script
+        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates python3
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the attack and the upgrade tests build earlier releases
+      - name: Install micromamba, which brings the programs of etcd-programs and the newest gcc
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+      - run: scripts/soak
+      - uses: actions/upload-artifact@v6
+        if: ${{ !success() }}
+        with:
+          name: soak-logs
+          path: |
+            build/soak-logs
+            build/test-logs
+
+  systemd:
+    strategy:
+      fail-fast: false
+      matrix:
+        debian: [12, 13]
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      image: debian:${{ matrix.debian }}
+      options: --privileged --init
+    steps:
+      - name: Install Python for the script
+        run: apt-get update && apt-get install -y --no-install-recommends python3
+      - uses: actions/checkout@v6
+      - run: scripts/test-systemd
+      - run: scripts/test-systemd --remove-rules
