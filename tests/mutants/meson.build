@@ -18,14 +18,13 @@ mutated = static_library('mutated', woven['raft'], woven['node'], woven['state']
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
 mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
-executable('sim-mutants', sim_sources, link_whole: [mutated, mutated_calls],
-  objects: native_lib.extract_all_objects(recursive: false),
-  dependencies: [base, libbsd_headers, proto, wire], include_directories: sim_inc, c_args: ['-DSIM_WIRE'],
-  build_by_default: false)
+executable('sim-mutants', link_whole: [mutated, mutated_calls],
+  objects: [sim.extract_all_objects(recursive: false), native_lib.extract_all_objects(recursive: false)],
+  dependencies: [base, proto, wire], build_by_default: false)
 executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, mutated_calls], dependencies: raftd_parts,
   build_by_default: false)
-executable('golden-mutants', golden_sources, woven['raft'], 'switch.c',
-  dependencies: [base], include_directories: golden_inc, build_by_default: false)
+executable('golden-mutants', objects: golden.extract_all_objects(recursive: false), link_whole: mutated,
+  dependencies: [base], build_by_default: false)
 unit_mutants = []
 foreach name : ['node/ability', 'node/changes', 'node/contest', 'node/formation', 'node/handover',
     'node/lag', 'node/leases', 'node/level', 'node/names', 'node/quota', 'node/readings', 'node/refusals', 'node/repeats',
