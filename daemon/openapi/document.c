@@ -61,6 +61,7 @@ static const char *name_in(const char *parent, const struct flat_field *f)
     return strchr(name, '.') ? NULL : name;
 }
 
+/* NOLINTBEGIN(misc-no-recursion): as deep as the names in the tables have dots */
 static json_t *object_of(const struct fields *all, const char *parent);
 
 static json_t *type_of(const struct fields *all, const struct flat_field *f)
@@ -124,6 +125,7 @@ static json_t *object_of(const struct fields *all, const char *parent)
     return json_pack("{s:s, s:o*, s:o}", "type", "object", "required", unless_empty(required),
                      "properties", properties);
 }
+/* NOLINTEND(misc-no-recursion) */
 
 static json_t *schemas_of(const struct port *port)
 {

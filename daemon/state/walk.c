@@ -2,7 +2,6 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/minmax.h"
 #include "state/own.h"
 
 static const struct state_txn *descend(struct walk *w)
@@ -122,7 +121,9 @@ int walk_survey(struct walk *w, const void *data, size_t size, struct state_surv
     while (err == 0 && (op = walk_next(w)) != NULL) {
         enum state_growth growth = growth_by(op, w->levels[0].txn, elements == 1);
 
-        out->growth = max_u64(growth, out->growth);
+        if (growth > out->growth) {
+            out->growth = growth;
+        }
         out->writes |= op->type != STATE_OP_RANGE && op->type != STATE_OP_TXN;
         out->grows |= (op->type == STATE_OP_PUT && !own_is_key(op->key, op->key_size)) ||
                       op->type == STATE_OP_GRANT;
