@@ -70,7 +70,8 @@ def repository(tmp_path):
     ("daemon/raftctl/units/gate.c", ["locks"]), ("daemon/dns/zone.c", ["ports"]), ("conf/raftd.conf", ["setup"]),
     ("conf/examples/sidecar.sh", ["ports", "setup"]), ("docs/recovery.md", ["storage"]),
     ("README.md", []), ("tests/unit/raft/test_log.c", []),
-    ("daemon/raft/raft.c", DIRECTORIES), ("tests/lib/harness.py", DIRECTORIES), ("unknown", DIRECTORIES)])
+    ("daemon/raft/raft.c", DIRECTORIES), ("tests/lib/harness.py", DIRECTORIES), ("unknown", DIRECTORIES),
+    ("proto/PROTOCOL.md", DIRECTORIES)])
 def test_a_path_selects_directories_and_the_others_run_their_smoke_tests(repository, path, whole):
     repository.write(path, "changed\n")
     left_out = [name for name in DIRECTORIES if name not in whole]

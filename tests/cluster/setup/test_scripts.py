@@ -70,12 +70,14 @@ def test_a_build_directory_of_the_scripts_is_made_anew_for_other_options(project
     (project / "build/test-logs").mkdir()
     (project / "build/test-logs/earlier.log").write_text("earlier")
     (project / "build/left-over").write_text("")
+    (project / "build/upgrade").mkdir()
     before = log_of(project)
     assert "is made anew: other options" in build_in(project, "-Dwanted=again")
     found = options_of(project)
     assert (found["mine"], found["wanted"]) == ("default", "again")
     assert not (project / "build/left-over").exists()
     assert (project / "build/test-logs/earlier.log").exists(), "logs are kept"
+    assert (project / "build/upgrade").exists(), "another lane may be building there"
     assert log_of(project).startswith(before) and len(log_of(project)) > len(before)
 
 
