@@ -41,8 +41,9 @@ def test_a_follower_shows_the_lag_of_others(trio):
     seen = wait_until(lambda: (shown := members_of(other))[victim.id]["lag"] and shown, 5,
                       "the follower shows the lag of the other")
     assert seen[victim.id]["match_index"] + seen[victim.id]["lag"] == last
-    assert seen[leader.id]["match_index"] == last and seen[leader.id]["contact_ms"] < 1000
-    wait_until(lambda: (members_of(other)[victim.id]["contact_ms"] or 0) > 1000, 5, "the time without contact grows")
+    assert seen[leader.id]["match_index"] == last
+    wait_until(lambda: ((shown := members_of(other))[victim.id]["contact_ms"] or 0) > 1000 >
+               shown[leader.id]["contact_ms"], 5, "only the time without contact to the paused node grows")
     victim.resume()
     trio.settled()
 

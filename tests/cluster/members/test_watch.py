@@ -54,13 +54,13 @@ def test_status_for_people(trio):
                node.run("status", text=True).stdout, 10, "degraded, with numbers")
 
 
+@pytest.mark.measures
 def test_wait_that_holds_already(trio):
-    """Nothing changes in this cluster, so a command that waited for a change would take an hour."""
     leader = trio.leader()
     for node in trio:
         for what in ("has-leader", "voter", "caught-up"):
-            assert node.ok("wait", "--for", what, timeout="1h")["waited_ms"] >= 0
-    assert leader.ok("wait", "--for", "leader", timeout="1h")["waited_ms"] >= 0
+            assert node.ok("wait", "--for", what)["waited_ms"] < 5000 * SLOWDOWN
+    assert leader.ok("wait", "--for", "leader")["waited_ms"] < 1000 * SLOWDOWN
 
 
 @pytest.mark.measures
