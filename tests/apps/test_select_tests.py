@@ -77,7 +77,9 @@ def test_a_path_selects_directories_and_the_others_run_their_smoke_tests(reposit
     left_out = [name for name in DIRECTORIES if name not in whole]
     assert repository.select() == [f"tests/cluster/{name}" for name in whole] + [
         f"tests/cluster/{name}/test_{name}.py::test_main" for name in left_out]
-    assert sorted(re.findall("|".join(DIRECTORIES), repository.run().stderr)) == left_out
+    *reasons, rest = repository.run().stderr.splitlines()
+    assert reasons == [f"{path} selects {name}" for name in whole]
+    assert re.findall("|".join(DIRECTORIES), rest) == left_out
     assert repository.select("--edited") == []
 
 
