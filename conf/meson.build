@@ -45,7 +45,7 @@ foreach shell : [['raftctl.bash', 'raftctl', 'bash-completion/completions'],
     install_dir: prefix / get_option('datadir') / shell[2])
 endforeach
 
-install_subdir('examples', install_dir: docdir)
+install_subdir('examples', exclude_directories: '__pycache__', install_dir: docdir)
 install_data('prometheus/raftd.rules.yml', install_dir: docdir / 'prometheus')
 install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
 install_subdir('../docs/pictures', install_dir: docdir)

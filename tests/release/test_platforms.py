@@ -124,4 +124,4 @@ def test_another_tree_gives_the_same_bytes(archive, tmp_path):
     tree.mkdir()
     subprocess.run(["bash", "-c", '. "$0"/scripts/common && copy_tree "$1" --exclude=./.git', ROOT, tree],
                    check=True)
-    assert build(tree, "arm64", tmp_path / "out").read_bytes() == archive.read_bytes()
+    subprocess.run(["cmp", build(tree, "arm64", tmp_path / "out"), archive], check=True)
