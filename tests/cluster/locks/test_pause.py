@@ -128,6 +128,23 @@ def test_after_a_stop_the_last_holder_goes_first(pair, start):
     assert repeated.returncode == 0 and "the lock is not paused" in repeated.stderr and not standby.commands()
 
 
+def test_the_last_holder_goes_first_if_its_member_has_just_returned(make_cluster, start):
+    """A follower's report on the other members is up to one election timeout old."""
+    leader, node, returning = make_cluster(3, options=CALM).formed().nodes
+    leader.ok("transfer", leader.id, timeout="30s")
+    holder = holding(start(returning))
+    standby = waiting(start(node))
+    for _ in range(6):  # the new link may bring a report by chance
+        leader.ok("pause", "m", "--stop", timeout="30s")
+        holder.wait()
+        returning.kill()
+        wait_until(lambda: not node.status()["members"][2]["answers"], 30, "the report has the loss")
+        returning.start()
+        holder = start(returning)
+        wait_until(lambda: leader.ok("pause", "m", "--stop")["outside"] == 2, 30, "both wait outside")
+        assert node.ok("resume", "m", timeout="30s")["member"] == returning.id and not standby.commands()
+
+
 def test_resume_says_that_the_service_has_failed_first(pair, start, tmp_path):
     a, b = pair
     works = tmp_path / "works"

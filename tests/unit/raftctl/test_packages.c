@@ -132,14 +132,24 @@ static void test_rpm_and_pacman(void **state)
     assert_int_equal(kind_for("a.service"), INSTALLATION_NONE);
 }
 
+static void test_a_path_that_is_too_long_names_no_file(void **state)
+{
+    (void)state;
+    struct gate_path dir = {0};
+
+    memset(dir.text, 'd', sizeof dir.text - sizeof "/a");
+    assert_int_equal(strlen(gate_path_of(dir.text, "a").text), sizeof dir.text - 1);
+    assert_string_equal(gate_path_of(dir.text, "ab").text, "");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(test_apt_counts_between_its_runs_but_not_at_a_prompt),
-                                       TEST(test_an_installation_that_has_failed),
-                                       TEST(test_a_script_names_the_unit),
-                                       TEST(test_rpm_and_pacman)};
+    const struct CMUnitTest tests[] = {
+        TEST(test_apt_counts_between_its_runs_but_not_at_a_prompt),
+        TEST(test_an_installation_that_has_failed), TEST(test_a_script_names_the_unit),
+        TEST(test_rpm_and_pacman), TEST(test_a_path_that_is_too_long_names_no_file)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
