@@ -180,6 +180,17 @@ static const struct state_kv *first_in(const struct call *call, const struct loc
     return NULL;
 }
 
+static bool has_member_in_trouble(const struct call *call, const struct lock_line *line)
+{
+    for (const struct state_kv *kv = line->waiting; kv < line->waiting + line->count; kv++) {
+        if (passing_yields(call, kv) &&
+            passing_member_trouble(call, own_contestant(call_state(call), kv->lease).member)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The first one ahead of it that has to keep its place, or NULL. */
 static const struct state_kv *obstacle_to(const struct call *call, const struct lock_line *line,
                                           const struct state_kv *chosen)
@@ -344,7 +355,7 @@ static void move(struct call *call)
         call_yield(call, look);
         return;
     }
-    if (!move_of(call)->is_refreshed && !first_in(call, &line, 0, false)) {
+    if (!move_of(call)->is_refreshed && has_member_in_trouble(call, &line)) {
         move_of(call)->is_refreshed = true;
         passing_refresh(call, look);
         return;

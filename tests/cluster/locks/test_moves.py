@@ -50,7 +50,8 @@ def test_a_release_passes_a_contestant_that_has_lost_its_raftd(make_cluster, sta
     assert holding(second).fence > third.fence
 
 
-def test_a_lock_moves_to_a_member_that_has_just_returned(make_cluster, start):
+@pytest.mark.parametrize("has_rival", [False, True])
+def test_a_lock_moves_to_a_member_that_has_just_returned(make_cluster, start, has_rival):
     """A follower's report on the other members is up to one election timeout old."""
     leader, node, returning = make_cluster(3, options=CALM).formed().nodes
     leader.ok("transfer", leader.id, timeout="30s")
@@ -59,10 +60,11 @@ def test_a_lock_moves_to_a_member_that_has_just_returned(make_cluster, start):
         returning.kill()
         wait_until(lambda: not node.status()["members"][2]["answers"], 30, "the report has the loss")
         returning.start()
-        second = waiting(start(returning))
+        standbys = [waiting(start(host)) for host in ((returning, leader) if has_rival else (returning,))]
         assert node.ok("step-down", "--lock", "m", timeout="30s")["to"]["member"] == returning.id
-        second.signal(signal.SIGTERM)
-        second.wait()
+        for standby in reversed(standbys):
+            standby.signal(signal.SIGTERM)
+            standby.wait()
 
 
 def test_a_move_says_what_it_waits_for_and_what_went_wrong(node, start):
