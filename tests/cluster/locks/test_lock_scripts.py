@@ -171,3 +171,15 @@ def test_notify_may_run_for_longer_than_30_s(site, tmp_path):
     wait_until(lambda: "done" in log.read_text(), 60, "the script has ended by itself")
     job.signal(signal.SIGTERM)
     assert job.wait(60) == 0 and log.read_text().split()[-4:] == ["MASTER", "done", "BACKUP", "done"]
+
+
+# ---- The warnings at a start ----
+
+@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK), reason="it mounts a file system without a server")
+def test_a_script_on_a_mount_that_hangs_does_not_prevent_the_start(node, start, tmp_path):
+    dead = tmp_path / "dead"
+    dead.mkdir()
+    options = "fd=9,rootmode=40000,user_id=0,group_id=0"
+    mount = f'exec 9<>/dev/fuse && mount -i -t fuse -o {options} none {dead} && exec "$@"'
+    job = start(node, *LONG, "--notify", f"{dead}/notify", prefix=("unshare", "--mount", "sh", "-c", mount, "sh"))
+    wait_until(lambda: "sleep" in (comm(each.pid) for each in job.commands()), 30, "the program runs")
