@@ -1,9 +1,11 @@
 #include "net/conn.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -732,4 +734,12 @@ int conn_dial(struct conn_env *env, const struct sockaddr *to, socklen_t to_size
     conn_set_blocked(c, true);
     *out = c;
     return 0;
+}
+
+bool conn_awaits_kernel(const struct conn *c)
+{
+    int unacknowledged = 0;
+
+    (void)ioctl(c->fd, SIOCOUTQ, &unacknowledged);
+    return c->state == CONN_CONNECTING || unacknowledged > 0;
 }

@@ -120,6 +120,9 @@ struct conn *conn_accepted(struct conn_env *env, int fd, const struct sockaddr *
 int conn_dial(struct conn_env *env, const struct sockaddr *to, socklen_t to_size,
               uint32_t user_timeout_ms, const struct conn_ops *ops, void *arg, struct conn **out);
 
+/* The peer's kernel has not acknowledged the dial, or some of the bytes since. */
+bool conn_awaits_kernel(const struct conn *c);
+
 /* Call this right after conn_dial(): no TLS on this connection, although env->tls is set. */
 void conn_be_plain(struct conn *c);
 

@@ -26,6 +26,7 @@ enum {
     NET_CONNECT_MS = 3000, /* per address */
     NET_RESOLVE_MS = 3000,
     NET_STALE_CONNECT_MS = 100, /* when a peer dials us, an older dial to it is repeated */
+    NET_REDIAL_MS = 10, /* for the peer's kernel to acknowledge the dial after a lost link */
     NET_BACKOFF_MIN_MS = 50,
     NET_STRANGER_MS = 30000, /* from the first hello until the node has to be accepted */
     NET_STRANGERS_MAX = 64,  /* inbound connections without a hello, or not accepted */
@@ -68,14 +69,16 @@ struct link {
     struct host_port name;
     bool name_valid;
     enum link_state state;
-    mono_ms since;      /* in this state */
-    struct event timer; /* WAITING: until the next attempt; RESOLVING: until it is given up */
-    struct conn *conn;  /* CONNECTING, HELLO, UP */
+    mono_ms since; /* in this state */
+    /* WAITING: until the next attempt; RESOLVING: until it is given up; later: see is_urgent */
+    struct event timer;
+    struct conn *conn;                /* CONNECTING, HELLO, UP */
     struct resolver_request *request; /* RESOLVING */
     struct sockaddr_storage addresses[NET_ADDRESSES_MAX];
     socklen_t sizes[NET_ADDRESSES_MAX];
     uint32_t addresses_count, addresses_next;
-    bool plain_next;     /* dial the next address without TLS, because its node has none */
+    bool is_urgent;  /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
+    bool plain_next; /* dial the next address without TLS, because its node has none */
     uint32_t backoff_ms; /* the next wait, before jitter */
     uint32_t tries;      /* attempts since the link was up */
     struct said said;

@@ -117,6 +117,7 @@ static void link_lost(struct link *l, int code)
         l->unreachable = !l->refused;
         link_owe_gone(l);
     }
+    l->is_urgent = has_worked;
     if (has_worked) {
         link_arm(l, 0);
     } else {
@@ -175,6 +176,8 @@ bool link_review(struct link *l)
 static void link_up(struct link *l, const struct peer_hello *hello)
 {
     link_set_state(l, LINK_UP);
+    (void)event_del(&l->timer);
+    l->is_urgent = false;
     l->net->stats.outbound++;
     l->backoff_ms = NET_BACKOFF_MIN_MS;
     l->tries = 0;
@@ -321,6 +324,9 @@ static void link_connect(struct link *l, int code)
             l->dialled = ++l->net->order;
             link_set_state(l, LINK_CONNECTING);
             conn_set_deadline(l->conn, NET_CONNECT_MS, "");
+            if (l->is_urgent) {
+                link_arm(l, NET_REDIAL_MS);
+            }
             return;
         }
         link_set_connect_why(l, l->address, code, "");
@@ -398,6 +404,18 @@ void link_dial(struct link *l)
     }
 }
 
+/* A dying process closes its listener just after the link. The kernel drops a segment that arrives
+ * in that moment, and TCP would repeat it only after up to a second. */
+static void link_repeat_lost_dial(struct link *l)
+{
+    l->is_urgent = false;
+    if (conn_awaits_kernel(l->conn)) {
+        link_let_go(l);
+        l->addresses_next--;
+        link_connect(l, -ETIMEDOUT);
+    }
+}
+
 static void link_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct link *l = arg;
@@ -409,6 +427,8 @@ static void link_timer(evutil_socket_t fd, short what, void *arg)
     } else if (l->state == LINK_RESOLVING) {
         link_set_why(l, "resolving %s: no name server answers", l->name.host);
         link_lost(l, -ETIMEDOUT);
+    } else {
+        link_repeat_lost_dial(l);
     }
 }
 

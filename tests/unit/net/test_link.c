@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include <linux/filter.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -350,6 +351,58 @@ static void a_peer_is_gone_when_no_connection_is_left(void **state)
     stage_done(&s);
 }
 
+/* The listener and its new connections lose each segment of at least this size, with its head. */
+static void lose_from(struct stage *s, uint32_t size)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0), BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, size, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, 0), BPF_STMT(BPF_RET | BPF_K, UINT32_MAX)};
+    const struct sock_fprog program = {sizeof code / sizeof code[0], code};
+
+    assert_int_equal(
+        setsockopt(s->listener, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program), 0);
+}
+
+/* The kernel drops a segment that meets the listener of a dying process while that is closed. */
+static void a_lost_segment_does_not_delay_the_hint(void **state)
+{
+    enum { ALL = 0, WITH_DATA = 61 };
+    const uint32_t lost[] = {ALL, WITH_DATA};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof lost / sizeof lost[0]; i++) {
+        struct stage s;
+
+        stage_open(&s);
+        const int fd = stage_up(&s, 1);
+        const uint64_t first = stage_link(&s)->dialled;
+        still_ms(&s.w, NET_BACKOFF_MIN_MS + 1, world_is_up(&s.w, 1, 2));
+        lose_from(&s, lost[i]);
+        assert_int_equal(close(fd), 0);
+        until(&s.w, stage_link(&s)->dialled >= first + 2);
+        assert_int_equal(s.m->fails[2], 0);
+        /* A slow link gets its time with the second dial. */
+        still_ms(&s.w, 5 * NET_REDIAL_MS, stage_link(&s)->dialled == first + 2);
+        stage_done(&s);
+    }
+}
+
+static void a_busy_peer_is_not_dialled_twice(void **state)
+{
+    struct stage s;
+
+    (void)state;
+    stage_open(&s);
+    int fd = stage_up(&s, 1);
+    const uint64_t first = stage_link(&s)->dialled;
+    still_ms(&s.w, NET_BACKOFF_MIN_MS + 1, world_is_up(&s.w, 1, 2));
+    assert_int_equal(close(fd), 0);
+    fd = stage_accept(&s);
+    still_ms(&s.w, 5 * NET_REDIAL_MS, stage_link(&s)->dialled == first + 1);
+    assert_int_equal(close(fd), 0);
+    stage_done(&s);
+}
+
 static void a_peer_that_refuses_is_not_gone(void **state)
 {
     struct peer_refusal refusal = {.code = -RD_EINVALID, .why = "no"};
@@ -674,6 +727,8 @@ int main(void)
         cmocka_unit_test(a_peer_that_reads_no_hello_loses_its_link),
         cmocka_unit_test(a_peer_that_is_back_is_dialled_at_once),
         cmocka_unit_test(a_peer_is_gone_when_no_connection_is_left),
+        cmocka_unit_test(a_lost_segment_does_not_delay_the_hint),
+        cmocka_unit_test(a_busy_peer_is_not_dialled_twice),
         cmocka_unit_test(a_peer_that_refuses_is_not_gone),
         cmocka_unit_test(link_to_an_earlier_process_is_given_up),
         cmocka_unit_test(an_impostor_does_not_end_the_link),
