@@ -125,7 +125,7 @@ struct node {
 
     struct node_public seen;           /* as of the last turn */
     mono_ms led_at;                    /* the last turn in which this node led; 0: none */
-    mono_ms led_since;                 /* when it last became the leader */
+    mono_ms led_since;                 /* leader: the turn in which it was elected */
     struct leader_history_offer offer; /* the last hand-over that a message showed */
     uint64_t hello_mark;               /* hello_mark() as of the last turn */
     uint64_t targets_mark;             /* targets_mark() as of the last turn */

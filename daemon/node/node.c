@@ -211,6 +211,10 @@ bool node_begin(struct node *n, mono_ms now, uint64_t wall_ms)
     leases_begin(n, gap);
     n->now += gap;
     n->wall_ms = wall_ms;
+    /* It may win in this turn, and get a request before the end of it. */
+    if (view_of(n).state != RAFT_LEADER) {
+        n->led_since = n->now;
+    }
     n->late_ms = n->now > n->wake_by ? n->now - n->wake_by : 0;
     /* Much later than the deadline: the process was stopped meanwhile (trap 33). */
     bool paused = n->late_ms > n->config.raft.election_timeout_ms;
@@ -354,7 +358,6 @@ static void note_changes(struct node *n)
     }
     node_public_get(n, n->now, &now_public);
     if (leads(&now_public) && !leads(&n->seen)) {
-        n->led_since = n->now;
         note_slow_election(n);
     }
     if (now_public.state == NODE_HANDING_OVER) {

@@ -522,6 +522,9 @@ static void turn(struct rig *g, raft_id id)
     if (checkpoint_is_over(g, id)) {
         checkpoint_end(g, id);
     }
+    if (g->within_turn) {
+        g->within_turn(g, id);
+    }
     end_turn(g, id);
     checkpoint_take(g, id);
 }

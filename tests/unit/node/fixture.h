@@ -71,6 +71,8 @@ struct rig {
     /* Called for each message. True: the message is dropped. */
     bool (*drop)(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg);
     uint32_t dropped; /* messages that it dropped */
+    /* Called where raftd takes the requests of its clients: after the input, before the end. */
+    void (*within_turn)(struct rig *g, raft_id id);
     /* Which node is at that address? 0: none. NULL: "hN" with any port is node N. */
     raft_id (*place)(const char *address);
     /* Does this node reach that address? If not, the connection is refused at once. NULL: each node
