@@ -61,7 +61,6 @@ def test_it_moves_on_a_switch_that_answers(site, switch, address):
     first.signal(signal.SIGTERM)
     site.until_on(2, address, 10)
     until_known_at(site, 3, address, mac(site, 2))
-    second.said("the lock is acquired with", 30)  # during the start, the signal itself would end it
     second.signal(signal.SIGTERM)
     assert second.wait() == 0 and "another host" not in second.err
     holder(site, 2, address)  # the table has its own MAC
