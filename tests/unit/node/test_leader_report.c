@@ -412,14 +412,14 @@ static void a_new_leader_uses_its_earlier_knowledge(void **state)
     rig_done(&g);
 }
 
-static void a_leader_has_its_quorum(struct rig *g, raft_id id)
+static void check_quorum_of_leader(struct rig *g, raft_id id)
 {
     if (rig_view(g, id).state == RAFT_LEADER) {
         assert_int_equal(health_of(g, id).tally.reachable, 2);
     }
 }
 
-static void that_includes_the_turn_of_its_election(void **state)
+static void a_leader_has_a_quorum_in_the_turn_of_its_election(void **state)
 {
     struct rig g;
 
@@ -427,7 +427,7 @@ static void that_includes_the_turn_of_its_election(void **state)
     rig_grow(&g, 3, 3); /* node 1 leads */
     rig_run(&g, 1000);
     rig_kill(&g, 1);
-    g.within_turn = a_leader_has_its_quorum;
+    g.within_turn = check_quorum_of_leader;
     rig_run(&g, 2000);
     assert_int_not_equal(rig_leader(&g), 1);
     rig_done(&g);
@@ -537,7 +537,7 @@ int main(void)
         cmocka_unit_test(a_client_that_is_gone_gets_no_answer),
         cmocka_unit_test(a_stopped_member_is_silent_on_every_node),
         cmocka_unit_test(a_new_leader_uses_its_earlier_knowledge),
-        cmocka_unit_test(that_includes_the_turn_of_its_election),
+        cmocka_unit_test(a_leader_has_a_quorum_in_the_turn_of_its_election),
         cmocka_unit_test(the_next_leader_knows_how_long_a_member_is_silent),
         cmocka_unit_test(the_report_of_an_older_leader_is_enough),
         cmocka_unit_test(every_node_knows_the_disks),
