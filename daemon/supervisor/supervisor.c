@@ -102,11 +102,15 @@ static void give_way(const struct step *x, const char *why)
 
 /* ---- Events of the process ---- */
 
+/* For a holder without CMD, a signal is the ordinary end, also during its start. */
 static void on_signal(const struct step *x)
 {
     rd_assert(!supervisor_has_program(x->s));
     (void)stop(x);
     x->t->returns = false;
+    if (x->t->started && !x->s->settings.program) {
+        return;
+    }
     x->s->outcome.signal = x->in->signal;
     x->s->outcome.status = 128 + x->in->signal;
 }

@@ -62,7 +62,7 @@ static void begin(const char *line)
                                            .stays = has(line, "stays"),
                                            .follows_start = has(line, "follows"),
                                            .doubt_ms = number(line, "doubt=", 0),
-                                           .program = "app",
+                                           .program = has(line, "no-cmd") ? NULL : "app",
                                            .socket = "the socket"};
 
     for (const char *at = strstr(line, "resources="); at; at = strchr(at + 1, ',')) {
