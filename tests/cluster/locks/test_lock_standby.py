@@ -1,6 +1,7 @@
 """Which host gets a lock: --check on standbys, --ready, --prefer, and the pause after a failure."""
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from exec_jobs import FAILED, LOST, processes
@@ -67,6 +68,23 @@ def test_a_last_resort_holds_until_another_host_passes(site):
     assert "giving way to a host whose check passes" in first.err and site.stays() == [1, 2]
 
 
+def test_a_chosen_host_whose_check_fails_during_the_move_never_starts(site):
+    busy = site.cluster.dir / "busy"
+    slow_stop = f"touch {site.cluster.dir}/broken2; while test -e {busy}; do sleep 0.01; done; exit"
+    site.start(1, *ADDRESS, "--grace", "30s", command=("sh", "-c", f"trap '{slow_stop}' TERM; touch {busy}; sleep 1d & wait"))
+    wait_until(busy.exists, 30, "the holder's program runs")
+    chosen = checked(site, 2)
+    checked(site, 3)
+    site.until_line(1, 2, 3)
+    with ThreadPoolExecutor() as pool:
+        move = pool.submit(site.node.ctl, "step-down", "--lock", "m", timeout="60s")
+        chosen.said("giving way to a host whose check passes", 30)
+        busy.unlink()
+        assert move.result().error == "transfer_failed" and "passed over: the lock is held on" in move.result().message
+    site.until_on(3)
+    assert site.stays() == [1, 3]
+
+
 OF_A_HOLDER = {  # checks as written for 0.3.0, where only the holder runs them, and a time in s in which nothing moves
     "asks the address": (f"bash -c '</dev/tcp/{V4}/{PORT}'", 0.2),
     "passes only on the holder": ("kill -0 $RAFTD_COMMAND_PID", 0.2),
@@ -84,6 +102,9 @@ def test_a_check_that_needs_a_holder(site, check):
 
     def step_down():
         answer = site.node.ctl("step-down", "--lock", "m")
+        if check == "asks the address" and answer.error == "transfer_failed":  # as in the test above
+            assert any("giving way" in job.err and f"holding {V4}" not in job.err for job in jobs.values()), answer
+            return wait_until(lambda: site.owners()[1], 30, "the third host has the address")
         assert answer.error in (None, "no_target"), answer  # a standby has asked the address during the last move
         return answer.code == 0
 
