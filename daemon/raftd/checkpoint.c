@@ -150,7 +150,7 @@ static bool waits_for_readers(const struct server *s)
 {
     bool soon = s->now < s->checkpoint_at + CHECKPOINT_READERS_MS && !node_log_is_long(s->node);
 
-    return s->rows_readers > 0 && (soon || s->disk_low);
+    return s->rows_readers > 0 && (soon || s->room == SERVER_ROOM_NONE);
 }
 
 mono_ms raftd_checkpoint_due(const struct server *s)
@@ -167,8 +167,8 @@ mono_ms raftd_checkpoint_due(const struct server *s)
         return s->now;
     }
     if (waits_for_readers(s)) { /* a reader that ends causes a turn */
-        return s->disk_low ? s->now + CHECKPOINT_EVERY_MS
-                           : s->checkpoint_at + CHECKPOINT_READERS_MS;
+        return s->room == SERVER_ROOM_NONE ? s->now + CHECKPOINT_EVERY_MS
+                                           : s->checkpoint_at + CHECKPOINT_READERS_MS;
     }
     return much ? s->now : s->checkpoint_at;
 }

@@ -22,24 +22,41 @@ static void watch_log(struct server *s)
 }
 
 /* Other processes may have used the free space. The operator learns it before anything fails. */
-static void note_space(const struct store_space *space)
+static void note_space(const struct server *s, const struct store_space *space)
 {
-    if (space->low) {
-        log_warning(
-            "raftd", "the disk is low: puts are refused while no other voter has space",
-            LOG_STR("path", space->path), LOG_U64("free_bytes", space->free_bytes),
-            LOG_U64("log_reserve_bytes", space->log_bytes),
-            LOG_U64("state_reserve_bytes", space->state_bytes),
-            LOG_U64("wanted_bytes", space->wanted_bytes),
-            LOG_STR(
-                "do",
-                "free space on this file system, or enlarge it; then raftd continues by itself"));
-    } else {
+    const uint64_t free_bytes = space->low ? space->free_bytes : store_disk_free(s->store);
+
+    if (s->room == SERVER_ROOM_ENOUGH) {
         log_notice("raftd", "the disk has space again", LOG_STR("path", space->path),
-                   LOG_U64("free_bytes", space->free_bytes),
+                   LOG_U64("free_bytes", free_bytes),
                    LOG_U64("log_reserve_bytes", space->log_bytes),
                    LOG_U64("state_reserve_bytes", space->state_bytes));
+        return;
     }
+    log_warning(
+        "raftd",
+        space->low ? "the disk is low: puts are refused while no other voter has space"
+                   : "the disk is low: only raftd's reserve is left",
+        LOG_STR("path", space->path), LOG_U64("free_bytes", free_bytes),
+        LOG_U64("log_reserve_bytes", space->log_bytes),
+        LOG_U64("state_reserve_bytes", space->state_bytes),
+        LOG_U64("wanted_bytes", space->wanted_bytes),
+        LOG_STR("do",
+                "free space on this file system, or enlarge it; then raftd continues by itself"));
+}
+
+/* The file system is asked only as often as the health is checked. */
+static enum server_room room_of(const struct server *s, const struct store_space *space)
+{
+    const uint64_t refill_bytes = space->wanted_bytes / 2; /* the amount that is reserved next */
+
+    if (space->low) {
+        return SERVER_ROOM_NONE;
+    }
+    if (s->room != SERVER_ROOM_NONE && s->now < s->health.look_at) {
+        return s->room;
+    }
+    return store_disk_free(s->store) < refill_bytes ? SERVER_ROOM_RESERVE : SERVER_ROOM_ENOUGH;
 }
 
 void raftd_space_turn(struct server *s)
@@ -53,9 +70,10 @@ void raftd_space_turn(struct server *s)
                                         .free_bytes = space.free_bytes,
                                         .reserve_bytes = space.log_bytes + space.state_bytes,
                                         .log_reserve_bytes = space.log_bytes});
-    if (space.low != s->disk_low) {
-        s->disk_low = space.low;
-        note_space(&space);
+    const enum server_room room = room_of(s, &space);
+    if (room != s->room) {
+        s->room = room;
+        note_space(s, &space);
     }
 }
 

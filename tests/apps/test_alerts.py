@@ -123,7 +123,7 @@ def test_a_full_disk(small_disks, make_cluster, tmp_path):
     before = scrape(cluster)
     disk.fill()
     all_judge(cluster, "degraded")
-    assert disk_state(small) == "low" and "the disk is low" not in small.log_text()
+    assert disk_state(small) == "low" and "puts are refused" not in small.log_text()
     for node in cluster:
         assert {m["id"]: m["disk"] for m in node.status()["members"]} == {1: "low", 2: "ok", 3: "ok"}
     assert firing(tmp_path, before, scrape(cluster)) == {"RaftdDegraded", "RaftdDiskLow", "RaftdToleratesNoFailure"}

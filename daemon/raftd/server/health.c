@@ -38,22 +38,12 @@ void server_health_commit(struct server *s, uint64_t took_ms)
     h->slow_until = h->commit_ms > (was_slow ? slow_ms / 2 : slow_ms) ? s->now + SLOW_KNOWN_MS : 0;
 }
 
-/* Is the reserve all the space that is left for raftd? */
-static bool has_only_reserve(struct server *s)
-{
-    struct store_space space;
-
-    store_space_get(s->store, &space);
-    return store_disk_free(s->store) <
-           space.wanted_bytes / 2; /* the amount that is reserved next */
-}
-
 enum peer_disk server_disk(const struct server *s)
 {
-    return s->stalled                                  ? PEER_DISK_STALLED
-           : s->disk_low || s->health.has_only_reserve ? PEER_DISK_LOW
-           : s->now < s->health.slow_until             ? PEER_DISK_SLOW
-                                                       : PEER_DISK_OK;
+    return s->stalled                      ? PEER_DISK_STALLED
+           : s->room != SERVER_ROOM_ENOUGH ? PEER_DISK_LOW
+           : s->now < s->health.slow_until ? PEER_DISK_SLOW
+                                           : PEER_DISK_OK;
 }
 
 /* ---- Members that do not answer ---- */
@@ -210,7 +200,6 @@ void server_health_turn(struct server *s)
         return;
     }
     s->health.look_at = s->now + s->config->election_timeout_ms / LOOKS_PER_TIMEOUT;
-    s->health.has_only_reserve = has_only_reserve(s);
     node_health_get(s->node, s->now, &now);
     if (now.by) { /* without a leader's report, the members' state is not known */
         end_silences(s, &now);

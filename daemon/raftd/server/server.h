@@ -84,11 +84,17 @@ struct server_silence { /* a member does not answer */
     bool is_logged;
 };
 
+/* On the disk. */
+enum server_room {
+    SERVER_ROOM_ENOUGH,
+    SERVER_ROOM_RESERVE, /* only the reserve is left */
+    SERVER_ROOM_NONE,    /* and a commit could not fill it up again */
+};
+
 struct server_health {
     mono_ms look_at;    /* no check before this time */
     uint64_t commit_ms; /* time of a log commit, averaged over the last few */
     mono_ms slow_until; /* the disk counts as slow until then */
-    bool has_only_reserve;
     struct server_silence silences[RAFT_MEMBERS_MAX];
     uint32_t silences_count;
     mono_ms quorum_missing; /* no quorum since then; 0: there is one */
@@ -153,7 +159,7 @@ struct server {
     char bound[256];       /* the address on which it listens, in numbers */
     bool only_local;       /* this is a loopback address, and other hosts have to reach it */
     bool log_full;         /* the warning was logged */
-    bool disk_low;         /* the warning was logged */
+    enum server_room room; /* as it was logged last */
     mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
 
     struct store_mark mark; /* what the rows on disk were as of, at the start */

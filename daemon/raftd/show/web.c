@@ -26,7 +26,9 @@ static size_t check(const struct server *s, const struct node_public *p, const c
                             ? reason_or(p, "no leader is known")
                         : node_is_unwritable(s->node, s->now) ? node_unwritable_text
                                                               : NULL;
-    why[CHECK_DISK] = s->stalled ? "a log commit is overdue" : s->disk_low ? "space is low" : NULL;
+    why[CHECK_DISK] = s->stalled                    ? "a log commit is overdue"
+                      : s->room == SERVER_ROOM_NONE ? "space is low"
+                                                    : NULL;
     why[CHECK_RUNNING] = s->draining ? "this raftd is stopping" : NULL;
     while (first < CHECKS && !why[first]) {
         first++;

@@ -84,6 +84,19 @@ def test_all_disks_full(small_disks, make_cluster):
         assert not [x for x in node.exits if x.status], "no node ended because of it"
 
 
+def test_the_log_says_what_status_says_before_a_write_needs_the_space(small_disks, make_cluster):
+    disk = small_disks(1)[0]
+    cluster = make_cluster(1, options=CALM)
+    node = put_data_on(cluster[1], disk)
+    cluster.formed()
+    disk.fill()
+    wait_until(lambda: disk_state(node) == "low", 20, "status says low")
+    assert "the disk is low: only raftd's reserve is left" in node.log_text() and "free_bytes=" in node.log_text()
+    disk.empty()
+    wait_until(lambda: disk_state(node) == "ok", 20, "status says ok")
+    assert "the disk has space again" in node.log_text() and "puts are refused" not in node.log_text()
+
+
 @pytest.mark.long
 def test_one_disk_full(small_disks, make_cluster):
     """A leader without space hands over. Afterwards its full disk does not affect the others."""
@@ -105,7 +118,7 @@ def test_one_disk_full(small_disks, make_cluster):
     assert small.ok("put", f"k{len(acked)}", VALUE, timeout="20s"), "it forwards puts while others have space"
     acked.append(f"k{len(acked)}")
     wait_until(lambda: disk_state(small) == "stalled", 20, "its log waits for space")
-    assert "the disk is low" in small.log_text()
+    assert "the disk is low: puts are refused" in small.log_text()
     assert "handed over" in small.log_text()
     assert small.is_running()
     # A restart without free space changes nothing.
