@@ -409,6 +409,23 @@ static void a_busy_peer_is_not_dialled_twice(void **state)
     stage_done(&s);
 }
 
+/* The timer would take a message that is under way for a lost dial. */
+static void a_link_that_is_up_again_has_no_timer(void **state)
+{
+    struct stage s;
+
+    (void)state;
+    stage_open(&s);
+    int fd = stage_up(&s, 1);
+    still_ms(&s.w, NET_BACKOFF_MIN_MS + 1, world_is_up(&s.w, 1, 2));
+    assert_int_equal(close(fd), 0);
+    until(&s.w, !world_is_up(&s.w, 1, 2));
+    fd = stage_up(&s, 1);
+    assert_false(event_pending(&stage_link(&s)->timer, EV_TIMEOUT, NULL));
+    assert_int_equal(close(fd), 0);
+    stage_done(&s);
+}
+
 static void a_peer_that_refuses_is_not_gone(void **state)
 {
     struct peer_refusal refusal = {.code = -RD_EINVALID, .why = "no"};
@@ -735,6 +752,7 @@ int main(void)
         cmocka_unit_test(a_peer_is_gone_when_no_connection_is_left),
         cmocka_unit_test(a_lost_segment_does_not_delay_the_hint),
         cmocka_unit_test(a_busy_peer_is_not_dialled_twice),
+        cmocka_unit_test(a_link_that_is_up_again_has_no_timer),
         cmocka_unit_test(a_peer_that_refuses_is_not_gone),
         cmocka_unit_test(link_to_an_earlier_process_is_given_up),
         cmocka_unit_test(an_impostor_does_not_end_the_link),
