@@ -71,7 +71,8 @@ def test_a_last_resort_holds_until_another_host_passes(site):
 def test_a_chosen_host_whose_check_fails_during_the_move_never_starts(site):
     busy = site.cluster.dir / "busy"
     slow_stop = f"touch {site.cluster.dir}/broken2; while test -e {busy}; do sleep 0.01; done; exit"
-    site.start(1, *ADDRESS, "--grace", "30s", command=("sh", "-c", f"trap '{slow_stop}' TERM; touch {busy}; sleep 1d & wait"))
+    program = f"trap '{slow_stop}' TERM; touch {busy}; sleep 1d & wait"
+    site.start(1, *ADDRESS, "--grace", "30s", command=("sh", "-c", program))
     wait_until(busy.exists, 30, "the holder's program runs")
     chosen = checked(site, 2)
     checked(site, 3)
