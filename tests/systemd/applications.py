@@ -40,7 +40,7 @@ def application(hosts: Hosts) -> str:
     text = (host.root / "usr/share/doc/raftd/examples/leader-app.service").read_text()
     host.unit("leader-app.service", text.replace(
         "/usr/bin/app", "/bin/sh -c 'exit 2'").replace("User=app", "User=nobody"))
-    host.run("systemctl", "start", "leader-app")
+    host.run("systemctl", "start", "--no-block", "leader-app")  # systemd may see the exit first (its issue 28304)
     wait_until(lambda: int(host.run("systemctl", "show", "--value", "-p", "NRestarts", "leader-app")) >= 2, 15,
                "the program is started again")
     host.run("systemctl", "stop", "leader-app")
