@@ -113,17 +113,25 @@ void reload_listen(struct reload *r)
 
 /* ---- A reload ---- */
 
-/* Takes over `text`. */
-static void answer(struct reload *r, enum reload_answer result, struct buf *text)
+/* Takes over `text`. False: the client has just given up. */
+static bool answer(struct reload *r, enum reload_answer result, struct buf *text)
 {
     ctl_warn("lock", "%s", buf_str(text));
-    if (r->client >= 0) {
-        reload_socket_answer(r->client, result, buf_str(text));
-    }
+    const bool is_heard = r->client < 0 || reload_socket_answer(r->client, result, buf_str(text));
     (void)snprintf(r->service->remark, sizeof r->service->remark, "%s",
                    result == RELOAD_FAILED && !r->mistake[0] ? buf_str(text) : "");
     r->client = -1;
     buf_done(text);
+    return is_heard;
+}
+
+/* The client has reported a failure. */
+static enum reload_order drop(struct reload *r)
+{
+    (void)snprintf(r->service->remark, sizeof r->service->remark,
+                   "the last reload is dropped, because its command has given up: reload again");
+    ctl_warn("lock", "%s", r->service->remark);
+    return RELOAD_NOTHING;
 }
 
 static void fail(struct reload *r, const struct reading *news, const struct invocation *next,
@@ -145,7 +153,7 @@ static void fail(struct reload *r, const struct reading *news, const struct invo
     }
     buf_put_str(&text, news->why);
     buf_done(&names);
-    answer(r, RELOAD_FAILED, &text);
+    (void)answer(r, RELOAD_FAILED, &text);
 }
 
 static void take_live_keys(struct invocation *inv, struct invocation *next)
@@ -168,6 +176,13 @@ static enum reload_order apply(struct reload *r, const struct reading *news,
     struct buf text = BUF_INIT, names = BUF_INIT;
     const bool has_changes = reload_list_changes(r->inv, next, KEY_LIVE, &names) > 0;
 
+    buf_printf(&text, "reloaded %s: %s%s", r->path, has_changes ? "changed " : "no key has changed",
+               buf_str(&names));
+    buf_put_str(&text, news->warnings);
+    buf_done(&names);
+    if (!answer(r, RELOAD_DONE, &text)) {
+        return drop(r);
+    }
     r->applied = r->seen;
     if (has_changes) {
         take_live_keys(r->inv, next);
@@ -177,11 +192,6 @@ static enum reload_order apply(struct reload *r, const struct reading *news,
         *texts = (struct buf)BUF_INIT;
         r->owner.tune(r->owner.arg);
     }
-    buf_printf(&text, "reloaded %s: %s%s", r->path, has_changes ? "changed " : "no key has changed",
-               buf_str(&names));
-    buf_put_str(&text, news->warnings);
-    buf_done(&names);
-    answer(r, RELOAD_DONE, &text);
     return has_changes ? RELOAD_APPLY : RELOAD_NOTHING;
 }
 
@@ -189,12 +199,15 @@ static enum reload_order leave(struct reload *r, const struct reading *news)
 {
     struct buf text = BUF_INIT;
 
-    r->starts_again = true;
     reload_socket_suspend(r->service->dir);
     buf_printf(&text, "this host is outside the queue, so raftctl starts again with all of %s",
                r->path);
     buf_put_str(&text, news->warnings);
-    answer(r, RELOAD_STARTS, &text);
+    if (!answer(r, RELOAD_STARTS, &text) && !r->mistake[0]) { /* a mended file needs no reload */
+        reload_socket_resume(r->service->dir);
+        return drop(r);
+    }
+    r->starts_again = true;
     return RELOAD_LEAVE;
 }
 

@@ -60,20 +60,26 @@ void reload_socket_suspend(const char *dir)
     (void)rename(gate_path_of(dir, RELOAD_SOCKET).text, gate_path_of(dir, SUSPENDED).text);
 }
 
+void reload_socket_resume(const char *dir)
+{
+    (void)rename(gate_path_of(dir, SUSPENDED).text, gate_path_of(dir, RELOAD_SOCKET).text);
+}
+
 void reload_socket_remove(const char *dir)
 {
     gate_remove(dir, RELOAD_SOCKET);
     gate_remove(dir, SUSPENDED);
 }
 
-void reload_socket_answer(int client, enum reload_answer answer, const char *text)
+bool reload_socket_answer(int client, enum reload_answer answer, const char *text)
 {
     struct buf message = BUF_INIT;
 
     buf_printf(&message, "%c%s", answer, text);
-    (void)send(client, message.data, message.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    const bool is_sent = send(client, message.data, message.size, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
     (void)close(client);
     buf_done(&message);
+    return is_sent;
 }
 
 /* ---- lock --reload ---- */
@@ -101,19 +107,24 @@ static int fail_to_connect(const char *name, int code, struct ctl_error *e)
                     name, err_text(code), name);
 }
 
+/* After the shutdown, an answer has either arrived or can no longer be sent. */
 static int await_answer(int fd, uint64_t timeout_ms, char *answer, struct ctl_error *e)
 {
-    if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)timeout_ms) <= 0) {
+    const bool is_late =
+        poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)timeout_ms) <= 0;
+
+    (void)shutdown(fd, SHUT_RD);
+    if (recv(fd, answer, ANSWER_SIZE - 1, 0) > 0) {
+        return 0;
+    }
+    if (is_late) {
         return ctl_fail(e, -RD_ETIMEOUT,
                         "the running raftctl has not read the file within %s. See whether the "
                         "disk hangs or the unit is frozen, and reload again",
                         human_duration_text(timeout_ms).text);
     }
-    if (recv(fd, answer, ANSWER_SIZE - 1, 0) <= 0) {
-        return ctl_fail(e, -RD_ENOT_READY,
-                        "the running raftctl has ended. Its next start reads the file");
-    }
-    return 0;
+    return ctl_fail(e, -RD_ENOT_READY,
+                    "the running raftctl has ended. Its next start reads the file");
 }
 
 static bool exists(const char *dir, const char *name)

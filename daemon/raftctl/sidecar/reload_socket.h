@@ -14,10 +14,12 @@ enum reload_answer {
 };
 
 int reload_socket_listen(const char *dir); /* the socket, or -errno */
-void reload_socket_suspend(
-    const char *dir); /* clients wait until it listens again, or is removed */
+/* Clients wait until it listens again, is resumed, or is removed. */
+void reload_socket_suspend(const char *dir);
+void reload_socket_resume(const char *dir);
 void reload_socket_remove(const char *dir);
-void reload_socket_answer(int client, enum reload_answer answer, const char *text); /* and close */
+/* It closes `client`. False: the client has given up, and will not see the answer. */
+bool reload_socket_answer(int client, enum reload_answer answer, const char *text);
 
 run_fn reload_ask;
 

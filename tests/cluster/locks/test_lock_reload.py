@@ -266,6 +266,21 @@ def test_a_reload_that_has_timed_out_is_not_applied_later(hosts):
     assert "changed value" in a.reload().stdout
 
 
+@pytest.mark.parametrize("is_outside", [False, True])
+def test_a_reload_is_dropped_if_its_client_gives_up_at_the_last_moment(hosts, is_outside):
+    """A client that no longer reads looks like one that waits, until raftctl answers."""
+    a = hosts[0]
+    a.write("unit = data.mount\nready = false\n" if is_outside else FILE)
+    job = a.serve()
+    job.said("--ready fails", 30) if is_outside else a.until_it_runs()
+    a.write(FILE + "value = new\n")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as client, contextlib.chdir(a.dir / "run/raftd-lock/m"):
+        client.shutdown(socket.SHUT_RD)
+        client.connect("reload")
+        job.said("the last reload is dropped", 30)
+    assert ("starts again" if is_outside else "changed value") in a.reload().stdout
+
+
 def test_a_raftctl_without_the_socket_is_left_alone(hosts):
     a = hosts[0]
     job = a.lock()
