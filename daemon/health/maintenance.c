@@ -146,7 +146,8 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
     const bool has_rebooted = m->last == MAINTENANCE_REBOOT;
 
     if (!f->succeeded && !(has_rebooted && f->shuts_down)) {
-        m->stays |= !(f->must_end && f->shuts_down); /* that signal is like a power cut */
+        /* The signal of a shutdown is like a power cut. */
+        m->stays |= !(f->must_end && (f->shuts_down || has_rebooted));
         return MAINTENANCE_FAIL_COMMAND;
     }
     if (m->reboots && !has_rebooted && !f->shuts_down) { /* the command may have taken long */

@@ -21,6 +21,8 @@
 
 enum { POLL_MS = 10, ASK_MS = 30000 };
 
+static const int endings[] = {SIGHUP, SIGINT, SIGTERM};
+
 static int status_of(pid_t pid)
 {
     int status = 0;
@@ -70,7 +72,6 @@ struct relay {
 
 static sigset_t awaited_signals(void)
 {
-    static const int endings[] = {SIGHUP, SIGINT, SIGTERM};
     sigset_t set = ctl_signals((const int[]){SIGCHLD, 0});
     struct sigaction now;
 
@@ -153,6 +154,21 @@ int host_run(char *const *argv)
     return status;
 }
 
+/* systemd also signals the processes that appear while it stops a unit. */
+static pid_t new_deaf_child(void)
+{
+    const sigset_t signals = awaited_signals();
+    sigset_t mask;
+
+    (void)pthread_sigmask(SIG_BLOCK, &signals, &mask);
+    const pid_t pid = new_child();
+    for (size_t i = 0; pid == 0 && i < sizeof endings / sizeof *endings; i++) {
+        (void)signal(endings[i], SIG_IGN);
+    }
+    (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    return pid;
+}
+
 static _Noreturn void become_script(const char *script, int output)
 {
     (void)setsid();
@@ -178,7 +194,7 @@ static bool ends_by(pid_t pid, mono_ms deadline, bool heeds_signal)
 static bool passes(const char *script, uint64_t limit_ms, bool heeds_signal, struct buf *why)
 {
     const int output = memfd_create("check", MFD_CLOEXEC);
-    const pid_t pid = new_child();
+    const pid_t pid = heeds_signal ? new_child() : new_deaf_child();
     char line[200] = "";
 
     if (pid == 0) {

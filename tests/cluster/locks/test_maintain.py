@@ -424,6 +424,14 @@ def test_the_next_boot_ends_it(trio, serve, tmp_path, how):
     waiting.ends()
 
 
+def test_a_shutdown_is_seen_although_it_signals_the_question_about_it(node):
+    """systemd also sends SIGTERM to the processes that appear while it stops a unit."""
+    signalled = "#!/bin/sh\nkill -TERM 0\necho stopping\n"
+    command = ("sh", "-c", 'printf %s "$0" >"$1"', signalled, node.dir / "fakes/systemctl")
+    maintain(node, "--force", "--", *command).ends(0, "after the boot")
+    assert holder(node) == node.id
+
+
 def test_a_reboot_by_a_foreign_timer_is_not_seen(trio):
     """So the help has to say it."""
     maintain(trio[1], "--", "systemctl", "start", "later.timer").ends(0, "this member is back")

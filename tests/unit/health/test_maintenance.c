@@ -325,6 +325,22 @@ static void m7_the_signal_of_a_shutdown_is_like_a_power_cut(void **state)
     }
 }
 
+/* The work is done, and the shutdown may end `systemctl reboot` and the question about it, too. */
+static void m7_a_signal_during_the_reboot_is_no_failure_of_the_work(void **state)
+{
+    (void)state;
+    for (int has_signal = 0; has_signal < 2; has_signal++) {
+        struct world w = working((struct maintenance){.reboots = true});
+
+        NEXT(&w, CONFIRM);
+        NEXT(&w, REBOOT);
+        w.f.succeeded = false;
+        w.f.must_end = has_signal;
+        NEXT(&w, FAIL_COMMAND);
+        assert_int_equal(maintenance_after_boot(&w.m, true), has_signal);
+    }
+}
+
 static void m8_a_plain_drain_counts(void **state)
 {
     struct world w = world_of((struct maintenance){.has_command = true});
@@ -368,6 +384,7 @@ int main(void)
         cmocka_unit_test(m7_a_repeated_command_keeps_the_permit_until_it_succeeds),
         cmocka_unit_test(m7_no_command_ends_work_by_hand),
         cmocka_unit_test(m7_the_signal_of_a_shutdown_is_like_a_power_cut),
+        cmocka_unit_test(m7_a_signal_during_the_reboot_is_no_failure_of_the_work),
         cmocka_unit_test(m8_a_plain_drain_counts),
         cmocka_unit_test(the_record_of_an_ended_maintenance_is_ignored),
     };
