@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from exec_jobs import FAILED, LOST, processes
 from harness import CALM, SLOWDOWN, wait_until
+from lock_jobs import until_file
 from sites import ADDRESS, LAST_RESORT, PORT, QUICK, V4, Site, checked, refusal, stays_true
 
 
@@ -69,18 +70,18 @@ def test_a_last_resort_holds_until_another_host_passes(site):
 
 
 def test_a_chosen_host_whose_check_fails_during_the_move_never_starts(site):
-    busy = site.cluster.dir / "busy"
-    slow_stop = f"touch {site.cluster.dir}/broken2; while test -e {busy}; do sleep 0.01; done; exit"
-    program = f"trap '{slow_stop}' TERM; touch {busy}; sleep 1d & wait"
+    runs, go = site.cluster.dir / "runs", site.cluster.dir / "go"
+    slow_stop = f"touch {site.cluster.dir}/broken2; {until_file(go)}; exit"
+    program = f"trap '{slow_stop}' TERM; touch {runs}; sleep 1d & wait"
     site.start(1, *ADDRESS, "--grace", "30s", command=("sh", "-c", program))
-    wait_until(busy.exists, 30, "the holder's program runs")
+    wait_until(runs.exists, 30, "the holder's program runs")
     chosen = checked(site, 2)
     checked(site, 3)
     site.until_line(1, 2, 3)
     with ThreadPoolExecutor() as pool:
         move = pool.submit(site.node.ctl, "step-down", "--lock", "m", timeout="60s")
         chosen.said("giving way to a host whose check passes", 30)
-        busy.unlink()
+        go.touch()
         assert move.result().error == "transfer_failed" and "passed over: the lock is held on" in move.result().message
     site.until_on(3)
     assert site.stays() == [1, 3]
@@ -103,7 +104,7 @@ def test_a_check_that_needs_a_holder(site, check):
 
     def step_down():
         answer = site.node.ctl("step-down", "--lock", "m")
-        if check == "asks the address" and answer.error == "transfer_failed":  # as in the test above
+        if check == "asks the address" and answer.error == "transfer_failed":  # the chosen host has given way
             assert any("giving way" in job.err and f"holding {V4}" not in job.err for job in jobs.values()), answer
             return wait_until(lambda: site.owners()[1], 30, "the third host has the address")
         assert answer.error in (None, "no_target"), answer  # a standby has asked the address during the last move
